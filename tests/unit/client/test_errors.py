@@ -75,3 +75,9 @@ def test_code_that_uses_the_client_does_not_catch_the_nodes_errors_of_the_same_n
         if (node.module, alias.name) in forbidden
     ]
     assert not found
+
+
+@pytest.mark.parametrize("path", ["feeds\nBackupHead", "leasing\nEntryRemoved"])
+def test_a_pickle_of_an_earlier_release_finds_its_class(path: str) -> None:
+    kind = pickle.loads(f"ckvorum.client.{path}\n.".encode())
+    assert kind.__name__ == path.split()[1]
