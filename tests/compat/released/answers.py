@@ -23,7 +23,10 @@ def histories(node: NodeProcess) -> dict[str, Any]:
 
     def changes(prefix: str) -> list[Any]:
         items = ask(node, f"/history/changes?prefix={prefix}&limit=1000")["items"]
-        return [{name: item[name] for name in item if not name.startswith("age")} for item in items]
+        omitted = ("age", "unchanged")  # The records of level 10 are older than that field.
+        return [
+            {name: item[name] for name in item if not name.startswith(omitted)} for item in items
+        ]
 
     declared = ask(node, "/retention")["items"]
     return {

@@ -49,6 +49,10 @@ def test_each_release_runs_on_the_directory_that_the_other_has_restored(recorded
         restore(rolled_back.environ, "--restore-id", restore_id)
         restore(upgraded.environ | released, "--restore-id", restore_id)
         rolled_back.environ |= released
+        # A restored cluster rejects an older release that connects after its first election.
+        for node in (rolled_back, new):
+            node.launch()
+        new.await_ready()
         cluster.start_all()
         record = read_identity(FS, data_of(new)).restore_origin
 

@@ -235,24 +235,24 @@ class Connections(ClientState):
         await self._state.cleanups.settle(about)
 
     async def take_entry(
-        self, entry: QueueEntry, holder: Holder[Any], within_s: float | None
+        self, place: QueueEntry, holder: Holder[Any], within_s: float | None
     ) -> bool:
-        """Wait until no other holder in this client uses the lock queue entry ``entry``; take it.
+        """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
 
         Return False if that takes longer than ``within_s``.
         """
         owners = self._state.entry_owners
         woken = asyncio.Event()
         polls = count()
-        with suppress(TimeoutError), owners.queued(entry, holder, woken.set):
+        with suppress(TimeoutError), owners.queued(place, holder, woken.set):
             async with asyncio.timeout(within_s):
                 while True:
                     woken.clear()
-                    await self.settled(entry)
-                    if owners.take(entry, holder):
+                    await self.settled(place)
+                    if owners.take(place, holder):
                         return True
-                    if owners.is_next(entry, holder):
-                        warn_of_wait(entry, next(polls))
+                    if owners.is_next(place, holder):
+                        warn_of_wait(place, next(polls))
                         await wait_for(woken, QUEUE_POLL_S)
                     else:
                         await woken.wait()

@@ -234,8 +234,8 @@ class Connections(ClientState):
         """Wait for cleanup work that other threads are running."""
         self._state.cleanups.settle(_about)
 
-    def take_entry(self, entry: QueueEntry, holder: Holder[Any], within_s: float | None) -> bool:
-        """Wait until no other holder in this client uses the lock queue entry ``entry``; take it.
+    def take_entry(self, place: QueueEntry, holder: Holder[Any], within_s: float | None) -> bool:
+        """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
 
         Return False if that takes longer than ``within_s``.
         """
@@ -243,17 +243,17 @@ class Connections(ClientState):
         over_s = math.inf if within_s is None else monotonic() + within_s
         woken = threading.Event()
         polls = count()
-        with state.entry_owners.queued(entry, holder, woken.set):
+        with state.entry_owners.queued(place, holder, woken.set):
             while True:
                 woken.clear()
                 self.check_open()
-                is_settled = state.cleanups.settle(entry, over_s - monotonic())
-                if is_settled and state.entry_owners.take(entry, holder):
+                is_settled = state.cleanups.settle(place, over_s - monotonic())
+                if is_settled and state.entry_owners.take(place, holder):
                     return True
                 if (left_s := over_s - monotonic()) <= 0:
                     return False
-                if state.entry_owners.is_next(entry, holder):
-                    warn_of_wait(entry, next(polls))
+                if state.entry_owners.is_next(place, holder):
+                    warn_of_wait(place, next(polls))
                     left_s = min(left_s, QUEUE_POLL_S)
                 woken.wait(None if left_s == math.inf else left_s)
 

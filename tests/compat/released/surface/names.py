@@ -3,6 +3,7 @@
 Each function yields a message for everything that was removed or narrowed.
 """
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -71,10 +72,15 @@ def _lost_argument(name: str, then: Described, now: Described | None) -> Iterato
         yield f"{name} must be given"
     if now["nargs"] not in (then["nargs"], *WIDER.get(then["nargs"], "")):
         yield f"{name} had nargs {then['nargs']}, not {now['nargs']}"
-    if now["default"] != then["default"]:
+    if _without_module(now["default"]) != _without_module(then["default"]):
         yield f"{name} had default {then['default']}, not {now['default']}"
     if now["choices"] and not set(now["choices"]).issuperset(then["choices"] or ["anything"]):
         yield f"{name} takes only {now['choices']}, not {then['choices'] or 'anything'}"
+
+
+def _without_module(default: str | None) -> str:
+    """Reduce the function that an option selects to its name, because its module is internal."""
+    return re.sub(r"^'\.[\w.]+:(run_\w+)'$", r"\1", str(default))
 
 
 def lost_metrics(then: Described, now: Described) -> Iterator[str]:

@@ -35,8 +35,9 @@ def on_windows(program: str, *lines: str, **environ: str) -> str:
 
 
 def test_the_client_commands_can_be_loaded() -> None:
-    modules = "auth, auth_apply, members, rollout, selftest, status, top, txn, usage"
-    on_windows(f"from kvorum.cli import {modules}")
+    modules = ["auth.auth", "auth.auth_apply", "keys.du", "keys.txn", "rollouts.before_and_after"]
+    modules += ["cluster.members", "cluster.selftest", "cluster.status", "cluster.top"]
+    on_windows("\n".join(f"import kvorum.cli.{module}" for module in modules))
 
 
 def test_files_and_locks_work(node: NodeProcess, own: str, tmp_path: Path) -> None:

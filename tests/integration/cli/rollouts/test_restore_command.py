@@ -137,6 +137,9 @@ def test_an_undo_brings_back_every_write_and_can_be_undone(three: Jobs) -> None:
     assert colour(three) == "green"
 
 
+FAILURES = "service/kvorum/restore/README.md"
+
+
 def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None:
     manifest = three.issue(0, "--from", start_with_backup(three)).json
     three.release.pods[2].stop()
@@ -144,7 +147,8 @@ def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None
     with three.started(manifest, "first") as pod:
         symptom = "it is down, or runs an older release"
         assert symptom in pod.stdout.readline()
-        assert symptom in (ROOT / GUIDE).read_text("utf-8")
+        assert f"{FAILURES}#failures" in (ROOT / GUIDE).read_text("utf-8")
+        assert symptom in (ROOT / FAILURES).read_text("utf-8")
         await_status(three, 1, f"delete job {manifest['metadata']['name']} ")
         pod.terminate()
         code, _, error = ended(pod)
