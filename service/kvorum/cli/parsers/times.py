@@ -96,6 +96,8 @@ def _lenient(words: str, now: datetime) -> datetime:
     if any(re.fullmatch(form, words) for form in _MISREAD_FORMS):
         raise ValueError(words)
     words = re.sub(r" ?(utc|z)$", "+00:00", words)
+    # Newer versions of Python reject a fraction after the minutes, as in 9:30.00.
+    words = re.sub(r"(?<![\d:])(\d\d?:\d\d)\.0+(?!\d)", r"\1", words)
     found = _LENIENT_CLOCK.fullmatch(words)
     if found is None:
         return datetime.fromisoformat(words.upper())
