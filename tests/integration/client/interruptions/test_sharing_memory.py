@@ -59,16 +59,16 @@ def test_a_shared_lock_forgets_the_callers_that_have_finished(
 ) -> None:
     lock = Job(app).lock
 
-    def count() -> int:
+    async def count_after_more_callers() -> int:
+        for _ in range(15):
+            await join(app.spawn(lambda: use(app, lock, ending)))
+        await app.sleep(TTL_S)
         gc.collect()
         return sum(issubclass(type(known), Acquisition) for known in gc.get_objects())
 
     async def main() -> None:
-        before = count()
-        for _ in range(8):
-            await join(app.spawn(lambda: use(app, lock, ending)))
-        await app.sleep(TTL_S)
-        assert count() - before <= 2, "the last one, and the one whose task opened a connection"
+        before = await count_after_more_callers()  # A few stay, depending on Python's version.
+        assert await count_after_more_callers() - before <= 2
         await app.close()
 
     app.run(main)
