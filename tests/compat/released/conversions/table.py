@@ -33,7 +33,11 @@ from pydantic_settings import BaseSettings
 
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.typed_settings.fields import Fields
+
+try:
+    from kvorum.client.typed_settings.fields import Fields
+except ModuleNotFoundError:  # The tables are recorded with releases up to 0.11.
+    from kvorum.client.fields import Fields
 
 HERE = Path(__file__).parent
 REJECTED = "-"
