@@ -27,10 +27,12 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
+from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.fields import Cluster, Fields, Validation, current_validation
+from kvorum.client.typed_settings.text_fallback import offer_text
 from kvorum.client.typed_settings.type_checks import checks_of
 from kvorum.client.typed_settings.type_hints import fields_of, is_part_of
-from kvorum.client.typed_settings.validation import as_arguments
+from kvorum.client.typed_settings.validation import fitted_to_types
 
 _log = logging.getLogger("kvorum.client")
 
@@ -47,8 +49,9 @@ class KvorumSettingsSource(InitSettingsSource):
     validation, but is not watched. That read blocks an event loop. If it fails, the mirror keeps
     its value and retries, as in an outage. A ``cache_file`` also holds those keys.
 
-    Model validators run once, on the complete settings. A field's ``before`` validator may also run
-    beforehand, to find out whether it needs text.
+    Model validators run once, on the complete settings. So do the validators of a field that
+    accepts its stored value. If a ``before`` validator raises on a number or boolean, that field is
+    validated again with the text.
     """
 
     def __init__(
@@ -56,22 +59,28 @@ class KvorumSettingsSource(InitSettingsSource):
     ) -> None:
         source = _Source(settings_cls, Fields(prefix).prefix, client)
         validation = current_validation()
+        self._kvorum_prefix = source.prefix
         self._undecided: tuple[_Source, Validation] | None = None
         if validation is None:
-            arguments = source.read_arguments()
+            self._exact_values = source.read_arguments()
         elif source.is_undecided(validation):
             self._undecided = source, validation
-            arguments = validation.arguments
+            self._exact_values = validation.arguments
         else:
-            arguments = source.arguments_in(validation)
-        super().__init__(settings_cls, arguments)
+            self._exact_values = source.arguments_in(validation)
+        super().__init__(settings_cls, exact_json.plain(self._exact_values))
 
     def __call__(self) -> dict[str, Any]:
         if self._undecided is not None:  # By now, the class has created all its sources.
             source, validation = self._undecided
-            arguments = source.arguments_in(validation)
+            self._exact_values = source.arguments_in(validation)
+            arguments = exact_json.plain(self._exact_values)
             self.init_kwargs = InitSettingsSource(self.settings_cls, arguments).init_kwargs
             self._undecided = None
+        validation_now = current_validation()
+        # A mirror tries the text of its own keys itself.
+        if validation_now is None or self._exact_values is not validation_now.arguments:
+            offer_text(self.settings_cls, self._kvorum_prefix, self._exact_values)
         return super().__call__()
 
 
@@ -86,7 +95,7 @@ class _Source(NamedTuple):
         values, conflicts = Fields(self.prefix, self._read(self.client)).matched(self.kind)
         for conflict in conflicts:
             _log.warning("below %r, %s", self.prefix, conflict.text)
-        return as_arguments(values, checks_of(self.kind))
+        return fitted_to_types(values, checks_of(self.kind))
 
     def is_undecided(self, validation: Validation) -> bool:
         """Return whether the result depends on a later source for the validated prefix."""
@@ -105,7 +114,7 @@ class _Source(NamedTuple):
         if self._is_dispensable(validation):
             return {}
         values, _conflicts = self._fields_in(validation).matched(self.kind)
-        return as_arguments(values, checks_of(self.kind))
+        return fitted_to_types(values, checks_of(self.kind))
 
     def _is_dispensable(self, validation: Validation) -> bool:
         """Return whether a cache file lacks this prefix, but has the whole value of every field."""

@@ -4,8 +4,9 @@ A settings source has only a part of the settings, which the class's validators 
 checks therefore use copies of the model's core schema, without validators, hooks and defaults.
 
 One copy keeps the ``before``, ``wrap`` and ``plain`` validators of fields, to find those that raise
-on a stored number or boolean and need its text. It runs them only on values that contain one, and
-only as far as it matches the real validation. Beyond that, the stored value is kept:
+on a stored number or boolean and need its text. A source uses it once a field has failed (see
+:mod:`.text_fallback`). It runs them only on values that contain a number or boolean, and only as
+far as it matches the real validation. Beyond that, the stored value is kept:
 
 - A model's ``before`` or ``wrap`` validator runs only once, so what its fields get is unknown.
 - The other fields are incomplete, so what a validator makes of them is unknown.
@@ -43,6 +44,20 @@ def checks_of(model: Any) -> SourceChecks:
         types=SchemaValidator(_bare(schema, tries_fields=False)).validate_python,
         field_validators=SchemaValidator(_bare(schema, tries_fields=True)).validate_python,
     )
+
+
+@lru_cache(maxsize=256)
+def has_trials(model: Any) -> bool:
+    """Return whether a model has a field validator that could need text."""
+    return _contains_trial(_bare(dict(model.__pydantic_core_schema__), tries_fields=True))
+
+
+def _contains_trial(part: object) -> bool:
+    if isinstance(part, dict):
+        return any(map(_contains_trial, part.values()))
+    if isinstance(part, list | tuple):
+        return any(map(_contains_trial, part))
+    return isinstance(part, _Trial)
 
 
 def _bare(part: Any, *, tries_fields: bool) -> Any:

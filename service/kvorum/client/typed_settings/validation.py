@@ -100,33 +100,39 @@ def drop_invalid(values: dict[str, Any], optional: dict[FieldPath, Any]) -> None
     """Remove the values that do not fit these annotations, after trying their text."""
     for path, annotation in reversed(optional.items()):  # Members come before their parents.
         if is_at(values, path):
-            parent = _at(values, path[:-1])
+            parent = value_at(values, path[:-1])
             parent[path[-1]], failures = _check(parent[path[-1]], annotation)
             if failures:
                 del parent[path[-1]]
 
 
 def as_arguments(values: dict[str, Any], checks: SourceChecks) -> dict[str, Any]:
-    """Return matched values for a ``BaseSettings`` class, without running its model validators.
+    """Return what the fields of a ``BaseSettings`` class finally get from a source."""
+    texts = fitted_to_types(values, checks)
+    give_validators_text(texts, checks.field_validators)
+    arguments: dict[str, Any] = exact_json.plain(texts)
+    return arguments
+
+
+def fitted_to_types(values: dict[str, Any], checks: SourceChecks) -> dict[str, Any]:
+    """Return matched values for a ``BaseSettings`` class, without running its validators.
 
     A value that the types reject becomes text, unless they reject that too: then only a validator
     can accept it, which should see what is stored. Text for a collection is the exception, because
-    validators split it. A number or boolean also becomes text if a field's validator needs that.
+    validators split it.
     """
     texts = deepcopy(values)
     _check_model(texts, checks.types)
     for details in _pydantic_errors(_attempt(checks.types, texts)[1]):
         path = _pydantic_failure(details, texts).path
         if is_at(values, path) and details["type"] not in _COLLECTION_ERRORS:
-            stored = _at(values, path)
+            stored = value_at(values, path)
             if isinstance(stored, Number | bool):
-                _at(texts, path[:-1])[path[-1]] = stored
-    _give_validators_text(texts, checks.field_validators)
-    arguments: dict[str, Any] = exact_json.plain(texts)
-    return arguments
+                value_at(texts, path[:-1])[path[-1]] = stored
+    return texts
 
 
-def _give_validators_text(values: dict[str, Any], build: _Build) -> None:
+def give_validators_text(values: dict[str, Any], build: _Build) -> None:
     """Replace the numbers and booleans that a validator raises on, unless text fails there too."""
     replaced: dict[FieldPath, object] = {}
     while True:
@@ -134,14 +140,14 @@ def _give_validators_text(values: dict[str, Any], build: _Build) -> None:
         rejected = [failure for failure in failures if failure.reason.startswith(_IS_REJECTED)]
         count = len(replaced)
         for failure in rejected:
-            stored = _at(values, failure.path)
+            stored = value_at(values, failure.path)
             if not isinstance(stored, str) and (text := _retry_of(failure, stored)) is not stored:
                 replaced[failure.path] = stored
-                _at(values, failure.path[:-1])[failure.path[-1]] = text
+                value_at(values, failure.path[:-1])[failure.path[-1]] = text
         if len(replaced) == count:
             break
     for path in replaced.keys() & {failure.path for failure in rejected}:
-        _at(values, path[:-1])[path[-1]] = replaced[path]
+        value_at(values, path[:-1])[path[-1]] = replaced[path]
 
 
 def failures_as_given(values: dict[str, Any], build: _Build) -> list[Failure]:
@@ -228,7 +234,7 @@ def _check_model(values: Any, build: _Build) -> list[Failure]:
         is_changed = False
         for failure in failures:
             if is_at(values, failure.path):
-                parent = _at(values, failure.path[:-1])
+                parent = value_at(values, failure.path[:-1])
                 stored = parent[failure.path[-1]]
                 text = _retry_of(failure, stored)
                 parent[failure.path[-1]] = text
@@ -265,14 +271,14 @@ def _model_failures(values: Any, build: _Build) -> list[Failure]:
         if () in raising:
             return list(failures.values()) or [_raised((), error, values)]
         for path, own_error in raising.items():
-            failures[path] = _raised(path, own_error, _at(values, path))
+            failures[path] = _raised(path, own_error, value_at(values, path))
         fields = set(map(_field_of, raising))
         if () in fields:
             break
         left_out |= fields
         values = deepcopy(values)
         for field in fields:
-            del _at(values, field[:-1])[field[-1]]
+            del value_at(values, field[:-1])[field[-1]]
     return list(failures.values())
 
 
@@ -342,10 +348,10 @@ def _has(values: object, name: str | int) -> bool:
 
 
 def is_at(values: Any, path: FieldPath) -> bool:
-    return bool(path) and _has(_at(values, path[:-1]), path[-1])
+    return bool(path) and _has(value_at(values, path[:-1]), path[-1])
 
 
-def _at(values: Any, path: FieldPath) -> Any:
+def value_at(values: Any, path: FieldPath) -> Any:
     for name in path:
         values = values[name] if _has(values, name) else None
     return values

@@ -1,25 +1,30 @@
 """What ``KvorumSettingsSource`` supplies, during a validation and outside one."""
 
+import json
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Annotated, Any, Literal, NamedTuple, Self
 
 import pytest
 from pydantic import (
     AfterValidator,
+    AliasChoices,
     AliasPath,
     BaseModel,
     BeforeValidator,
     Field,
     PlainValidator,
+    ValidationError,
     ValidationInfo,
     WrapValidator,
     field_validator,
     model_validator,
 )
+from pydantic_core import PydanticUseDefault
 from pydantic_settings import BaseSettings
 
 from kvorum.bulk.readers import Entry
@@ -349,6 +354,95 @@ def test_a_validator_gets_text_only_if_it_raises_on_the_number(
     form: str, annotation: Any, text: str, expected: object
 ) -> None:
     assert repr(read_field(form, annotation, text)) == repr(expected)
+
+
+@pytest.mark.parametrize("text", ["3", "1.5", "true"])
+@pytest.mark.parametrize("mode", [BeforeValidator, WrapValidator, PlainValidator])
+@pytest.mark.parametrize("timeout", ['"30s"', "30"])
+def test_a_validator_that_accepts_the_stored_value_runs_once(
+    mode: Any, text: str, timeout: str
+) -> None:
+    calls = []
+
+    def record(value: Any) -> Any:
+        calls.append(value)
+        return value
+
+    def around(value: Any, handler: Any) -> Any:
+        return handler(record(value))
+
+    recorded = Annotated[Any, mode(around if mode is WrapValidator else record)]
+
+    class Section(BaseModel):
+        inner: recorded
+
+    class Settings(BaseSettings):
+        outer: recorded
+        section: Section
+        timeout: Annotated[int, BeforeValidator(seconds)]
+
+    items = stored(outer=text, section=f'{{"inner": {text}}}', timeout=timeout)
+    assert from_source(Settings, items).timeout == 30
+    assert calls == [json.loads(text)] * 2
+
+
+@pytest.mark.parametrize("alias", ["wait", AliasChoices("delay", "wait"), AliasPath("waits", 0)])
+def test_a_validator_gets_text_through_an_alias(alias: Any) -> None:
+    class Settings(BaseSettings):
+        timeout: Annotated[int, BeforeValidator(seconds)] = Field(validation_alias=alias)
+        fallback: "Settings | None" = None  # It moves the class's schema into the definitions.
+
+    assert from_source(Settings, stored(wait="3", waits="[3]")).timeout == 3
+
+
+def test_a_validator_gets_text_beside_a_pydantic_plugin(monkeypatch: pytest.MonkeyPatch) -> None:
+    plugin = SimpleNamespace(new_schema_validator=lambda *_, **__: (None, None, None))
+    monkeypatch.setattr("pydantic.plugin._loader.get_plugins", lambda: [plugin])
+
+    class Settings(Timeouts, BaseSettings):
+        pass
+
+    assert from_source(Settings, stored(read="3")).read == 3
+
+
+def test_a_subclass_gets_text_from_a_source_that_names_its_parent() -> None:
+    class Settings(Timeouts, BaseSettings):
+        @classmethod
+        def settings_customise_sources(cls, _settings_cls: Any, **_others: Any) -> Any:
+            return (KvorumSettingsSource(Settings, "app/", Cluster(read="3")),)
+
+    class Production(Settings):
+        pass
+
+    assert Production().read == 3
+
+
+def test_only_stored_numbers_become_text() -> None:
+    class Both(Timeouts):
+        write: Annotated[int, BeforeValidator(seconds)]
+
+    class Settings(with_sources(Cluster(timeouts='{"read": 3, "write": 4}'), "init", "app/")):
+        timeouts: Both
+
+    assert Settings(timeouts={"write": "5s"}).model_dump() == {"timeouts": {"read": 3, "write": 5}}
+    with pytest.raises(AttributeError):
+        Settings(timeouts={"write": 5})
+
+
+def test_a_class_that_needs_text_keeps_its_defaults_and_errors() -> None:
+    def default_if_zero(value: Any) -> Any:
+        if value == 0:
+            raise PydanticUseDefault
+        return value
+
+    class Settings(BaseSettings, hide_input_in_errors=True):
+        timeout: Annotated[int, BeforeValidator(seconds)] = "7s"
+        workers: Annotated[int, BeforeValidator(default_if_zero)] = 4
+
+    assert from_source(Settings, stored(workers="0")).model_dump() == {"timeout": 7, "workers": 4}
+    with pytest.raises(ValidationError, match=r"1 validation error for .*\nworkers\n") as raised:
+        from_source(Settings, stored(timeout="3", workers='"secret"'))
+    assert "secret" not in str(raised.value)
 
 
 def test_model_validators_run_once_beside_a_validator_that_needs_text() -> None:
