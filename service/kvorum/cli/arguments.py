@@ -8,7 +8,7 @@ from argparse import (
     RawDescriptionHelpFormatter,
     _SubParsersAction,
 )
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from kvorum.cli.credentials import add_credentials, admin_socket, use_admin_socket
 from kvorum.cli.output import json_line
@@ -21,7 +21,7 @@ from kvorum.cli.parsers.common import (
     overridden_options,
     parser_class,
 )
-from kvorum.cli.stdio import EXIT_CODES, Console, Exit
+from kvorum.cli.stdio import EXIT_CODES, STANDARD_OUTPUTS, Console, Exit
 from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option
@@ -165,12 +165,28 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
     return arguments
 
 
-def warn_of_overridden_options(arguments: Namespace, console: Console) -> None:
-    """Name each option that was given different values. Those can be secrets, so none is shown."""
-    for name in overridden_options(arguments.given_options):
-        text = f"{name} is given more than once with different values; only the last one is used"
-        as_json = arguments.output == "json"
-        console.warn(json_line({"warning": text}) if as_json else f"warning: {text}")
+def run_with_warnings(
+    run: Callable[[Namespace, Console], int], arguments: Namespace, console: Console
+) -> int:
+    """Run a command, and name each option that was given different values, which can be secrets.
+
+    With ``-o json``, programs parse stderr if it has an error, or the result of an export whose
+    keys go to stdout. The warnings then wait for the exit code, and are omitted in those cases.
+    """
+    warnings = [
+        f"{name} is given more than once with different values; only the last one is used"
+        for name in overridden_options(arguments.given_options)
+    ]
+    if arguments.output != "json":
+        for warning in warnings:
+            console.warn(f"warning: {warning}")
+        return run(arguments, console)
+    code = run(arguments, console)
+    is_result_on_stderr = arguments.command == "export" and arguments.file in STANDARD_OUTPUTS
+    if code == Exit.DONE and not is_result_on_stderr:
+        for warning in warnings:
+            console.warn(json_line({"warning": warning}))
+    return code
 
 
 def _connection_words(arguments: Namespace) -> list[str]:

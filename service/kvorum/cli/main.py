@@ -62,13 +62,12 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
     try:
         # A caller that passes arguments is a program of its own, whose collector is left alone.
         with _exempt_from_gc() if argv is None else nullcontext():
-            from kvorum.cli.arguments import parse, warn_of_overridden_options
+            from kvorum.cli.arguments import parse, run_with_warnings
             from kvorum.cli.parsers.common import load
 
             arguments = parse(argv, os.environ)
             run = load(arguments.run)
-        warn_of_overridden_options(arguments, console)
-        code = run(arguments, console)
+        code = run_with_warnings(run, arguments, console)
     except OSError as error:  # even `Path.exists` raises, for a name that is too long or forbidden
         if error.filename is None:
             raise

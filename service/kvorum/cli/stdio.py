@@ -43,6 +43,9 @@ exit codes:
 _ESCAPING = {"strict": "kvorum.escaped", "surrogateescape": "kvorum.undecoded_or_escaped"}
 """The replacement of each error handler that can raise. Python uses the second in the C locale."""
 
+STANDARD_OUTPUTS = ("-", "/dev/stdout", "/dev/fd/1")
+"""Names for stdout. The shell may have opened it for appending, so it is never replaced."""
+
 
 class Unprintable(Exception):
     """Standard output cannot be written, for example because the disk is full."""

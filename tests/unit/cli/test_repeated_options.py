@@ -2,13 +2,16 @@
 
 import json
 import shlex
+from argparse import Namespace
 
 import pytest
 
 from kvorum.cli.arguments import parse
+from kvorum.cli.changes import exporting
 from kvorum.cli.keys import keys
 from kvorum.cli.main import main
 from kvorum.cli.parsers.common import overridden_options
+from kvorum.cli.stdio import Console
 
 
 @pytest.mark.parametrize(
@@ -45,3 +48,19 @@ def test_the_warning_shows_no_value(
     assert capsys.readouterr() == ("bob\n", f"warning: {text}\n")
     assert main([*words, "-o", "json"]) == 0
     assert json.loads(capsys.readouterr().err) == {"warning": text}
+
+
+@pytest.mark.parametrize(
+    ("line", "code"), [("get a -o raw -o json", 1), ("export --prefix a/ --prefix b/ -o json", 0)]
+)
+def test_a_json_error_or_result_stays_alone_on_stderr(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], line: str, code: int
+) -> None:
+    def run(_arguments: Namespace, console: Console) -> int:
+        console.warn(json.dumps({"exitCode": code}))
+        return code
+
+    monkeypatch.setattr(keys, "run_get", run)
+    monkeypatch.setattr(exporting, "run_export", run)
+    assert main(line.split()) == code
+    assert json.loads(capsys.readouterr().err) == {"exitCode": code}

@@ -21,7 +21,7 @@ from kvorum.cli.parsers.data import Everything
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.stdio import STANDARD_OUTPUTS, Console, Exit
 from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
@@ -30,8 +30,6 @@ from kvorum.util.reporting import InvalidOption
 
 _OTHERS = {*UNSUPPORTED, ".yaml", ".yml", ".toml", ".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
 """File extensions of unsupported formats, which cause a warning."""
-STANDARD_OUTPUTS = ("-", "/dev/stdout", "/dev/fd/1")
-"""Names for stdout. The shell may have opened it for appending, so it is never replaced."""
 PAGE_S = 60.0
 """The default timeout per page. It is long enough for a node restart and an election."""
 
