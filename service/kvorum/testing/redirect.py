@@ -41,6 +41,10 @@ class StandIn:
         self.replaced: set[str] = set(inherited.get("replaced", ()))
         self._written: dict[str, str] = {}  # By the variable's name, as are the originals.
         self._originals: dict[str, str | None] = {}
+        for name, (original, written) in inherited.get("changes", {}).items():
+            if os.environ.get(name) == written:  # An xdist worker can undo it too.
+                self._originals[name] = original
+                self._written[name] = written
 
     def apply(self, node_url: Callable[[], str]) -> None:
         """If the environment names a cluster, point it at the test node.
@@ -59,7 +63,10 @@ class StandIn:
             self._set(name, url)
         if "KVORUM_CLUSTER_UID" in os.environ:
             self._set("KVORUM_CLUSTER_UID", "")
-        self._set(_INHERITED, json.dumps({"urls": [*self.urls], "replaced": [*self.replaced]}))
+        changes = {name: (self._originals[name], value) for name, value in self._written.items()}
+        changes.pop(_INHERITED, None)
+        inheritance = {"urls": [*self.urls], "replaced": [*self.replaced], "changes": changes}
+        self._set(_INHERITED, json.dumps(inheritance))
 
     def restore(self) -> None:
         """Put the real values back, except in variables that the project has changed since."""

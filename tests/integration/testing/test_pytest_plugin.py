@@ -358,6 +358,26 @@ def test_a_conftest_can_turn_the_redirection_off(
     assert "replaced" not in run_pytest(*options.split(), real_writes=2, KVORUM_CLUSTER_UID=" ")
 
 
+def test_an_xdist_worker_can_turn_the_redirection_off(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    conftest = """
+        def pytest_configure(config):
+            if hasattr(config, "workerinput"):
+                config.option.kvorum_redirect = "off"
+    """
+    tests = """
+        from kvorum.client import Client
+
+        def test_live():
+            with Client.from_env() as client:
+                client.put("from a worker", 1)
+    """
+    write_files(tmp_path, conftest=conftest, test_app=tests)
+    (tmp_path / "pytest.ini").write_text(ON)
+    assert "replaced" not in run_pytest("-pxdist", "-n1", real_writes=1)
+
+
 def test_with_on_an_unset_variable_stays_unset_until_the_project_sets_it(
     run_pytest: RunPytest, real: LocalCluster, tmp_path: Path
 ) -> None:
