@@ -190,7 +190,7 @@ class Planner:
 
 
 def _retention_steps(
-    client: ToolClient, wanted: Mapping[str, Application], console: Console
+    client: ToolClient, wanted: Mapping[str, Application], warn: Callable[[str], None]
 ) -> list[Step]:
     declared = [item for application in wanted.values() for item in application.retention.items()]
     stored = retained_prefixes(client) if declared else {}
@@ -210,17 +210,23 @@ def _retention_steps(
             planned[prefix] = limits
     if steps:
         for warning in budget_warnings(client, planned.values()):
-            console.warn(f"warning: {warning}")
+            warn(f"warning: {warning}")
     return steps
+
+
+def _warn_of_applications(wanted: Mapping[str, Application], warn: Callable[[str], None]) -> None:
+    for name, application in wanted.items():
+        for warning in application.warnings():
+            warn(printable(f"warning: application {name}: {warning}"))
 
 
 @with_client
 def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> None:
     file = Path(arguments.file)
     file_name, wanted = parse_applications(_read(arguments.file, console), file)
-    for name, application in wanted.items():
-        for warning in application.warnings():
-            console.warn(printable(f"warning: application {name}: {warning}"))
+    deferred: list[str] = []  # A JSON error must be alone on stderr.
+    warn = deferred.append if arguments.output == "json" else console.warn
+    _warn_of_applications(wanted, warn)
     passwords = {
         name: _read_password(file.parent / application.password_file)
         for name, application in wanted.items()
@@ -228,7 +234,7 @@ def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> Non
     }
     mode = client.users.mode().mode
     steps = Planner(client.users, file_name).plan(wanted, passwords)
-    steps += _retention_steps(client, wanted, console)  # last, because they need format level 10
+    steps += _retention_steps(client, wanted, warn)  # last, because they need format level 10
     if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
         _confirm_removals(steps, console)
     for step in steps:
@@ -247,7 +253,9 @@ def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> Non
             f"{counted(len(wanted), 'application')}: {counted(len(steps), 'change')} {done}"
         )
     if mode != "on":
-        console.warn(f"kvorum: {UNENFORCED[mode]}")
+        deferred.append(f"kvorum: {UNENFORCED[mode]}")
+    for warning in deferred:
+        console.warn(warning)
 
 
 def _read(file: str, console: Console) -> bytes:

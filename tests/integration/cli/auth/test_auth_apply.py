@@ -289,6 +289,15 @@ def test_a_short_age_limit_gets_a_warning(shared: OidcNode) -> None:
     assert "warning: application keeper: retention of 'a/'" in done.err
 
 
+def test_no_warning_precedes_a_json_error(shared: OidcNode) -> None:
+    def apply(retention: dict[str, dict[str, str]], code: int) -> str:
+        file = {"keeper": {"retention": retention}}
+        return shared.apply(file, "--dry-run", "-o", "json", name="json", code=code).err
+
+    assert "warning: application keeper" in apply({"a/": {"age": "6m"}}, 0)
+    assert json.loads(apply({"a/": {"age": "6m", "bytes": "900GiB"}}, 1))["kind"] == "full"
+
+
 def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:
     def apply(limits: dict[str, str] | None, *options: str) -> list[str]:
         retention = {} if limits is None else {"kept/": limits}
