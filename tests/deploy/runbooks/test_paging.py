@@ -316,7 +316,8 @@ def test_a_data_directory_is_lost(site: Site) -> None:
     leader, machine, _ = site.by_role()
     shutil.rmtree(machine.data)
     check(leader, "damaged-data", f"ISSUE {machine.name} .*data directory")
-    check(leader, "quarantined", f"{machine.name} .* not serving")
+    status = leader(runbook("quarantined", "Fix").command("kvorum status"), codes=UNHEALTHY)
+    assert re.search(f"{machine.name} .* not serving", status)
     password = site.workstation.directory / "users/root"
     rescue(machine, f"KVORUM_PASSWORD_FILE={password} {{}} {INDEX.command('--user')}")
     machine.systemctl("restart")
