@@ -93,6 +93,7 @@ def test_the_newest_segment_cut_at_every_byte_is_rejected(history: list[Batch]) 
         assert isinstance(outcome, CorruptLog)
 
 
+@pytest.mark.long  # In CI, the previous test cuts a log at every byte.
 @every_byte
 @given(histories())
 def test_a_last_copy_cut_at_every_byte(history: list[Batch]) -> None:
@@ -142,6 +143,7 @@ def test_one_bit_flipped_at_every_byte(history: list[Batch]) -> None:
                 assert content_of(outcome) == whole
 
 
+@pytest.mark.long  # In CI, the previous test flips a bit at every byte.
 @settings(every_byte, max_examples=4)
 @given(histories(max_batches=8))
 def test_a_released_log_flipped_at_every_byte(history: list[Batch]) -> None:

@@ -37,10 +37,14 @@ MUTANT_NAMES = (
 LONG_TESTS = (
     "tests/compat/released/test_mixed_quarantine.py::test_a_pod_waits_for_its_directory",
     "tests/compat/released/test_mixed_restore.py::test_a_bare_cluster_id_still_names_the_cluster",
+    "tests/compat/released/test_programs.py",
+    "tests/deploy/live/test_live.py::test_in_health_every_panel_has_data_and_no_alert_fires",
     "tests/deploy/runbooks/test_paging.py::test_a_majority_of_the_disks_is_lost",
     "tests/faults/file_errors/test_file_errors.py::test_every_fault[switch]",
+    "tests/faults/simulation/test_seeds.py",
     "tests/integration/cli/rollouts/test_restore_command.py",
     "tests/integration/client/test_guide.py",
+    "tests/integration/client/test_servers.py",
 )
 
 # The soak, chaos, upgrade and etcd steps also run whole clusters of the compiled package.
@@ -69,7 +73,7 @@ INSTALLS = Sample(f"ARGS=-k '{INSTALL_FILTER}'", "the server's wheel, and the cl
 KIND = Sample(f"ARGS={KIND_CHECK}", "installation, login, a restore and a lost machine, with Helm")
 LONG = Sample(
     f"ARGS={shlex.join(LONG_TESTS)}",
-    "some tests of mixed versions, runbooks, file errors, restores and the client's guide",
+    "some tests of releases, monitoring, file errors, simulator coverage, restores and the guides",
 )
 MUTANTS = Sample(f"MUTANTS={' '.join(MUTANT_NAMES)}", f"{len(MUTANT_NAMES)} of the mutants")
 SOAK = Sample("TIME=600", "10 of 60 minutes")

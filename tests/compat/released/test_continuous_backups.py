@@ -23,15 +23,19 @@ from tests.compat.released.kept import (
     read,
     unpack,
 )
-from tests.compat.released.tiers import in_tiers
 from tests.support.backup.following import await_revision, exported, following, offline
 from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.processes.ports import shipped_ports
+from tests.support.sampling import sampled
 
 WITH_A_BACKUP = (AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10, V_0_11)
+IN_CI = (AFTER_0_5, V_0_11)
+"""One release for each format of the backup."""
 
 
-@pytest.fixture(params=in_tiers(WITH_A_BACKUP, older=pytest.mark.long))
+@pytest.fixture(
+    params=sampled(WITH_A_BACKUP, IN_CI, others=pytest.mark.long), ids=lambda commit: commit.name
+)
 def commit(request: pytest.FixtureRequest) -> Path:
     found: Path = request.param
     return found

@@ -129,6 +129,7 @@ def test_todays_commands(node: NodeProcess) -> None:
     assert not differences(node)
 
 
+@pytest.mark.long  # CI runs the same script with today's node.
 def test_todays_commands_with_a_node_of_the_latest_release(
     node: NodeProcess, latest_release: Released
 ) -> None:

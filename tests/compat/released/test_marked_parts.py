@@ -47,6 +47,7 @@ def test_the_recorded_parts_cannot_be_exchanged(recorded, part):
     assert "does not belong" in offline("snapshot", "status", str(recorded), code=1).err
 
 
+@pytest.mark.long  # In CI, test_restore_origin.py alternates between two releases.
 @pytest.mark.timeout(300)
 def test_a_node_is_rolled_back_and_upgraded_again(unpacked, tmp_path):
     released = {"PYTHONPATH": str(unpacked(V_0_9).path)}

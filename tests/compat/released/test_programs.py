@@ -14,10 +14,14 @@ import pytest
 from tests.compat.released.kept import ACCEPTED, COMMITS, HERE, V_0_1, V_0_3, Released
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
+from tests.support.sampling import sampled
 
 PROGRAMS = [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))]
 LATEST_PROGRAMS = [file for file in PROGRAMS if file.parent == PROGRAMS[-1].parent]
 """The programs of the last release that added features."""
+SLOW = ("files_and_backups", "lost_writes", "change_review")
+"""Programs that start many commands. CI runs `command_line`, which starts the most."""
+IN_CI = [file for file in PROGRAMS if file.stem not in SLOW]
 
 
 @pytest.fixture
@@ -64,7 +68,9 @@ def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> No
     assert (ran.returncode, ran.stderr) == (0, ""), ran.stderr[-5000:]
 
 
-@pytest.mark.parametrize("program", PROGRAMS, ids=lambda file: file.stem)
+@pytest.mark.parametrize(
+    "program", sampled(PROGRAMS, IN_CI, others=pytest.mark.long), ids=lambda file: file.stem
+)
 def test_a_program_runs_with_todays_package(
     program: Path, node: NodeProcess, tmp_path: Path
 ) -> None:

@@ -3,9 +3,6 @@
 A test file passes ``pytest.mark.long`` itself, because its text decides which tiers collect it.
 """
 
-from collections.abc import Iterable
-from pathlib import Path
-
 import pytest
 
 from tests.compat.released.kept import AFTER_0_7, V_0_7, V_0_8, V_0_9
@@ -17,11 +14,3 @@ OLDER = (V_0_7.name, AFTER_0_7.name, V_0_8.name, V_0_9.name, "level-10")
 def marks_of(name: str, *, older: pytest.MarkDecorator) -> list[pytest.MarkDecorator]:
     """Return the marks of a slow test of the record with this name."""
     return [older] if name in OLDER else []
-
-
-def in_tiers(commits: Iterable[Path], *, older: pytest.MarkDecorator):
-    """Return the commits as the parameters of a slow test."""
-    return [
-        pytest.param(commit, id=commit.name, marks=marks_of(commit.name, older=older))
-        for commit in commits
-    ]

@@ -35,6 +35,7 @@ WELL_S = 36
 """Longer than any scaled window or ``for`` of the rules that are measured in minutes."""
 
 pytestmark = [
+    pytest.mark.long,  # In CI, promtool tests the rules, and test_tiles.py runs Prometheus.
     pytest.mark.asyncio(loop_scope="module"),
     pytest.mark.timeout(300),  # each wait has a limit of its own, and some are long
 ]
@@ -164,7 +165,6 @@ async def test_in_health_every_panel_has_data_and_no_alert_fires(
     await monitored.show_everything()
 
 
-@pytest.mark.long
 async def test_the_leader_is_killed(monitored: MonitoredCluster) -> None:
     await monitored.begin()
     await monitored.stay_healthy()  # Rules look back in time, even in the first test.
@@ -174,7 +174,6 @@ async def test_the_leader_is_killed(monitored: MonitoredCluster) -> None:
     await monitored.fire([MEMBER_DOWN])
 
 
-@pytest.mark.long
 async def test_the_majority_is_killed_and_comes_back(monitored: MonitoredCluster) -> None:
     await monitored.begin()
     monitored.nodes.kill(monitored.nodes.running[:2])

@@ -34,6 +34,7 @@ async def test_no_acknowledged_write_is_lost_in_each_scenario(
             await step(installation)
 
 
+@pytest.mark.long  # In CI, test_secured.py and test_rollout_process.py cover its parts.
 async def test_a_secured_release_is_upgraded_under_load(image: Image, rows: list[Row]) -> None:
     """Hooks, probes and clients use TLS, and the certificate and passwords are unchanged."""
     async with installed(image, rows, values=secured.VALUES) as installation:

@@ -23,11 +23,13 @@ from tests.deploy.rules.rule_file import (
     shown_from_the_start,
 )
 from tests.deploy.rules.silence import SCENARIOS
+from tests.support.sampling import sampled
 
 HERE = Path(__file__).parent
 SHOWN_ONCE_THERE_IS_A_CERTIFICATE = {"kvorum_certificate_reload_failures_total"}
 RULE_LIST = rules()
 TEST_FILES = sorted(HERE.glob("*.test.yaml"))
+HEALTHY_IN_CI = ("three busy nodes", "a cluster that is founded slowly", "an upgrade")
 
 
 def test_rules_pass_promtool_lint() -> None:
@@ -63,7 +65,7 @@ def test_every_alert_of_every_severity_is_tested() -> None:
     assert tested == {(rule.alert, rule.severity) for rule in RULE_LIST}
 
 
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", sampled(SCENARIOS, HEALTHY_IN_CI, others=pytest.mark.long))
 def test_nothing_fires_in_health(name: str, tmp_path: Path) -> None:
     scenario = SCENARIOS[name]
     test = {

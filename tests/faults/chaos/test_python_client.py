@@ -25,6 +25,7 @@ from tests.faults.chaos.client_scenario import PEER_LINKS, run
 from tests.faults.chaos.places import why_no_namespaces
 
 
+@pytest.mark.long  # In CI, test_recipe_faults.py and test_three_nodes.py give clients faults.
 @pytest.mark.timeout(240)  # Outcomes must age for 20 s, and several leases must expire.
 async def test_retries_and_recipes_keep_their_guarantees_under_faults() -> None:
     problems, counts = await run(seconds=0.0, seed=1, is_brief=True)

@@ -122,7 +122,9 @@ class VolumeCluster(ProcessCluster):
 
 
 @pytest.mark.provokes(DISK_FAILURE)
-@pytest.mark.parametrize(("size", "on_volume"), [(1, (1,)), (3, (1, 2))])
+@pytest.mark.parametrize(
+    ("size", "on_volume"), [pytest.param(1, (1,), marks=pytest.mark.long), (3, (1, 2))]
+)
 def test_acknowledged_writes_survive(
     size: int, on_volume: tuple[int, ...], volume: Volume, tmp_path: Path
 ) -> None:

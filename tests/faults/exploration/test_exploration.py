@@ -82,6 +82,7 @@ def test_a_change_committed_by_one_majority_only_is_detected(
     assert "decided by each majority" in result.violation, describe_violation(world, result)
 
 
+@pytest.mark.long  # It repeats a search without the reduction that makes it fast.
 def test_renaming_the_nodes_makes_no_difference() -> None:
     """Without symmetry reduction, the search reaches the same depth with more states."""
     bounds = Bounds(terms=1, ticks=1, entries=1, messages=2, crashes=0)

@@ -75,7 +75,11 @@ def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
         (disk_lies, "survives a crash|CorruptLog|UnreadableLog"),
         (reads_locally, "not linearizable|revision"),
         (forgets_requests, "executed|log says|outcome"),
-        (believes_old_rights, "not in the log|log says|without permission"),
+        pytest.param(
+            believes_old_rights,
+            "not in the log|log says|without permission",
+            marks=pytest.mark.long,
+        ),
     ],
 )
 def test_each_sabotage_is_detected(
@@ -122,7 +126,7 @@ def test_the_command_line_reports_a_failed_seed(
 
 
 def test_the_command_line_reports_totals(capsys: pytest.CaptureFixture[str]) -> None:
-    assert simulate.main(["--first=3", "--seeds=2", "--seconds=20", "--jobs=1"]) == 0
+    assert simulate.main(["--first=3", "--seeds=2", "--seconds=5", "--jobs=1"]) == 0
     first, *_, last = capsys.readouterr().out.splitlines()
     assert first == "seeds from 3 on"
     assert last.startswith("2 seeds, 0.0 virtual hours, ")

@@ -20,11 +20,19 @@ from kvorum.testing.sim_disk import USUAL_SYNC_S
 from kvorum.testing.sim_faults import Action, FaultOptions
 from kvorum.testing.sim_slowness import Slowness
 from kvorum.testing.simulation import Focus, run_seed
+from kvorum.testing.workloads.command_types import COMMAND_TYPES
 from tests.faults.simulation import reach
 from tests.support.compiled import skip_if_compiled
 
 
-@pytest.mark.timeout(900)  # It uses most of a minute of CPU time, at a low priority in CI.
+def test_the_fixed_seeds_pass_and_commit_every_command() -> None:
+    failures, committed = reach.run_seeds()
+    assert not failures, "\n".join(failures)
+    assert committed >= COMMAND_TYPES
+
+
+@pytest.mark.long  # Measuring the statements takes longer than running the seeds.
+@pytest.mark.timeout(900)
 def test_the_fixed_seeds_pass_and_reach_raft_mvcc_and_every_command() -> None:
     skip_if_compiled("kvorum.mvcc.apply")  # Compiled statements cannot be measured.
     # A new process, because this one has run the modules' top-level statements already.

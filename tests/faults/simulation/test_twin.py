@@ -19,9 +19,10 @@ from tests.faults.mutants.coordination import STATES
 from tests.faults.mutants.hunt import fails
 from tests.faults.mutants.mutant import Mutant
 from tests.faults.mutants.twin_kit import compare
+from tests.support.sampling import sampled
 
 
-@pytest.mark.parametrize("seed", range(1, 101))
+@pytest.mark.parametrize("seed", sampled(range(1, 101), range(1, 26), others=pytest.mark.long))
 def test_the_model_and_the_state_machine_agree(seed: int) -> None:
     compare(seed)
 

@@ -28,6 +28,8 @@ from tests.faults.soak.etcd_requests import (
 from tests.faults.soak.outages import abandon_writes
 from tests.faults.soak.rest_requests import Rest, repeat_rest
 
+pytestmark = pytest.mark.long  # `.ci/run` selects this file for the compiled build.
+
 IN_LIBRARIES = (
     "_get_class_mro_and_typevar_mappings",  # msgspec, when it inspects a type
     "_find_method_handler",  # grpcio, when a call starts on the peer port

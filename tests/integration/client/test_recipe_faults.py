@@ -197,7 +197,7 @@ async def test_nothing_is_lost_when_the_cluster_leader_is_killed(scenario: Scena
     await scenario.second.reported("permit")
 
 
-@pytest.mark.parametrize("fault", ["partition", "pause"])
+@pytest.mark.parametrize("fault", ["partition", pytest.param("pause", marks=pytest.mark.long)])
 async def test_another_worker_takes_over(scenario: Scenario, fault: str) -> None:
     await scenario.start(await scenario.link.endpoints(scenario.cluster), SHORT_TTL_S)
     first, second = scenario.first, scenario.second

@@ -184,7 +184,7 @@ def node(tmp_path: Path) -> Iterator[NodeProcess]:
         own.close()
 
 
-@pytest.mark.deploy
+@pytest.mark.long  # In CI, the tests below run gunicorn and the development servers.
 @pytest.mark.timeout(300)
 def test_the_servers_survive_a_reload_an_outage_and_sigterm(
     node: NodeProcess, tmp_path: Path

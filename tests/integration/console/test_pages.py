@@ -9,6 +9,7 @@ from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import hosts, requested
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import PodCluster
+from tests.support.sampling import sampled
 
 HOSTILE = "look/<img src=x onerror=alert(1)>"
 
@@ -28,6 +29,7 @@ PAGES = {
     "log": (("raft",), {"tab": "log"}, ("index", "latest")),
 }
 """The route, query and expected text of each page."""
+IN_CI = ("cluster", "key", "locks", "roles")
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -40,7 +42,7 @@ def _something_to_see(nodes: object) -> None:
 
 
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (390, True)])
-@pytest.mark.parametrize("name", PAGES)
+@pytest.mark.parametrize("name", sampled(PAGES, IN_CI, others=pytest.mark.long))
 def test_a_page_is_accessible(page: ConsolePage, name: str, width: int, is_dark: bool) -> None:
     place, query, texts = PAGES[name]
     # The Log tab shows the last 100 entries, and an active lease adds one per second.

@@ -11,6 +11,7 @@ from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import errors, requested
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
+from tests.support.sampling import sampled
 
 KEY = {"key": "shop/rate"}
 PAGES = {
@@ -24,6 +25,7 @@ PAGES = {
     "release": (("locks",), {}, ("Release…",)),
 }
 """The route and query of each page that shows a revision, and the buttons that lead to it."""
+IN_CI = ("key history", "rollback")
 
 # For each long number: whether it stays inside the elements around it, and off the next one.
 _FITS = r"""
@@ -84,7 +86,7 @@ def page(browser: Chrome, restored: NodeProcess) -> Iterator[ConsolePage]:
     assert errors(browser) == []
 
 
-@pytest.mark.parametrize("name", PAGES)
+@pytest.mark.parametrize("name", sampled(PAGES, IN_CI, others=pytest.mark.long))
 def test_a_long_revision_covers_nothing(page: ConsolePage, name: str) -> None:
     place, query, buttons = PAGES[name]
     page.open(*place, **query)

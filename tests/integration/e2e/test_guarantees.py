@@ -47,6 +47,7 @@ def assert_all_present(cluster: ShippedCluster, entries: Mapping[str, object]) -
         assert {key: found.get(key) for key in entries} == dict(entries), node
 
 
+@pytest.mark.long  # In CI, the tests below and the chaos tests kill leaders.
 @pytest.mark.timeout(400)  # a thousand requests, while nodes start
 def test_nothing_acknowledged_is_lost_while_leaders_are_killed(cluster: ShippedCluster) -> None:
     entries = configuration()

@@ -182,7 +182,11 @@ WITH_A_FIXTURE = """
 
 @pytest.mark.parametrize(
     ("options", "passed"),
-    [("test_a.py", 6), ("test_b.py test_a.py", 7), ("-pxdist -n2", 7)],
+    [
+        ("test_a.py", 6),
+        ("test_b.py test_a.py", 7),
+        pytest.param("-pxdist -n2", 7, marks=pytest.mark.long),
+    ],
 )
 def test_no_test_reaches_the_real_cluster(
     run_pytest: RunPytest, real: LocalCluster, tmp_path: Path, options: str, passed: int
@@ -198,7 +202,7 @@ def test_no_test_reaches_the_real_cluster(
     ("first_line", "options"),
     [
         ("", "-otestpaths=unit"),
-        ("", "--ignore=integration -pxdist -n1"),
+        pytest.param("", "--ignore=integration -pxdist -n1", marks=pytest.mark.long),
         ("import pytest; pytest.importorskip('a_missing_driver')", ""),
         pytest.param("import a_missing_driver", "unit", marks=pytest.mark.long),
         pytest.param("not Python at all", "unit", marks=pytest.mark.long),

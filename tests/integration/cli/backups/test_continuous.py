@@ -84,6 +84,7 @@ class Load:
         self._writer.result()
 
 
+@pytest.mark.long  # In CI, the tests below cover outages and restores separately.
 def test_a_deleted_prefix_is_restored_exactly_after_failures(
     tmp_path: Path, place: Path, bucket: TestBucket, identity: tuple[str, str]
 ) -> None:

@@ -65,6 +65,7 @@ def state(client: Client) -> list[tuple[str, bytes, str]]:
     return [(item.key, item.raw, item.content_type) for item in client.range(prefix=PREFIX)]
 
 
+@pytest.mark.long  # In CI, the simulator checks each revision's time and author.
 def test_times_and_users_outlast_compactions_restarts_and_a_replaced_node(
     cluster: ProcessCluster,
 ) -> None:

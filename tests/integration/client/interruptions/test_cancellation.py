@@ -20,8 +20,9 @@ NewApplication = Callable[[], Application]
 SILENCE_S = 2.5
 """Longer than the 2 s after which the client gives up waiting for a release."""
 
-TWICE_IN_CI = ("put", "watch", "lease", "lock", "started_mirror", "close")
-"""A request, a stream, and each kind of cleanup that a second interruption can cut short."""
+TWICE_IN_CI = ("put", "watch", "lease", "lock", "started_mirror")
+"""A request, a stream, and cleanups that a second interruption can cut short."""
+SILENT_IN_CI = (*TWICE_IN_CI, "close")
 WAIT_FOR_A_RELEASE = ("lease", "lock")
 
 
@@ -85,10 +86,15 @@ def timeout(kind: str) -> type[BaseException]:
     return asyncio.CancelledError if kind == "async" else TimeoutError
 
 
-@pytest.mark.parametrize("name", SCENARIOS)
-@pytest.mark.parametrize(
-    ("error_of", "silence_s"), [(timeout, 0), (ctrl_c, SILENCE_S)], ids=["healthy", "silent"]
-)
+def single_interruptions():
+    """Yield each scenario with a healthy node and with a silent one."""
+    for name in SCENARIOS:
+        yield pytest.param(name, timeout, 0, id=f"healthy-{name}")
+        marks = () if name in SILENT_IN_CI else pytest.mark.long
+        yield pytest.param(name, ctrl_c, SILENCE_S, id=f"silent-{name}", marks=marks)
+
+
+@pytest.mark.parametrize(("name", "error_of", "silence_s"), [*single_interruptions()])
 def test_one_interruption(
     *,
     kind: str,

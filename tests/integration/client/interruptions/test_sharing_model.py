@@ -229,7 +229,7 @@ class Model:
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(6), pytest.param(range(6, 60), marks=pytest.mark.long)], ids=("few", "many")
+    "seeds", [range(3), pytest.param(range(3, 60), marks=pytest.mark.long)], ids=("few", "many")
 )
 @pytest.mark.parametrize("name", SHARED)
 def test_no_former_holder_writes(

@@ -43,6 +43,7 @@ SLOWDOWNS: dict[str, Slowdown] = {
     "syncs of 2 s on all but one": slow_disks(2.0, 2.0, slice(1, None)),
     "round trips of 1 s": slow_network,
 }
+FIVE_NODES = pytest.param(5, marks=pytest.mark.long)
 
 
 async def elected(cluster: NodeCluster, within_s: float) -> NodeId:
@@ -73,7 +74,7 @@ async def use_every_node(cluster: NodeCluster, rounds: int = 1) -> None:
     await asyncio.gather(*(write_and_read(cluster, node, rounds) for node in cluster.running))
 
 
-@pytest.mark.parametrize("size", [1, 3, 5])
+@pytest.mark.parametrize("size", [1, 3, FIVE_NODES])
 @pytest.mark.parametrize("slowdown", SLOWDOWNS)
 @in_virtual_time
 async def test_a_cluster_that_is_slow_from_the_start_serves(slowdown: str, size: int) -> None:
@@ -84,7 +85,7 @@ async def test_a_cluster_that_is_slow_from_the_start_serves(slowdown: str, size:
         await use_every_node(cluster, rounds=3)
 
 
-@pytest.mark.parametrize("size", [3, 5])
+@pytest.mark.parametrize("size", [3, FIVE_NODES])
 @pytest.mark.parametrize("slowdown", SLOWDOWNS)
 @in_virtual_time
 async def test_a_cluster_that_becomes_slow_serves_and_fails_over(slowdown: str, size: int) -> None:
@@ -111,7 +112,7 @@ async def test_distant_followers_do_not_split_the_vote(seed: int) -> None:
 
 
 @pytest.mark.parametrize("nodes", [slice(None), slice(1, None), slice(2, None)], ids=str)
-@pytest.mark.parametrize("size", [3, 5])
+@pytest.mark.parametrize("size", [3, FIVE_NODES])
 @in_virtual_time
 async def test_an_election_succeeds_however_long_a_vote_takes(size: int, nodes: slice) -> None:
     async with default_cluster(size) as cluster:
