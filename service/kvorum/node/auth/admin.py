@@ -319,7 +319,9 @@ class AuthAdmin:
             )
             for user in users
         ]
-        if not is_new(self._context.machine):
+        machine = self._context.machine
+        # Another node may have created the users meanwhile, and then ``SetUp`` is rejected anyway.
+        if machine.users.is_untouched and not is_new(machine):
             await self._mark_in_use()
         await self.change(SetUp(tuple(added), roles, permissions))
 

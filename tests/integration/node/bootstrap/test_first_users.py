@@ -86,6 +86,36 @@ async def test_setting_up_users_in_a_used_but_empty_store_selects_optional_mode(
 
 
 @in_virtual_time
+async def test_a_node_that_is_late_with_the_initial_users_writes_no_key(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Another node creates them, and a client writes, while this one hashes the passwords."""
+    is_hashing, may_finish = asyncio.Event(), asyncio.Event()
+
+    async def hash_first_one_slowly(_: Passwords, _password: str) -> str:
+        if not is_hashing.is_set():
+            is_hashing.set()
+            await may_finish.wait()
+        return "hash"
+
+    monkeypatch.setattr(Passwords, "hash", hash_first_one_slowly)
+    async with cluster_of(3, begins_with_users=True) as cluster:
+        await cluster.leader()
+        late, first, _ = (cluster[node] for node in cluster.ids)
+        late_setup = asyncio.create_task(set_up_users(late.member.auth, lambda: USERS))
+        await is_hashing.wait()
+        await set_up_users(first.member.auth, lambda: USERS)
+        root = await first.member.auth.service_for(Caller(is_owner=True))
+        revision = (await root.put("first write", b"colour", b"1")).revision
+        await cluster.until(lambda: late.machine.revision == revision)
+
+        may_finish.set()
+        await late_setup
+
+        assert (late.machine.revision, len(late.machine.store)) == (revision, 1)
+
+
+@in_virtual_time
 async def test_an_older_member_does_not_block_readiness(hashed: list[str]) -> None:
     """A rolling upgrade proceeds to the next member only when this one is ready."""
     async with cluster_of(3, begins_with_users=True) as cluster:
