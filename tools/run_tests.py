@@ -44,17 +44,18 @@ FOLDER_TIERS = {
 }
 """The innermost folder decides."""
 
-# Each tuple is one job, longest first. A test belongs to the job with its innermost folder.
+# Each tuple is one job. Short ones come last, so that no core is idle at the end. A test belongs to
+# the job with its innermost folder.
 WAITING_JOBS = (
     # Both mount file systems and would see each other's.
     ("tests/faults/chaos", "tests/deploy/pods"),
     ("tests/integration/cli",),
     ("tests/integration/e2e", "tests/compat/released"),  # Both need the ports of 1.env to 5.env.
-    ("tests/deploy/live",),
-    ("tests/integration/console",),
-    ("tests/integration/app",),
-    ("tests/compat/etcd", "tests/faults/soak"),
     ("tests/integration",),
+    ("tests/integration/app",),
+    ("tests/integration/console",),
+    ("tests/compat/etcd", "tests/faults/soak"),
+    ("tests/deploy/live",),
     ("tests/unit/client",),
     ("tests/unit/client/coordination", "tests/integration/smoke"),
 )

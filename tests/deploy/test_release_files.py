@@ -104,6 +104,7 @@ def test_an_editable_install_takes_precedence_while_its_checkout_exists(
     assert imported().is_relative_to(tmp_path / "_kvorum_client")
 
 
+@pytest.mark.long  # In CI, test_client_alone.py checks what the client needs.
 def test_the_fixtures_need_only_the_client_and_a_separate_command(
     client_wheel: Path, tmp_path: Path
 ) -> None:

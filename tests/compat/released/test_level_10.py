@@ -65,6 +65,7 @@ def new_node(directory: Path) -> NodeProcess:
     return node
 
 
+@pytest.mark.long  # In CI, test_restore_origin.py runs the restore of 0.10.0.
 @pytest.mark.parametrize("old_release", [V_0_10], indirect=True)
 def test_the_tools_of_0_10_back_up_and_restore_a_cluster_with_retention(
     old_release: Released, tmp_path: Path

@@ -19,8 +19,8 @@ from tests.support.sampling import sampled
 PROGRAMS = [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))]
 LATEST_PROGRAMS = [file for file in PROGRAMS if file.parent == PROGRAMS[-1].parent]
 """The programs of the last release that added features."""
-SLOW = ("files_and_backups", "lost_writes", "change_review")
-"""Programs that start many commands. CI runs `command_line`, which starts the most."""
+SLOW = ("command_line", "files_and_backups", "lost_writes", "change_review")
+"""Programs that start many commands. In CI, test_exit_codes.py runs most commands."""
 IN_CI = [file for file in PROGRAMS if file.stem not in SLOW]
 
 

@@ -2,10 +2,13 @@
 
 import re
 
+import pytest
+
 from tests.deploy.runbooks.machines import Page, Site
 from tests.support.wait import eventually
 
 
+@pytest.mark.long  # In CI, the tests of rollouts change a real cluster's members.
 def test_a_node_is_moved_by_adding_one_and_removing_the_old(site: Site) -> None:
     adding, removing = (
         Page("how-to/manage-members", f"{verb} a node") for verb in ("Add", "Remove")

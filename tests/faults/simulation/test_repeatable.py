@@ -19,12 +19,13 @@ def trace_of(seed: int, hash_seed: str) -> bytes:
     return result.stdout
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", [pytest.param(SEEDS[0], marks=pytest.mark.long), SEEDS[1]])
 def test_one_seed_in_two_processes(seed: int) -> None:
     one, other = trace_of(seed, "1"), trace_of(seed, "4242")
     assert one == other
     assert one.count(b"\n") > 500
 
 
+@pytest.mark.long  # It needs the trace of the first seed.
 def test_another_seed_gives_another_trace() -> None:
     assert trace_of(SEEDS[0], "1") != trace_of(SEEDS[1], "1")

@@ -16,8 +16,18 @@ SEEDS = range(1, 21)
     [
         ("log-time-stops-for-slices", "abandoned leases", "the expiry of an abandoned lease"),
         ("timeouts-stop-for-slices", "blocked writes", "a response to a blocked write"),
-        ("few-renewals-per-commit", "renewals on a slow disk", "although it was being renewed"),
-        ("heartbeats-trusted-for-ever", "stale ages", "but lacked revision"),
+        pytest.param(
+            "few-renewals-per-commit",
+            "renewals on a slow disk",
+            "although it was being renewed",
+            marks=pytest.mark.long,
+        ),
+        pytest.param(
+            "heartbeats-trusted-for-ever",
+            "stale ages",
+            "but lacked revision",
+            marks=pytest.mark.long,
+        ),
         ("format-raise-not-awaited", "early requests", "rejected its first request"),
     ],
 )

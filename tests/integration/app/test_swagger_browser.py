@@ -109,6 +109,7 @@ def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_pa
     assert errors(browser) == []
 
 
+@pytest.mark.long  # In CI, the previous test uses the page.
 def test_every_operation_is_shown(browser: Chrome, node: NodeProcess) -> None:
     node.start()
     page = Page(browser, f"http://{node.environ['REST_ADDRESS']}")

@@ -133,6 +133,7 @@ def test_module_level_clients_use_the_test_nodes(run_pytest: RunPytest, tmp_path
     assert "6 passed" in run_pytest(PYTHONPATH=".")
 
 
+@pytest.mark.long  # In CI, test_servers.py runs the tests of the guide's application.
 def test_the_example_application(run_pytest: RunPytest) -> None:
     options = "-pno:cacheprovider", "-Wignore:Using `httpx` with `starlette.testclient`"
     assert "6 passed" in run_pytest(*options, cwd=Path(__file__).parents[3] / "examples")
@@ -184,7 +185,7 @@ WITH_A_FIXTURE = """
     ("options", "passed"),
     [
         ("test_a.py", 6),
-        ("test_b.py test_a.py", 7),
+        pytest.param("test_b.py test_a.py", 7, marks=pytest.mark.long),
         pytest.param("-pxdist -n2", 7, marks=pytest.mark.long),
     ],
 )
@@ -203,7 +204,9 @@ def test_no_test_reaches_the_real_cluster(
     [
         ("", "-otestpaths=unit"),
         pytest.param("", "--ignore=integration -pxdist -n1", marks=pytest.mark.long),
-        ("import pytest; pytest.importorskip('a_missing_driver')", ""),
+        pytest.param(
+            "import pytest; pytest.importorskip('a_missing_driver')", "", marks=pytest.mark.long
+        ),
         pytest.param("import a_missing_driver", "unit", marks=pytest.mark.long),
         pytest.param("not Python at all", "unit", marks=pytest.mark.long),
     ],

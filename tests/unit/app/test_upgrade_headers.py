@@ -46,7 +46,7 @@ async def stored(service: FakeService, *parts: bytes) -> bytes:
 
 @pytest.mark.system
 @pytest.mark.parametrize("offer", [*OFFERS, b"", b"X-Asked: \r\n"])
-@pytest.mark.parametrize("more", [b"", LONG, OFFERS[0]])
+@pytest.mark.parametrize("more", [b"", pytest.param(LONG, marks=pytest.mark.long), OFFERS[0]])
 @in_virtual_time
 async def test_the_body_is_stored_wherever_the_request_is_cut(offer: bytes, more: bytes) -> None:
     service, sent = FakeService(), write(offer, more)

@@ -51,7 +51,7 @@ def pyright() -> list[str]:
 
 
 @pytest.mark.deploy
-@pytest.mark.parametrize("checker", [mypy, pyright])
+@pytest.mark.parametrize("checker", [mypy, pytest.param(pyright, marks=pytest.mark.long)])
 def test_type_checkers_reject_exactly_the_wrong_uses(checker: object) -> None:
     lines = enumerate(USAGE.read_text().splitlines(), 1)
     wrong = {number for number, line in lines if line.endswith("# rejected")}

@@ -8,6 +8,7 @@ import pytest
 from tests.support.cli.command_line import CommandLine, ended
 from tests.support.net.tls_proxy import make_certificate, tls_proxy
 from tests.support.processes.nodes import NodeProcess
+from tests.support.sampling import sampled
 
 
 class TestGetPrefix:
@@ -106,14 +107,15 @@ def test_paths_that_the_shell_did_not_expand(
     assert (tmp_path / "a.jsonl").exists()
 
 
-@pytest.mark.parametrize(
-    "words",
-    [
-        *("import {}", "export {}", "txn {}", "put a --file {}", "cas a 1 --file {}"),
-        *("get a --token-file {}", "snapshot save {}", "snapshot status {}", "backup {}"),
-        *("wal-dump {}", "recover --data-dir {}", "certs {}", "check --disk {}"),
-    ],
+WITH_A_FILE = (
+    *("import {}", "export {}", "txn {}", "put a --file {}", "cas a 1 --file {}"),
+    *("get a --token-file {}", "snapshot save {}", "snapshot status {}", "backup {}"),
+    *("wal-dump {}", "recover --data-dir {}", "certs {}", "check --disk {}"),
 )
+IN_CI = ("import {}", "snapshot save {}", "recover --data-dir {}")
+
+
+@pytest.mark.parametrize("words", sampled(WITH_A_FILE, IN_CI, others=pytest.mark.long))
 def test_a_file_name_that_is_too_long(kvorum: CommandLine, tmp_path: Path, words: str) -> None:
     with kvorum.started(*words.format(tmp_path / ("x" * 300)).split()) as process:
         code, _, err = ended(process)

@@ -18,6 +18,7 @@ import pytest
 from tests.integration.client.interruptions.application import TTL_S, Application
 from tests.integration.client.interruptions.scenarios import RECIPES, SCENARIOS
 from tests.support.client.scripted import settled
+from tests.support.sampling import sampled
 
 MARK = "raised by the application"
 
@@ -33,7 +34,8 @@ ERRORS: dict[str, Callable[[], BaseException]] = {
     "BaseExceptionGroup": lambda: BaseExceptionGroup(MARK, [asyncio.CancelledError()]),
 }
 
-each_error = pytest.mark.parametrize("error", ERRORS)
+IN_CI = ("Exception", "CancelledError", "KeyboardInterrupt", "gevent.Timeout")
+each_error = pytest.mark.parametrize("error", sampled(ERRORS, IN_CI, others=pytest.mark.long))
 
 
 class Fault:

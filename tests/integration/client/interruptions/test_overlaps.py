@@ -200,8 +200,8 @@ SUBJECTS = (
     Watch,
     Range,
 )
-IN_CI = (Lock, Lease, Watch, Range)
-"""The other subjects are further kinds of locks, and recipes that use a lease or a watch."""
+IN_CI = (Lock, Watch, Range)
+"""The other subjects are leases, and further recipes that use a lease or a watch."""
 
 
 class Overlap:

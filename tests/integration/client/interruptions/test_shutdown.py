@@ -14,6 +14,7 @@ import pytest
 
 from tests.integration.client.interruptions.application import Application
 from tests.integration.client.interruptions.scenarios import SCENARIOS
+from tests.support.sampling import sampled
 
 pytestmark = pytest.mark.parametrize("kind", ["async"])
 
@@ -58,7 +59,11 @@ def reaches(app: Application, name: str, point: int, order: Callable[..., Any]) 
 
 
 # That scenario expects its lease to be renewed afterwards. The next test covers such a lock.
-@pytest.mark.parametrize("name", [name for name in SCENARIOS if name != "lock_with_a_lease"])
+NAMES = [name for name in SCENARIOS if name != "lock_with_a_lease"]
+IN_CI = ("put", "watch", "lease", "lock", "started_mirror", "close")
+
+
+@pytest.mark.parametrize("name", sampled(NAMES, IN_CI, others=pytest.mark.long))
 @pytest.mark.filterwarnings("ignore:coroutine 'connect_tcp.<locals>.try_connect' was never awaited")
 def test_all_tasks_are_cancelled(name: str, new_application: Callable[[], Application]) -> None:
     """anyio warns if its task that connects a stream is cancelled before it starts."""
