@@ -12,7 +12,7 @@ from tests.faults.file_errors.injector import Fault, Lasting
 from tests.faults.file_errors.trial import Sweep
 
 NAMED = {case.name: case for case in CASES}
-SAMPLE_SIZE = 10
+SAMPLE_SIZE = 20
 
 
 @pytest.fixture(scope="module")
