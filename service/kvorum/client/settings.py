@@ -50,8 +50,8 @@ class KvorumSettingsSource(InitSettingsSource):
     its value and retries, as in an outage. A ``cache_file`` also holds those keys.
 
     Model validators run once, on the complete settings. So do the validators of a field that
-    accepts its stored value. If a ``before`` validator raises on a number or boolean, that field is
-    validated again with the text.
+    accepts its stored value. If a ``before`` validator raises on a number or boolean, that whole
+    field, which may be a nested model, is validated again with the text.
     """
 
     def __init__(

@@ -119,7 +119,8 @@ class MirrorState(Generic[T]):
             raise copy(error)  # Raising the same one would extend its traceback each time.
         raise Unavailable(
             f"the keys below {self.prefix!r} have not been read yet, and the mirror has "
-            "neither a cache_file with their last values nor a default for every field"
+            "neither a cache_file with their last values nor a default for every field. "
+            "If its type reads a second prefix, it also needs those keys, or their cached values"
         )
 
     def feed(self, pulse: Pulse) -> WatchFeed:

@@ -24,7 +24,7 @@ from pydantic_core.core_schema import no_info_wrap_validator_function
 
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.field_matching import FieldPath
-from kvorum.client.typed_settings.type_checks import checks_of, has_trials
+from kvorum.client.typed_settings.type_checks import trials_of
 from kvorum.client.typed_settings.validation import give_validators_text, is_at, value_at
 
 
@@ -33,11 +33,12 @@ def offer_text(model: Any, prefix: str, values: dict[str, Any]) -> None:
     for subclass in model.__subclasses__():  # It may inherit a source that names its parent.
         if subclass.__pydantic_complete__:
             offer_text(subclass, prefix, values)
-    if not has_trials(model):
+    trials = trials_of(model)
+    if trials is None:
         return
     validator = model.__pydantic_validator__
     if not isinstance(validator, _Proxy):
-        validator = _Proxy(model, validator)
+        validator = _Proxy(model, validator, trials)
         model.__pydantic_validator__ = validator
     validator.offers.by_prefix[prefix] = values
 
@@ -53,9 +54,10 @@ class _Proxy:
     __pydantic_schema_validator__ = None
     """Hides that of a plugin's validator, which pydantic would reuse in place of the fallback."""
 
-    def __init__(self, model: Any, original: Any) -> None:
+    def __init__(self, model: Any, original: Any, trials: Callable[[Any], Any]) -> None:
         self._model = model
         self._original = original
+        self._trials = trials
         self.offers = _Offers()
 
     def __getattr__(self, name: str) -> Any:
@@ -78,10 +80,13 @@ class _Proxy:
     def _with_fallback(self) -> SchemaValidator:
         schema = dict(self._model.__pydantic_core_schema__)
         own = self._copy_to_own_schema(schema)
-        fields = own["schema"].get("fields")
-        if fields is not None:  # Otherwise a model validator decides what the fields get.
-            wrapped = {name: self._wrap_field(name, field) for name, field in fields.items()}
-            own["schema"] = own["schema"] | {"fields": wrapped}
+        inner = own
+        while "schema" in inner:  # Some of the model's validators lie around its fields.
+            inner["schema"] = dict(inner["schema"])
+            inner = inner["schema"]
+        if inner["type"] == "model-fields":  # A root model has none.
+            fields = inner["fields"].items()
+            inner["fields"] = {name: self._wrap_field(name, field) for name, field in fields}
         return SchemaValidator(schema, own.get("config"))
 
     def _copy_to_own_schema(self, schema: dict[str, Any]) -> dict[str, Any]:
@@ -120,13 +125,12 @@ class _Proxy:
 
     def _with_text(self, paths: list[FieldPath], value: object) -> object:
         """Return a field's value with the text of each stored number that a validator raises on."""
-        build = checks_of(self._model).field_validators
         for values in self.offers.by_prefix.values():
             for path in paths:
                 if is_at(values, path):
                     name = str(path[0])
                     texts = {name: deepcopy(values[name])}
-                    give_validators_text(texts, build)
+                    give_validators_text(texts, self._trials)
                     stored = exact_json.plain(value_at(values, path))
                     value = _replaced(value, stored, exact_json.plain(value_at(texts, path)))
         return value

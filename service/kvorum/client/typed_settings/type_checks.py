@@ -9,6 +9,7 @@ on a stored number or boolean and need its text. A source uses it once a field h
 far as it matches the real validation. Beyond that, the stored value is kept:
 
 - A model's ``before`` or ``wrap`` validator runs only once, so what its fields get is unknown.
+  The settings class's own fields are the exception, once the real validation has reached them.
 - The other fields are incomplete, so what a validator makes of them is unknown.
 - The handler of a ``wrap`` validator omits ``after`` validators, so its result is unknown.
 
@@ -22,7 +23,7 @@ from functools import lru_cache, partial
 from typing import Any
 
 from pydantic_core import SchemaValidator
-from pydantic_core.core_schema import with_default_schema
+from pydantic_core.core_schema import definitions_schema, with_default_schema
 
 from kvorum.client.typed_settings.validation import SourceChecks
 
@@ -47,9 +48,28 @@ def checks_of(model: Any) -> SourceChecks:
 
 
 @lru_cache(maxsize=256)
-def has_trials(model: Any) -> bool:
-    """Return whether a model has a field validator that could need text."""
-    return _contains_trial(_bare(dict(model.__pydantic_core_schema__), tries_fields=True))
+def trials_of(model: Any) -> Callable[[Any], Any] | None:
+    """Return the check of a model's field validators, or None if none of them could need text.
+
+    It is for values that the model's own validators have passed on to the fields.
+    """
+    schema = _bare(_without_own_validators(model.__pydantic_core_schema__), tries_fields=True)
+    return SchemaValidator(schema).validate_python if _contains_trial(schema) else None
+
+
+def _without_own_validators(schema: Mapping[str, Any]) -> Mapping[str, Any]:
+    definitions = schema.get("definitions", [])
+    by_ref = {definition["ref"]: definition for definition in definitions}
+    while schema["type"] != "model":
+        if schema["type"] == "definition-ref":
+            schema = by_ref[schema["schema_ref"]]
+        elif "schema" in schema:
+            schema = schema["schema"]
+        else:  # The class has replaced its schema, for example with a union.
+            return {"type": "any"}
+    own = {name: member for name, member in schema.items() if name != "ref"}
+    own["schema"] = _inside_validators(own["schema"])
+    return definitions_schema(own, definitions)
 
 
 def _contains_trial(part: object) -> bool:

@@ -24,7 +24,7 @@ from pydantic import (
     field_validator,
     model_validator,
 )
-from pydantic_core import PydanticUseDefault
+from pydantic_core import PydanticUseDefault, core_schema
 from pydantic_settings import BaseSettings
 
 from kvorum.bulk.readers import Entry
@@ -443,6 +443,35 @@ def test_a_class_that_needs_text_keeps_its_defaults_and_errors() -> None:
     with pytest.raises(ValidationError, match=r"1 validation error for .*\nworkers\n") as raised:
         from_source(Settings, stored(timeout="3", workers='"secret"'))
     assert "secret" not in str(raised.value)
+
+
+@pytest.mark.parametrize("mode", ["before", "wrap"])
+def test_a_validator_gets_text_below_a_model_validator(mode: Any) -> None:
+    calls = []
+
+    def before(data: Any) -> Any:
+        calls.append(dict(data))
+        return data
+
+    def around(data: Any, handler: Any) -> Any:
+        return handler(before(data))
+
+    class Settings(Timeouts, BaseSettings):
+        fallback: "Settings | None" = None  # It moves the class's schema into the definitions.
+        record = model_validator(mode=mode)(staticmethod(around if mode == "wrap" else before))
+
+    assert from_source(Settings, stored(read="3")).read == 3
+    assert calls == [{"read": 3}]
+
+
+def test_a_class_can_replace_its_schema() -> None:
+    class Settings(Timeouts, BaseSettings):
+        @classmethod
+        def __get_pydantic_core_schema__(cls, source: Any, handler: Any) -> Any:
+            own = handler(source)
+            return core_schema.json_or_python_schema(json_schema=own, python_schema=own)
+
+    assert from_source(Settings, stored(read='"3s"')).read == 3
 
 
 def test_model_validators_run_once_beside_a_validator_that_needs_text() -> None:
