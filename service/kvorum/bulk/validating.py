@@ -125,9 +125,9 @@ def validate(
 
 def _check_constructor(fields: Fields, kind: Any) -> None:
     """Raise ``ToolError`` for keys that only a mirror accepts, because it also tries their text."""
-    from kvorum.client.typed_settings.type_checks import checks_of  # noqa: PLC0415 - pydantic is optional
+    from kvorum.client.typed_settings.type_checks import type_check_of  # noqa: PLC0415 - pydantic is optional
 
-    if problems := fields.source_problems(kind, checks_of(kind)):
+    if problems := fields.source_problems(kind, type_check_of(kind)):
         subject = f"{kind.__name__}() would reject the settings below {fields.prefix}"
         raise ToolError(
             printable(f"{subject}: {summary(problems)}"),

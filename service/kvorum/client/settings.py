@@ -30,7 +30,7 @@ from kvorum.client.recipes import is_outage
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.fields import Cluster, Fields, Validation, current_validation
 from kvorum.client.typed_settings.text_fallback import offer_text
-from kvorum.client.typed_settings.type_checks import checks_of
+from kvorum.client.typed_settings.type_checks import type_check_of
 from kvorum.client.typed_settings.type_hints import fields_of, is_part_of
 from kvorum.client.typed_settings.validation import fitted_to_types
 
@@ -81,6 +81,8 @@ class KvorumSettingsSource(InitSettingsSource):
         # A mirror tries the text of its own keys itself.
         if validation_now is None or self._exact_values is not validation_now.arguments:
             offer_text(self.settings_cls, self._kvorum_prefix, self._exact_values)
+        elif validation_now.source_values is not None:
+            offer_text(self.settings_cls, self._kvorum_prefix, validation_now.source_values)
         return super().__call__()
 
 
@@ -95,7 +97,7 @@ class _Source(NamedTuple):
         values, conflicts = Fields(self.prefix, self._read(self.client)).matched(self.kind)
         for conflict in conflicts:
             _log.warning("below %r, %s", self.prefix, conflict.text)
-        return fitted_to_types(values, checks_of(self.kind))
+        return fitted_to_types(values, type_check_of(self.kind))
 
     def is_undecided(self, validation: Validation) -> bool:
         """Return whether the result depends on a later source for the validated prefix."""
@@ -114,7 +116,7 @@ class _Source(NamedTuple):
         if self._is_dispensable(validation):
             return {}
         values, _conflicts = self._fields_in(validation).matched(self.kind)
-        return fitted_to_types(values, checks_of(self.kind))
+        return fitted_to_types(values, type_check_of(self.kind))
 
     def _is_dispensable(self, validation: Validation) -> bool:
         """Return whether a cache file lacks this prefix, but has the whole value of every field."""

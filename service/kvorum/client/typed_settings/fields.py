@@ -1,7 +1,7 @@
 """The keys below a prefix as settings, for ``mirror`` and ``KvorumSettingsSource``. No I/O."""
 
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from types import MappingProxyType
@@ -14,10 +14,9 @@ from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.construction import build_settings
 from kvorum.client.typed_settings.field_matching import FieldPath, Matcher
 from kvorum.client.typed_settings.validation import (
-    SourceChecks,
-    as_arguments,
     drop_invalid,
     failures_as_given,
+    fitted_to_types,
     is_at,
     validate,
 )
@@ -85,6 +84,8 @@ class Validation:
     stand_in: StandIn | None = None
     arguments: dict[str, Any] = field(default_factory=dict)
     """The values from which ``kind`` is being built."""
+    source_values: dict[str, Any] | None = None
+    """If ``kind`` is built as outside a mirror, the values whose text its source falls back on."""
     has_source: bool = False
     """Whether ``kind`` has a source that reads ``arguments``."""
     has_own_source: bool = False
@@ -207,12 +208,12 @@ class Fields:
         values = matcher.match(self._nested(is_exact=True))
         return values, list(Wording(self.prefix, self._values, matcher).conflicts())
 
-    def source_problems(self, kind: Any, checks: SourceChecks) -> list[Remark]:
+    def source_problems(self, kind: Any, check_types: Callable[[Any], object]) -> list[Remark]:
         """Return what a class with a source rejects outside a mirror, where it has one attempt."""
         matcher = Matcher(kind, has_one_attempt=True)
-        arguments = as_arguments(matcher.match(self._nested(is_exact=True)), checks)
-        validation = Validation(self, kind)
-        failures = failures_as_given(arguments, validation.build)
+        values = fitted_to_types(matcher.match(self._nested(is_exact=True)), check_types)
+        validation = Validation(self, kind, source_values=values)
+        failures = failures_as_given(exact_json.plain(values), validation.build)
         if failures and validation.read_error is not None:
             raise validation.read_error
         if not validation.has_source:

@@ -25,8 +25,6 @@ from typing import Any
 from pydantic_core import SchemaValidator
 from pydantic_core.core_schema import definitions_schema, with_default_schema
 
-from kvorum.client.typed_settings.validation import SourceChecks
-
 _VALIDATORS = ("function-before", "function-after", "function-wrap", "function-plain")
 _NOT_NEEDED = ("metadata", "serialization", "computed_fields", "json_schema_input_schema")
 _CLASSES = ("model", "dataclass")
@@ -38,13 +36,10 @@ class _Instance:
 
 
 @lru_cache(maxsize=256)
-def checks_of(model: Any) -> SourceChecks:
-    """Return the checks for the values that a source passes to a model."""
-    schema = dict(model.__pydantic_core_schema__)
-    return SourceChecks(
-        types=SchemaValidator(_bare(schema, tries_fields=False)).validate_python,
-        field_validators=SchemaValidator(_bare(schema, tries_fields=True)).validate_python,
-    )
+def type_check_of(model: Any) -> Callable[[Any], Any]:
+    """Return the check of the types of the values that a source passes to a model."""
+    schema = _bare(dict(model.__pydantic_core_schema__), tries_fields=False)
+    return SchemaValidator(schema).validate_python
 
 
 @lru_cache(maxsize=256)

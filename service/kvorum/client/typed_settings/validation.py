@@ -66,14 +66,6 @@ class Failure(NamedTuple):
         return self.reason == _IS_MISSING
 
 
-class SourceChecks(NamedTuple):
-    """Functions that raise for the values of a source, which are only a part of the settings."""
-
-    types: _Build
-    field_validators: _Build
-    """It also runs the validators that get a field's stored number or boolean."""
-
-
 def validate(
     values: dict[str, Any], kind: Any, build: _Build, private_names: Iterable[str]
 ) -> tuple[Any, list[Failure]]:
@@ -106,15 +98,7 @@ def drop_invalid(values: dict[str, Any], optional: dict[FieldPath, Any]) -> None
                 del parent[path[-1]]
 
 
-def as_arguments(values: dict[str, Any], checks: SourceChecks) -> dict[str, Any]:
-    """Return what the fields of a ``BaseSettings`` class finally get from a source."""
-    texts = fitted_to_types(values, checks)
-    give_validators_text(texts, checks.field_validators)
-    arguments: dict[str, Any] = exact_json.plain(texts)
-    return arguments
-
-
-def fitted_to_types(values: dict[str, Any], checks: SourceChecks) -> dict[str, Any]:
+def fitted_to_types(values: dict[str, Any], check_types: _Build) -> dict[str, Any]:
     """Return matched values for a ``BaseSettings`` class, without running its validators.
 
     A value that the types reject becomes text, unless they reject that too: then only a validator
@@ -122,8 +106,8 @@ def fitted_to_types(values: dict[str, Any], checks: SourceChecks) -> dict[str, A
     validators split it.
     """
     texts = deepcopy(values)
-    _check_model(texts, checks.types)
-    for details in _pydantic_errors(_attempt(checks.types, texts)[1]):
+    _check_model(texts, check_types)
+    for details in _pydantic_errors(_attempt(check_types, texts)[1]):
         path = _pydantic_failure(details, texts).path
         if is_at(values, path) and details["type"] not in _COLLECTION_ERRORS:
             stored = value_at(values, path)
@@ -151,7 +135,7 @@ def give_validators_text(values: dict[str, Any], build: _Build) -> None:
 
 
 def failures_as_given(values: dict[str, Any], build: _Build) -> list[Failure]:
-    """Return the fields that a pydantic model rejects if no text is tried, without messages."""
+    """Return the fields that ``build`` rejects, without messages and without a retry as text."""
     return [failure._replace(message="") for failure in _model_failures(values, build)]
 
 

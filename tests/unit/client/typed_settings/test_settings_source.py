@@ -212,6 +212,26 @@ def test_an_import_rejects_a_number_that_only_a_mirror_would_retry_as_text() -> 
     assert validate(Plain, "app/", stored(timeout="5"), []) == []
 
 
+@pytest.mark.parametrize("mode", ["before", "wrap", "after"])
+@pytest.mark.parametrize("order", [("init", "app/"), ("app/",)])
+def test_an_import_accepts_a_number_that_the_constructor_retries_as_text(
+    mode: Any, order: tuple[str, ...]
+) -> None:
+    def unchanged(data: Any) -> Any:
+        return data
+
+    def around(data: Any, handler: Any) -> Any:
+        return handler(data)
+
+    class Settings(with_sources(Cluster(read="5"), *order), Timeouts):
+        check = model_validator(mode=mode)(staticmethod(around if mode == "wrap" else unchanged))
+
+    assert validate(Settings, "app/", stored(read="5"), []) == []
+    assert Settings().read == 5
+    with pytest.raises(ToolError, match="read is rejected"):
+        validate(Settings, "app/", stored(read="true"), [])
+
+
 # --- Outside a validation --------------------------------------------------------------------
 
 
