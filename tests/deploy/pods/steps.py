@@ -178,7 +178,9 @@ async def bad_upgrade(installation: Installation) -> None:
     last = len(installation.pods()) - 1
     old, before = installation.cluster.pod(last), installation.pids()
     async with installation.step("bad upgrade, rolled back") as step:
-        wrong = [{"name": "QUOTA_BYTES", "value": "much"}]
+        # The chart rejects an invalid literal, but it cannot check a reference.
+        pod_name = {"fieldRef": {"fieldPath": "metadata.name"}}
+        wrong = [{"name": "QUOTA_BYTES", "valueFrom": pod_name}]
         upgrade = asyncio.create_task(installation.upgrade(extraEnv=wrong))
 
         async def crashed() -> bool:
