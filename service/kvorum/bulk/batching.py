@@ -12,9 +12,13 @@ BATCH_BYTES_MAX = 512 << 10
 
 
 class Batch(NamedTuple):
-    """Entries with distinct keys. ``first`` is the zero-based position of the first in the file."""
+    """Entries with distinct keys, from the zero-based position ``first`` up to before ``end``.
+
+    The file may have invalid or skipped entries between them.
+    """
 
     first: int
+    end: int
     entries: tuple[Entry, ...]
     keys: frozenset[str]
 
@@ -29,19 +33,21 @@ def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Ba
     waiting: list[Entry] = []
     keys: set[str] = set()
     first = 0
+    end = 0
     size_bytes = 0
     for number, entry in entries:
         entry_bytes = encoded_bytes(entry)
         is_full = len(waiting) == count_max or size_bytes + entry_bytes > BATCH_BYTES_MAX
         if waiting and (is_full or entry.key in keys):
-            yield Batch(first, tuple(waiting), frozenset(keys))
+            yield Batch(first, end, tuple(waiting), frozenset(keys))
             waiting = []
             keys = set()
             size_bytes = 0
         if not waiting:
             first = number
+        end = number + 1
         waiting.append(entry)
         keys.add(entry.key)
         size_bytes += entry_bytes
     if waiting:
-        yield Batch(first, tuple(waiting), frozenset(keys))
+        yield Batch(first, end, tuple(waiting), frozenset(keys))

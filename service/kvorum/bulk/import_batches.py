@@ -1,14 +1,21 @@
 """Writing the batches of an import concurrently, and saving the position reached.
 
 An interrupted import leaves a state file next to its input. All entries before ``done`` are
-stored. Later batches may be too; writing them again changes only their revisions.
+stored. Later batches may be too; writing them again changes only their revisions. The saved counts
+cover exactly the entries before ``done``, because a resumed import counts all others.
+
+Ctrl-C can raise an exception anywhere in the calling thread. The position and its counts therefore
+change in one assignment, and the threads communicate only through ``SimpleQueue``. In
+``concurrent.futures``, that exception can leave a lock acquired, and the import never exits.
 """
 
 import time
 from collections.abc import Callable, Iterable
-from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
+from queue import SimpleQueue
+from threading import Thread
+from typing import NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -46,7 +53,26 @@ class Job(Struct, frozen=True, rename="camel"):
     cluster_id: str
 
 
-class ImportState(Struct, rename="camel"):
+class Counts(NamedTuple):
+    """The results of some entries. ``end`` is the position after the last of them."""
+
+    end: int = 0
+    imported: int = 0
+    deleted: int = 0
+    failed: int = 0
+    failures: tuple[Failure, ...] = ()
+
+    def plus(self, other: "Counts") -> "Counts":
+        return Counts(
+            max(self.end, other.end),
+            self.imported + other.imported,
+            self.deleted + other.deleted,
+            self.failed + other.failed,
+            self.failures + other.failures[: FAILURES_KEPT - len(self.failures)],
+        )
+
+
+class ImportState(Struct, frozen=True, rename="camel"):
     """The progress of an import: the first ``done`` entries have been processed."""
 
     job: Job
@@ -55,6 +81,17 @@ class ImportState(Struct, rename="camel"):
     failed: int = 0
     failures: list[Failure] = []
     deleted: int = 0
+
+    @property
+    def counts(self) -> Counts:
+        return Counts(self.done, self.imported, self.deleted, self.failed, tuple(self.failures))
+
+    def advanced(self, following: Counts) -> "ImportState":
+        """Return the state after further entries, which must start at ``done``."""
+        total = self.counts.plus(following)
+        return ImportState(
+            self.job, total.end, total.imported, total.failed, list(total.failures), total.deleted
+        )
 
 
 def job_of(path: Path, *, prefix: str, form: str, cluster_id: str) -> Job:
@@ -101,6 +138,21 @@ def save_state(path: Path, state: ImportState) -> None:
 SAVE_EVERY_S = 1.0
 
 
+@dataclass(eq=False)
+class _InFlight:
+    """An unfinished batch, with the counts that cannot be saved until it has finished."""
+
+    batch: Batch
+    deferred: Counts
+
+
+def _counts_of(batch: Batch, failures: list[Failure]) -> Counts:
+    rejected = {failure.key for failure in failures}
+    deleted = sum(entry.is_delete and entry.key not in rejected for entry in batch.entries)
+    imported = len(batch.entries) - len(failures) - deleted
+    return Counts(batch.end, imported, deleted, len(failures), tuple(failures))
+
+
 @dataclass
 class Importer:
     """A writer that sends batches concurrently and tracks their progress in ``state``.
@@ -116,60 +168,92 @@ class Importer:
     save: Callable[[ImportState], None]
 
     def __post_init__(self) -> None:
+        self.total = self.state.counts
+        """All results so far, including those beyond the position of ``state``."""
+        self._invalid = Counts()  # read since the last batch was sent
+        self._in_flight: list[_InFlight] = []  # in the file's order
         self._saved_s = time.monotonic()
-        self._in_flight: dict[Future[list[Failure]], Batch] = {}
-        self._submitted = self.state.done
+        # The queues hold only batches in flight, so ``parallel`` bounds them.
+        self._requests: SimpleQueue[_InFlight | None] = SimpleQueue()
+        self._results: SimpleQueue[tuple[_InFlight, list[Failure] | BaseException]] = SimpleQueue()
 
     def run(self, batches: Iterable[Batch], progress: Progress) -> None:
         """Write all batches. On any error, save ``state`` for a later resume and re-raise."""
-        pool = ThreadPoolExecutor(self.parallel, thread_name_prefix="import")
+        writers = []
         try:
+            for _ in range(self.parallel):
+                writer = Thread(target=self._write_batches, name="import", daemon=True)
+                writer.start()
+                writers.append(writer)
             for batch in batches:
                 while not self._can_send(batch):
-                    self._take_results(progress)
-                self._submitted = batch.first + len(batch.entries)
-                future = pool.submit(self._put, batch.entries)
-                self._in_flight[future] = batch
+                    self._take_result(progress)
+                self._send(batch)
             while self._in_flight:
-                self._take_results(progress)
+                self._take_result(progress)
         except BaseException:
             self.save(self.state)
             self.client.close()  # abandons in-flight requests
             raise
         finally:
-            pool.shutdown(cancel_futures=True)
+            for _ in range(self.parallel):
+                self._requests.put(None)
+            for writer in writers:
+                writer.join()
+
+    def add_invalid(self, position: int, failure: Failure) -> None:
+        """Count and report an invalid entry.
+
+        Each valid entry before it must have been sent, or be in the next batch.
+        """
+        counts = Counts(end=position + 1, failed=1, failures=(failure,))
+        self._invalid = self._invalid.plus(counts)
+        self._report(counts)
+
+    def _report(self, counts: Counts) -> None:
+        self.total = self.total.plus(counts)
+        for failure in counts.failures:
+            self.on_failure(failure)
 
     def _can_send(self, batch: Batch) -> bool:
         if len(self._in_flight) >= self.parallel:
             return False
-        return all(batch.keys.isdisjoint(other.keys) for other in self._in_flight.values())
+        return all(batch.keys.isdisjoint(other.batch.keys) for other in self._in_flight)
 
-    def _take_results(self, progress: Progress) -> None:
-        finished, _ = wait(self._in_flight, return_when=FIRST_COMPLETED)
-        for future in finished:
-            failures = future.result()
-            batch = self._in_flight.pop(future)
-            rejected = {failure.key for failure in failures}
-            deleted = sum(entry.is_delete and entry.key not in rejected for entry in batch.entries)
-            self.state.deleted += deleted
-            self.state.imported += len(batch.entries) - len(failures) - deleted
-            for failure in failures:
-                self.fail(failure)
+    def _send(self, batch: Batch) -> None:
+        sent = _InFlight(batch, deferred=self._invalid)
+        self._invalid = Counts()
+        self._in_flight.append(sent)
+        self._requests.put(sent)
+
+    def _take_result(self, progress: Progress) -> None:
+        sent, result = self._results.get()
+        if isinstance(result, BaseException):
+            raise result
+        counts = _counts_of(sent.batch, result)
+        self._report(counts)
         # Batches finish in any order. If the entries 0-99 and 200-299 are stored, and 100-199 are
-        # in flight, a resumed import must start at 100.
-        firsts = (batch.first for batch in self._in_flight.values())
-        self.state.done = min(firsts, default=self._submitted)
+        # in flight, a resumed import must start at 100, with the counts of 0-99.
+        finished = sent.deferred.plus(counts)
+        index = self._in_flight.index(sent)
+        if index == 0:
+            self.state = self.state.advanced(finished)
+        else:
+            previous = self._in_flight[index - 1]
+            previous.deferred = previous.deferred.plus(finished)
+        del self._in_flight[index]
         progress(self.state.done)
         if time.monotonic() - self._saved_s >= SAVE_EVERY_S:
             self.save(self.state)
             self._saved_s = time.monotonic()
 
-    def fail(self, failure: Failure) -> None:
-        """Count, record and report a failed entry."""
-        self.state.failed += 1
-        if self.state.failed <= FAILURES_KEPT:
-            self.state.failures.append(failure)
-        self.on_failure(failure)
+    def _write_batches(self) -> None:
+        """Run a writer thread until it receives None."""
+        while sent := self._requests.get():
+            try:
+                self._results.put((sent, self._put(sent.batch.entries)))
+            except BaseException as error:  # noqa: BLE001  # The calling thread raises it.
+                self._results.put((sent, error))
 
     def _put(self, entries: tuple[Entry, ...]) -> list[Failure]:
         """Write a batch and return its failures. A rejected batch is bisected to find them."""

@@ -312,17 +312,18 @@ class FileImport:
             with self._reporter.progress("importing", total) as on_progress:
                 importer.run(batches(self._remaining(importer), batch), on_progress)
         except (ClientError, KeyboardInterrupt):
-            self._reporter.warn(f"stopped; {self._resume_hint(state)}")
+            self._reporter.warn(f"stopped; {self._resume_hint(importer.total.imported)}")
             raise
         if not self._source.is_stream:
             self._remove_state()
+        counts = importer.total
         return ImportResult(
-            state.imported,
+            counts.imported,
             self._skipped,
-            state.failed,
-            state.failures,
-            deleted=state.deleted,
-            written=self._sent if state.imported or state.deleted else None,
+            counts.failed,
+            counts.failures,
+            deleted=counts.deleted,
+            written=self._sent if counts.imported or counts.deleted else None,
         )
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
@@ -335,7 +336,7 @@ class FileImport:
             if number < done:
                 continue
             if isinstance(entry, InvalidEntry):
-                importer.fail(Failure(entry.line, entry.reason))
+                importer.add_invalid(number, Failure(entry.line, entry.reason))
             else:
                 self._sent.add(entry.key)
                 yield number, entry
@@ -405,11 +406,11 @@ class FileImport:
             )
         self._has_warned_of_state_file = True
 
-    def _resume_hint(self, state: ImportState) -> str:
+    def _resume_hint(self, imported: int) -> str:
         if self._source.is_stream:
-            return f"{state.imported} keys were imported"
+            return f"{imported} keys were imported"
         if not self._saved_position:
-            return f"{state.imported} keys were imported; the same command starts over"
+            return f"{imported} keys were imported; the same command starts over"
         return f"the same command continues after the first {self._saved_position} entries"
 
     def _report_failure(self, failure: Failure) -> None:

@@ -50,7 +50,7 @@ class Preview:
                 row = (change.key, *_columns(change.old), *_columns(change.new))
                 self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?)", row)
             self._check_file()
-            on_progress(batch.first + len(batch.entries))
+            on_progress(batch.end)
 
     def __iter__(self) -> Iterator[KeyChange]:
         rows = self._database.execute("SELECT * FROM changes ORDER BY rowid")

@@ -257,7 +257,7 @@ def _entry(change: KeyChange) -> Entry:
 
 def _batched(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
     for batch in batches(enumerate(map(_entry, changes)), OPERATIONS_MAX):
-        yield changes[batch.first : batch.first + len(batch.entries)]
+        yield changes[batch.first : batch.end]
 
 
 def _rejected(change: KeyChange, reason: str) -> ToolError:
