@@ -179,15 +179,15 @@ class Importer:
 
     def run(self, batches: Iterable[Batch], progress: Progress) -> None:
         """Write all batches. On any error, save ``state`` for a later resume and re-raise."""
-        writers = []
+        writers: list[Thread] = []
         try:
-            for _ in range(self.parallel):
-                writer = Thread(target=self._write_batches, name="import", daemon=True)
-                writer.start()
-                writers.append(writer)
             for batch in batches:
                 while not self._can_send(batch):
                     self._take_result(progress)
+                if len(writers) == len(self._in_flight):  # No writer is known to be idle.
+                    writer = Thread(target=self._write_batches, name="import", daemon=True)
+                    writer.start()
+                    writers.append(writer)
                 self._send(batch)
             while self._in_flight:
                 self._take_result(progress)

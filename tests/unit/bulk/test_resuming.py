@@ -135,6 +135,15 @@ def test_the_list_of_failures_is_limited_across_runs(tmp_path):
     assert [failure.line for failure in result.failures] == list(range(2, FAILURES_KEPT + 2))
 
 
+def test_a_small_import_starts_only_the_threads_that_it_needs(path):
+    """Each thread reserves address space, which ``ulimit -v`` can limit."""
+    before = set(threading.enumerate())
+    started = set()
+    cluster = Cluster(lambda _keys: started.update(set(threading.enumerate()) - before))
+    run_import(path, cluster, batch=len(ENTRIES), parallel=64)
+    assert len(started) == 1
+
+
 def is_interrupted(path, cluster, *, call, parallel):
     """Import until the given call after the first batch, and return whether it was reached.
 
