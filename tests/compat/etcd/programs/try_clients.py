@@ -12,6 +12,9 @@ from tests.compat.etcd.programs.cluster import EtcdCluster
 from tests.compat.etcd.programs.environments import node_modules_with, python_with
 from tools.ensure_programs import ROOT
 
+# A first run installs each library within its test, and compiles the Go libraries too.
+pytestmark = pytest.mark.timeout(600)
+
 Action = Callable[[int], None]
 CLIENTS = Path(__file__).with_name("clients")
 PYTHON = {
