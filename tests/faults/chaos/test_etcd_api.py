@@ -26,7 +26,7 @@ from tests.faults.chaos.places import why_no_namespaces
 from tests.support.wait import eventually_async
 
 
-@pytest.mark.long  # CI has these faults with REST clients, and the etcd workloads in the simulator.
+@pytest.mark.long  # In CI, REST clients face kills and partitions, and etcd clients are simulated.
 @pytest.mark.parametrize("kind", [KvorumNodes, EtcdNodes])
 def test_history_is_correct_under_a_partition_a_pause_and_a_kill(kind) -> None:
     if problem := why_no_namespaces():
