@@ -9,24 +9,17 @@ from compileall import compile_dir
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kvorum.mvcc.format_level import (
-    BEGIN_LEVEL,
-    FIRST_LEVEL,
-    INCREMENT_LEVEL,
-    PROGRESS_LEVEL,
-    RETENTION_LEVEL,
-    USERS_LEVEL,
-)
+from kvorum.mvcc.format_level import FIRST_LEVEL, PROGRESS_LEVEL, RETENTION_LEVEL, USERS_LEVEL
 
 HERE = Path(__file__).parent
 V_0_1, V_0_3, V_0_4 = HERE / "0.1.0", HERE / "0.3.0", HERE / "0.4.0"
 V_0_5, AFTER_0_5 = HERE / "0.5.0", HERE / "after-0.5.0"
 V_0_6, V_0_7, AFTER_0_7 = HERE / "0.6.0", HERE / "0.7.0", HERE / "after-0.7.0"
 V_0_8, V_0_9, V_0_10 = HERE / "0.8.0", HERE / "0.9.0", HERE / "0.10.0"
-V_0_11 = HERE / "0.11.0"
+V_0_11, V_0_12 = HERE / "0.11.0", HERE / "0.12.0"
 COMMITS = (
     *(V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7),
-    *(V_0_8, V_0_9, V_0_10, V_0_11),
+    *(V_0_8, V_0_9, V_0_10, V_0_11, V_0_12),
 )
 """The oldest first."""
 COMMIT_OF = {
@@ -42,10 +35,13 @@ COMMIT_OF = {
     "0.9.0": "2939afab",
     "0.10.0": "6eb12323",
     "0.11.0": "74d653df",
+    "0.12.0": "bb435e41",
 }
 """The commit of each record, which also names its directory in the shared archives."""
-PEERS = (V_0_8, V_0_9, V_0_10, V_0_11)
+PEERS = (V_0_8, V_0_9, V_0_10, V_0_11, V_0_12)
 """The releases that can be in one cluster with this code."""
+PACKAGES = (V_0_1, V_0_3, AFTER_0_7, *PEERS)
+"""The commits whose package is still in ``programs.tar.xz``, the oldest first."""
 ACCEPTED = tomllib.loads((HERE / "accepted_differences.toml").read_text())
 """The results of recorded programs that differ on purpose."""
 
@@ -61,21 +57,17 @@ class Released(NamedTuple):
 
 
 Unpacker = Callable[[Path], Released]
-"""Returns the program of one of the ``COMMITS``."""
+"""Returns the program of one of the ``PACKAGES``."""
 
 LEVELS = {
     V_0_1.name: FIRST_LEVEL,
     V_0_3.name: USERS_LEVEL,
-    V_0_4.name: BEGIN_LEVEL,
-    V_0_5.name: BEGIN_LEVEL,
-    AFTER_0_5.name: INCREMENT_LEVEL,
-    V_0_6.name: PROGRESS_LEVEL,
-    V_0_7.name: PROGRESS_LEVEL,
     AFTER_0_7.name: PROGRESS_LEVEL,
     V_0_8.name: PROGRESS_LEVEL,
     V_0_9.name: PROGRESS_LEVEL,
     V_0_10.name: PROGRESS_LEVEL,
     V_0_11.name: RETENTION_LEVEL,
+    V_0_12.name: RETENTION_LEVEL,
 }
 
 

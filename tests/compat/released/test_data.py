@@ -41,6 +41,7 @@ MEMBERS = {
     "0.10.0": 1,
     "level-10": 1,
     "0.11.0": 1,
+    "0.12.0": 1,
 }
 """The number of data directories in each data set."""
 

@@ -17,6 +17,7 @@ from tests.compat.released.kept import (
     AFTER_0_5,
     COMMITS,
     HERE,
+    PACKAGES,
     V_0_1,
     V_0_3,
     V_0_5,
@@ -146,7 +147,9 @@ def test_the_latest_releases_commands_with_todays_node(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("old_release", COMMITS[:-1], ids=lambda commit: commit.name, indirect=True)
+@pytest.mark.parametrize(
+    "old_release", PACKAGES[:-1], ids=lambda commit: commit.name, indirect=True
+)
 def test_older_commands_with_todays_node(node: NodeProcess, old_release: Released) -> None:
     node.start()
     assert differences(node, old_release) == KNOWN_BREAKS.get(old_release.path.name, {})

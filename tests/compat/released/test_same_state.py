@@ -40,11 +40,11 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import prefix_range
 from tests.compat.released import state_hashes
-from tests.compat.released.kept import COMMITS, Unpacker
+from tests.compat.released.kept import PACKAGES, Unpacker
 from tests.faults.mutants import twin_kit
 from tests.support.sampling import sampled
 
-IN_CI = (COMMITS[0], *COMMITS[-2:])
+IN_CI = (PACKAGES[0], *PACKAGES[-2:])
 """The first release and the last two."""
 LOGS, ENTRIES = 60, 60
 KEYS = (b"a", b"b")
@@ -62,7 +62,7 @@ TEXTS = (
 
 
 @pytest.mark.parametrize(
-    "commit", sampled(COMMITS, IN_CI, others=pytest.mark.long), ids=lambda commit: commit.name
+    "commit", sampled(PACKAGES, IN_CI, others=pytest.mark.long), ids=lambda commit: commit.name
 )
 def test_a_log_gives_the_same_state_hashes_as_in_each_release(
     commit: Path, unpacked: Unpacker

@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.cli.stdio import Exit
 from tests.compat.released.answers import all_keys, ask
-from tests.compat.released.kept import AFTER_0_7, COMMITS, PEERS, V_0_6, Released
+from tests.compat.released.kept import AFTER_0_7, PACKAGES, PEERS, Released
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import PodCluster
 from tests.support.processes.restore_in_place import Release, save_backup
@@ -61,13 +61,13 @@ def await_rejection(pods: PodCluster, upgraded: int, old: int) -> None:
     )
 
 
-@releases(*COMMITS)
+@releases(*PACKAGES)
 def test_status_shows_a_cluster_of_any_release(pods: PodCluster) -> None:
     status = CommandLine(pods.endpoints(PODS))
     eventually("status exits with 0", lambda: status("status", code=None).code == Exit.DONE)
 
 
-@releases(*(commit for commit in COMMITS if commit not in PEERS), in_ci=AFTER_0_7)
+@releases(*(commit for commit in PACKAGES if commit not in PEERS), in_ci=AFTER_0_7)
 def test_a_rolling_upgrade_stalls_and_one_with_all_nodes_stopped_works(
     pods: PodCluster, old_release: Released, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -105,7 +105,7 @@ def test_a_rolling_upgrade_stalls_and_one_with_all_nodes_stopped_works(
         assert all_keys(pods[number]).keys() == {"before", "stalled", "after"}
 
 
-@releases(V_0_6, AFTER_0_7)
+@releases(AFTER_0_7)
 def test_upgraded_pods_without_their_volumes_change_nothing(
     pods: PodCluster, old_release: Released, tmp_path: Path
 ) -> None:
@@ -130,7 +130,7 @@ def test_upgraded_pods_without_their_volumes_change_nothing(
     assert (all_keys(pods[2]).keys(), members(pods)) == ({"before"}, founders)
 
 
-@releases(V_0_6, AFTER_0_7)
+@releases(AFTER_0_7)
 def test_a_restore_job_leaves_an_old_pod_alone(old_release: Released, tmp_path: Path) -> None:
     with PodCluster(tmp_path, 1) as cluster:
         release = Release(cluster, tmp_path, 1)
