@@ -21,7 +21,7 @@ from kvorum.cli.keys.values import (
     warn_of_file,
 )
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.output import as_fields, json_block, printable, value_text
+from kvorum.cli.output import as_fields, json_block, printable, shortened, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.stdio import Console, Exit
@@ -39,7 +39,8 @@ from kvorum.util.text import json_text
 # The parser converts the syntax described in `kvorum txn --help` to the body of `POST /txn`. A key
 # or ID is a word without spaces, or a JSON string. A value is the rest of the line: JSON if it is
 # valid, otherwise a string. JSON followed by more text, and a compared string followed by a comment
-# or another condition, are rejected, because they would silently become one string.
+# or another condition, are rejected, because they would silently become one string. Any other
+# quotes are part of the text, which gets a warning if they seem to be meant as delimiters.
 
 Fields = dict[str, Any]
 
@@ -61,6 +62,8 @@ _CONDITION = (
     rf"\sand\s+(?:(?:{'|'.join(_TARGETS)})\s+)?{_A_WORD}\s+(?:(?:!=|[=<>])\s|exists$|missing$)"
 )
 _MORE_THAN_TEXT = re.compile(f"{_NOTE}|{_CONDITION}")
+_QUOTES = tuple("\"'`\u2018\u2019\u201c\u201d\u201e")
+"""The quotes of JSON and shells, and those that word processors substitute for them."""
 
 
 class TxnSyntaxError(ValueError):
@@ -74,6 +77,7 @@ class _Line:
         self.warn = warn
         self.rest = text.strip()
         self.value_text = ""
+        self.misquoted: list[str] = []  # The words and values whose quotes are taken as text.
 
     def word(self, what: str) -> str:
         """Consume the next word or JSON string. ``what`` names it in the error if it is missing."""
@@ -82,7 +86,11 @@ class _Line:
             raise ValueError(f"{what} is missing")
         self.rest = self.rest[found.end() :]
         word = found[1]
-        return str(json.loads(word)) if word.startswith('"') else word
+        if word.startswith('"'):
+            return str(json.loads(word))
+        if word.startswith(_QUOTES) or word.endswith(_QUOTES):
+            self.misquoted.append(word)
+        return word
 
     def options(self, **known: Callable[[str], Any]) -> Fields:
         """Consume the line's leading ``--name value`` options, and return their parsed values.
@@ -116,6 +124,8 @@ class _Line:
                 "unexpected text after the value; quote a value with spaces as a JSON string"
             )
         self.value_text, self.rest = self.rest, ""
+        if _has_stray_quotes(self.value_text):
+            self.misquoted.append(self.value_text)
         return Raw(lenient(self.value_text))
 
     def end(self) -> None:
@@ -127,6 +137,23 @@ def _is_json(text: str) -> bool:
     with suppress(ValueError):
         return bool(json_text(text))
     return False
+
+
+def _has_stray_quotes(value: str) -> bool:
+    """Return whether a value that is not JSON starts with a quote, or leaves a double quote open.
+
+    A single quote elsewhere is usually an apostrophe.
+    """
+    is_unclosed = value.replace('\\"', "").count('"') % 2 == 1
+    return (value.startswith(_QUOTES) or is_unclosed) and not _is_json(value)
+
+
+def _quote_warning(number: int, text: str) -> str:
+    return (
+        f"kvorum: line {number}: the quotes in {shortened(printable(text), 80)} are part of the "
+        "text, because it is not a valid JSON string; to quote a key or a value, write it as one, "
+        'such as "a b"'
+    )
 
 
 def _starts_with_json(text: str) -> bool:
@@ -145,6 +172,7 @@ def parse_txn(text: str, warn: Callable[[str], None] = lambda _: None) -> Fields
     """Parse the line-based syntax into a `POST /txn` body. Raises :class:`TxnSyntaxError`."""
     txn: Fields = {"compare": [], "then": [], "else": []}
     branch = "then"
+    quote_warnings: list[str] = []
     for number, written in enumerate(StringIO(text, newline=None), 1):
         line = _Line(written, warn)
         if not line.rest or line.rest.startswith("#"):
@@ -155,10 +183,13 @@ def parse_txn(text: str, warn: Callable[[str], None] = lambda _: None) -> Fields
         except (ValueError, ArgumentTypeError) as error:
             raise TxnSyntaxError(f"line {number}: {error}") from error
         warn_of_file(line.value_text, "double quotes", warn)
+        quote_warnings += (_quote_warning(number, text) for text in line.misquoted)
     if not txn["compare"] and not txn["then"]:
         raise TxnSyntaxError("the transaction is empty; see `kvorum txn --help` for the syntax")
     if txn["else"] and not txn["compare"]:
         raise TxnSyntaxError("`else` without an `if`")
+    for warning in quote_warnings:  # They come last, so that a JSON error is alone on stderr.
+        warn(warning)
     return txn
 
 

@@ -112,8 +112,8 @@ If a condition is false, the `else` branch runs and the exit code is 4. `get` re
 before the transaction's writes.
 
 VALUE is the rest of the line, as JSON or plain text. Use a JSON string for a key that contains
-spaces, and for values such as "5 apples" or "a # b". Put each comment (`# ...`) and each further
-condition (`and KEY = VALUE`) on its own line.
+spaces, and for values such as "5 apples" or "a # b". Single quotes are part of the text. Put each
+comment (`# ...`) and each further condition (`and KEY = VALUE`) on its own line.
 
 examples:
   printf 'if account/a = 50\\nput account/a 20\\nput account/b 30\\n' | kvorum txn

@@ -169,3 +169,52 @@ def test_syntax_errors_name_their_line(text: str, words: str) -> None:
     with pytest.raises(TxnSyntaxError) as caught:
         parse_txn(text)
     assert words in str(caught.value)
+
+
+def warnings_of(text: str) -> list[str]:
+    warnings: list[str] = []
+    parse_txn(text, warnings.append)
+    return warnings
+
+
+@pytest.mark.parametrize(
+    ("line", "text"),
+    [
+        ("if 'job/owner' missing", "'job/owner'"),
+        ("if version 'a' = 1", "'a'"),
+        ("if lease a = '7'", "'7'"),
+        ("if a = 'first'", "'first'"),
+        ('if a != "first', '"first'),
+        ('put a "two words --ttl 5s', '"two words'),
+        ('put a {"name": "ann}', '{"name": "ann}'),
+        (r'put a "ends with \"', r'"ends with \"'),
+        (r'put a "C:\data"', r'"C:\data"'),
+        ("put a 'open", "'open"),
+        ("put 'a b' 1", "'a"),
+        ("delete --prefix 'jobs/'", "'jobs/'"),
+        ('get a"', 'a"'),
+        ("get \u201ca\u201d", "\u201ca\u201d"),
+    ],
+)
+def test_quotes_that_are_taken_as_text_get_a_warning(line: str, text: str) -> None:
+    [warning] = warnings_of(f"# a comment's quote\n{line}")
+    assert f"line 2: the quotes in {text} are part of the text" in warning
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'if "job/owner" missing',
+        """put "'a'" "'b'" """,
+        r'put a "5\" nails"',
+        "put o'brien it's the users'",
+        'put a say "hello" twice',
+        'put a {"size": "5\\\\"}',
+    ],
+)
+def test_json_strings_and_apostrophes_get_no_warning(line: str) -> None:
+    assert warnings_of(line) == []
+
+
+def test_a_warning_does_not_change_the_transaction() -> None:
+    assert then("put 'a' \"b") == {"put": {"key": "'a'", "value": '"b'}}
