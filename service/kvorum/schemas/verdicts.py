@@ -42,12 +42,15 @@ class Remark(Struct, frozen=True):
         return Remark(printable(self.key), text)
 
 
-class StoredVerdict(Struct, frozen=True, rename="camel"):
+class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The value of a verdict's key.
 
     The settings are unchanged since ``revision`` if none is newer and there are ``key_count``.
     ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
     newest copy that was complete after this write. Release 0.10 wrote no field that has a default.
+
+    ``rejected_revisions`` are the first revisions after ``valid_revision`` that a worker has
+    rejected, in order. Any other may have been valid. Releases up to 0.12 record none.
     """
 
     revision: int
@@ -61,6 +64,7 @@ class StoredVerdict(Struct, frozen=True, rename="camel"):
     digest: int = 0
     copy_revision: int = 0
     copy_digest: int = 0
+    rejected_revisions: list[int] = []
 
 
 class KeptChange(Struct, frozen=True):

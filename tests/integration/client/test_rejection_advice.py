@@ -162,6 +162,25 @@ def test_a_worker_that_started_after_the_accident_gets_the_same_advice(shop: Sho
         assert shop.follow(shop.status()) == BEFORE
 
 
+def test_a_valid_write_that_no_worker_saw_is_not_undone(shop: Shop) -> None:
+    shop.mirror.stop()
+    deployed = [txn.put(f"{shop.folder}password", "rotated"), txn.put(f"{shop.folder}rate", 6)]
+    revision = shop.client.batch(deployed).revision
+    shop.client.put(f"{shop.folder}rate", "x")
+    with shop.client.mirror(shop.folder, type=Settings, application=("shop", "v1")):
+        for advice in (shop.status(), shop.put("rate", "y")):
+            [command] = re.findall(r"kvorum (.*)", advice)
+            assert command.startswith("history ")
+            assert f"\n{revision} " in shop.cli(*shlex.split(command)).out
+
+
+def test_a_rejected_write_is_undone_after_a_failed_fix_and_a_restart(shop: Shop) -> None:
+    shop.transact({f"{shop.folder}rate": "x", f"{shop.folder}maintenance": False})
+    shop.mirror.stop()
+    with shop.client.mirror(shop.folder, type=Settings, application=("shop", "v1")) as shop.mirror:
+        assert shop.follow(shop.put("rate", "y")) == BEFORE
+
+
 def test_more_keys_than_one_transaction_takes_are_restored_in_batches(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from msgspec import Struct
 
 from kvorum.cli.keys.change_set import LISTED_MAX
-from kvorum.cli.shell_commands import rollback_command
+from kvorum.cli.shell_commands import command_line, option, rollback_command
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Query
@@ -117,7 +117,7 @@ def _rejection_notes(verdict: Verdict, name: str, arguments: Namespace) -> list[
     remedy = _remedy(verdict, None)
     command = _command(remedy, verdict.valid_revision, arguments)
     if command is None:
-        return [note]
+        return [". ".join([note, *_history_advice(verdict, arguments)])]
     advice = f"{note}. {_purpose(remedy)}: {command}"
     if not remedy.kept:
         return [advice]
@@ -194,6 +194,7 @@ def _describe_rejection(
     remedy = _remedy(verdict, write if is_cause else None)
     command = _command(remedy, valid, arguments)
     if command is None:
+        yield from _history_advice(verdict, arguments)
         return
     if remedy.kept:
         yield f"warning: {_kept_changes(remedy, name)}"
@@ -237,6 +238,14 @@ def _command(remedy: Remedy, revision: int, arguments: Namespace) -> str | None:
     if not commands or None in commands:
         return None
     return " && ".join(filter(None, commands))
+
+
+def _history_advice(verdict: Verdict, arguments: Namespace) -> list[str]:
+    """Point to the history if the rejected keys had valid values, but no rollback is safe."""
+    if verdict.remedy is None or not verdict.rollback_keys or "\0" in verdict.prefix:
+        return []
+    command = command_line(arguments, "history", *option("--prefix", verdict.prefix))
+    return [f"No rollback is known to be safe. To find the earlier values: {command}"]
 
 
 def _purpose(remedy: Remedy) -> str:

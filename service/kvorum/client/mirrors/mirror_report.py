@@ -17,6 +17,8 @@ from kvorum.schemas.verdicts import Remark, StoredVerdict
 VERDICT_BYTES_MAX = 16 << 10
 FIX_KEYS_MAX = 20
 """Each key of a fix takes a command of its own."""
+REJECTED_REVISIONS_MAX = 100
+"""Later ones are not recorded, so they count as revisions that no worker saw."""
 
 
 class ValidationReport(NamedTuple):
@@ -36,7 +38,13 @@ def version_of(verdict: StoredVerdict) -> Version:
 
 
 def report_of(
-    kind: Any, keys: SavedKeys, checked: Checked, valid: SavedKeys | None, valid_revision: int
+    kind: Any,
+    keys: SavedKeys,
+    checked: Checked,
+    valid: SavedKeys | None,
+    valid_revision: int,
+    *,
+    previous: ValidationReport | None,
 ) -> ValidationReport:
     """Report on ``keys``. The keys ``valid`` were last the stored ones at ``valid_revision``."""
     version = Version.of(keys)
@@ -56,11 +64,24 @@ def report_of(
         warnings=warnings,
         rollback_keys=fix,
         digest=version.digest,
+        rejected_revisions=[keys.revision] if checked.problems else [],
     )
+    if previous is not None:
+        verdict = with_rejections_of(previous.verdict, verdict)
     verdict = bounded(verdict, keys.prefix, VERDICT_BYTES_MAX)
     if valid is None:
         return ValidationReport(verdict, None, None)
     return ValidationReport(verdict, valid, version if valid is keys else Version.of(valid))
+
+
+def with_rejections_of(earlier: StoredVerdict, verdict: StoredVerdict) -> StoredVerdict:
+    """Add the revisions that an earlier verdict lists as rejected, unless a valid one followed."""
+    revisions = [
+        revision
+        for revision in sorted({*earlier.rejected_revisions, *verdict.rejected_revisions})
+        if verdict.valid_revision < revision <= verdict.revision
+    ]
+    return replace(verdict, rejected_revisions=revisions[:REJECTED_REVISIONS_MAX])
 
 
 # --- The fix ---------------------------------------------------------------------------------
@@ -159,7 +180,8 @@ def bounded(verdict: StoredVerdict, prefix: str, bytes_max: int) -> StoredVerdic
     """Return a verdict with as many remarks as fit into ``bytes_max``, and count the others.
 
     The fix comes first if it takes at most half of the space, then problems, and then warnings. A
-    rejection always keeps a problem, because that is what makes it a rejection.
+    rejection always keeps a problem, because that is what makes it a rejection. The rejected
+    revisions are dropped if the cluster allows less than the usual size.
     """
     has_room = _size_bytes(verdict.rollback_keys) <= bytes_max // 2
     # Measure the verdict without remarks, and with the largest counts that it can have.
@@ -168,6 +190,7 @@ def bounded(verdict: StoredVerdict, prefix: str, bytes_max: int) -> StoredVerdic
         problems=[],
         warnings=[],
         rollback_keys=verdict.rollback_keys if has_room else [],
+        rejected_revisions=verdict.rejected_revisions if bytes_max >= VERDICT_BYTES_MAX else [],
         omitted_problems=verdict.omitted_problems + len(verdict.problems),
         omitted_warnings=verdict.omitted_warnings + len(verdict.warnings),
     )

@@ -8,6 +8,11 @@ The history shows which writes made the keys differ from that revision. If one w
 rejection, and later ones changed only rejected keys, the remedy undoes them all. Any other change
 may be a valid one that must stay, such as a new password. The remedy is then the rejected keys
 alone, which a worker has validated, and it lists the other changes that the workers will take.
+
+A write that no worker saw may have been valid, although it changed a key that is rejected now. So a
+write is blamed only if a rejected value is its own, or if a worker rejected its revision. A
+rollback passes over every value that a key has had since the valid revision. If one of those is
+from a write that is not blamed, there is no remedy: it could be the password that is in force.
 """
 
 import asyncio
@@ -59,35 +64,54 @@ class Difference(NamedTuple):
         return KeptChange(self.name, "deleted" if self.stored is None else "changed")
 
 
+class Rejected(NamedTuple):
+    """What the workers have recorded about a rejection."""
+
+    keys: Sequence[str]
+    """The rejected keys, if rolling back just those makes the settings valid."""
+    revisions: Sequence[int]
+    """The revisions since the valid one that a worker has rejected, in order."""
+
+
 # --- The decision ----------------------------------------------------------------------------
 
 
 def choose_remedy(
     prefix: str,
     differences: Sequence[Difference],
-    rejected: list[str],
+    rejected: Rejected,
     may_read: Callable[[KeyRange], bool],
 ) -> Remedy:
-    """Return the remedy for a caller. ``rejected`` is the fix that a worker found, if any."""
+    """Return the remedy for a caller, which is empty if no rollback is safe."""
     if not all(may_read(single_key(difference.key)) for difference in differences):
         return Remedy()  # It would restore, or have to name, a key that the caller may not read.
+    invalid = [difference for difference in differences if difference.name in rejected.keys]
+    culprits = {max(difference.revisions, default=0) for difference in invalid}
+    blamed = culprits.union(rejected.revisions)
+    if not all(blamed.issuperset(difference.revisions) for difference in invalid):
+        return Remedy()
     remedy = None
-    if _is_all_accident(differences, rejected):
-        remedy = _undo(prefix, differences, rejected, may_read)
-    if remedy is None and rejected:
-        kept = [change.as_kept() for change in differences if change.name not in rejected]
-        remedy = Remedy(keys=rejected, key_count=len(rejected), kept=kept)
+    # Only the first revision that was rejected can be a cause. The later ones inherit its fault.
+    if _is_all_accident(differences, rejected.keys, culprits.union(rejected.revisions[:1])):
+        remedy = _undo(prefix, differences, rejected.keys, may_read)
+    if remedy is None and rejected.keys:
+        kept = [change.as_kept() for change in differences if change.name not in rejected.keys]
+        remedy = Remedy(keys=list(rejected.keys), key_count=len(rejected.keys), kept=kept)
     return remedy if remedy is not None and len(remedy.kept) <= KEPT_MAX else Remedy()
 
 
-def _is_all_accident(differences: Sequence[Difference], rejected: list[str]) -> bool:
-    """Return whether the first write caused the rejection, and no valid change has followed."""
+def _is_all_accident(
+    differences: Sequence[Difference], rejected: Sequence[str], causes: set[int]
+) -> bool:
+    """Return whether the first write is one of ``causes``, and no valid change has followed."""
     keys_by_write = defaultdict(set)
     for difference in differences:
         for revision in difference.revisions:
             keys_by_write[revision].add(difference.name)
     if len(keys_by_write) <= 1:
         return True
+    if min(keys_by_write) not in causes:
+        return False
     first, *later = (keys_by_write[revision] for revision in sorted(keys_by_write))
     return not first.isdisjoint(rejected) and set().union(*later).issubset(rejected)
 
@@ -95,7 +119,7 @@ def _is_all_accident(differences: Sequence[Difference], rejected: list[str]) -> 
 def _undo(
     prefix: str,
     differences: Sequence[Difference],
-    rejected: list[str],
+    rejected: Sequence[str],
     may_read: Callable[[KeyRange], bool],
 ) -> Remedy | None:
     """Return the one rollback that undoes all differences, or None if there is none."""

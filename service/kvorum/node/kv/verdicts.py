@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.node.kv.remedies import Difference, choose_remedy, find_differences
+from kvorum.node.kv.remedies import Difference, Rejected, choose_remedy, find_differences
 from kvorum.schemas.verdicts import (
     COPY,
     RECORDS,
@@ -66,7 +66,8 @@ async def find_verdicts(
             if span not in differences:
                 differences[span] = await find_differences(machine, *span, stored.revision)
             if changed := differences[span]:
-                remedy = choose_remedy(name.prefix, changed, verdict.rollback_keys, may_read)
+                rejected = Rejected(verdict.rollback_keys, stored.rejected_revisions)
+                remedy = choose_remedy(name.prefix, changed, rejected, may_read)
         verdicts.append(replace(verdict, remedy=remedy))
         if stored.problems or stored.warnings:  # Each of them takes a permission check.
             await asyncio.sleep(0)
