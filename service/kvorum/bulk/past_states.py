@@ -1,9 +1,9 @@
 """Reading the history of a key or a prefix, and its state at a revision or a time."""
 
-from collections import deque
-from collections.abc import Callable, Iterator
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from itertools import takewhile
+from itertools import chain, groupby, islice, takewhile
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange, is_same
@@ -272,3 +272,37 @@ def _check_order(kept: DatedChange, older: Iterator[DatedChange], time_ms: int) 
                 f"{kept.time_text}. A leader's clock was wrong. Nothing was changed",
                 hint=_CHOOSE_A_REVISION,
             )
+
+
+# --- Summaries of large revisions ------------------------------------------------------------
+
+
+class RevisionSummary(NamedTuple):
+    """One of a revision's changes, for its time and author, and the number of each kind.
+
+    A write of the value that a key had is of the kind "unchanged".
+    """
+
+    sample: DatedChange
+    counts: Counter[str]
+
+    @property
+    def revision(self) -> int:
+        return self.sample.revision
+
+
+def summarize(
+    changes: Iterable[DatedChange], changes_max: int
+) -> Iterator[DatedChange | RevisionSummary]:
+    """Replace the changes of each revision that has more than ``changes_max`` with a summary."""
+    for _, revision in groupby(changes, key=lambda past: past.revision):
+        first = list(islice(revision, changes_max + 1))
+        if len(first) <= changes_max:
+            yield from first
+        else:
+            kinds = (_kind_of(past) for past in chain(first, revision))
+            yield RevisionSummary(first[0], Counter(kinds))
+
+
+def _kind_of(past: DatedChange) -> str:
+    return "unchanged" if past.is_unchanged else past.change.kind

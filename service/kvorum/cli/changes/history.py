@@ -2,13 +2,16 @@
 
 import time
 from argparse import Namespace
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 
-from kvorum.bulk.past_states import ChangeHistory, DatedChange, Scope
+from kvorum.bulk.change_set import KINDS
+from kvorum.bulk.past_states import ChangeHistory, DatedChange, RevisionSummary, Scope, summarize
 from kvorum.cli.keys.change_set import change_fields, describe, describe_unchanged, shows_values
 from kvorum.cli.keys.keys import prefix_hint
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
+from kvorum.cli.progress import progress
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import command_line, positional
 from kvorum.cli.stdio import Console
@@ -16,11 +19,15 @@ from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.history_calls import utc
 from kvorum.util.local_time import local_time
-from kvorum.util.reporting import InvalidOption
+from kvorum.util.reporting import InvalidOption, Progress
 from kvorum.util.shell import option_text
 
 SHOWN_BY_DEFAULT = 50
+_FEW_CHANGES = 10
+"""A revision is never summarized if it has at most this many changes, or a fifth of the limit."""
 _AUTHORS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(expired)"}
+
+Row = DatedChange | RevisionSummary
 
 
 def scope_of(arguments: Namespace) -> Scope:
@@ -82,6 +89,15 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
     limit = arguments.limit or (None if as_json else SHOWN_BY_DEFAULT)
     changes = list(history.read(limit, values=values, compares=True))
     more = history.has_more()
+    rows: Sequence[Row] = changes
+    shares_revisions = len({past.revision for past in changes}) < len(changes)
+    if more and shares_revisions and not as_json:
+        longer = ChangeHistory(client, scope, time.time, since_ms=arguments.since)
+        summarized, has_more = _read_summarized(longer, len(changes), console, values=values)
+        if any(row.revision < changes[-1].revision for row in summarized):
+            history = longer
+            rows = summarized
+            more = has_more
     warnings = scope_warnings(scope, (past.change.key for past in changes))
     if not changes and (warning := prefix_warning(arguments.prefix)):
         warnings.append(warning)
@@ -92,12 +108,7 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
         fields = {"changes": listed, "more": more, **_reach_fields(history), "warnings": warnings}
         console.say(json_block(fields))
         return
-    if changes:
-        console.say("\n".join(_table(changes, values=values)))
-    if more:
-        console.say("there are older changes; use --limit N, or -o json for all")
-    if not all(past.is_exact for past in changes):
-        console.say("some times are uncertain because of this node's downtime")
+    _print_rows(rows, console, values=values, more=more)
     since = "" if arguments.since is None else f" since {local_time(arguments.since)}"
     nothing = f", and has no changes of {scope}{since}"
     console.say(history.reach if changes else history.reach + nothing)
@@ -109,6 +120,26 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
         console.warn(f"warning: {warning}")
 
 
+def _read_summarized(
+    history: ChangeHistory, limit: int, console: Console, *, values: bool
+) -> tuple[list[Row], bool]:
+    """Return ``limit`` rows, with one for each large revision, and whether more exist."""
+    with progress(console, "counting changes", None) as report:
+        changes = _reporting(history.read(values=values, compares=True), report)
+        rows = list(islice(summarize(changes, max(_FEW_CHANGES, limit // 5)), limit + 1))
+    return rows[:limit], len(rows) > limit
+
+
+def _reporting(changes: Iterable[DatedChange], report: Progress) -> Iterator[DatedChange]:
+    for count, past in enumerate(changes):
+        report(count)
+        yield past
+
+
+def _dated(row: Row) -> DatedChange:
+    return row.sample if isinstance(row, RevisionSummary) else row
+
+
 def _reach_warnings(history: ChangeHistory) -> list[str]:
     """Warn if changes after --since may have been dropped, or were never recorded."""
     since_ms = history.since_ms
@@ -117,11 +148,25 @@ def _reach_warnings(history: ChangeHistory) -> list[str]:
     return [f"changes after --since may be missing: {history.reach}"]
 
 
-def _table(changes: Sequence[DatedChange], *, values: bool) -> list[str]:
+def _print_rows(rows: Sequence[Row], console: Console, *, values: bool, more: bool) -> None:
+    if rows:
+        console.say("\n".join(_table(rows, values=values)))
+    if any(isinstance(row, RevisionSummary) for row in rows):
+        console.say("large revisions show only their counts; -o json lists every change")
+    if more:
+        console.say("there are older changes; use --limit N, or -o json for all")
+    if not all(_dated(row).is_exact for row in rows):
+        console.say("some times are uncertain because of this node's downtime")
+
+
+def _table(changes: Sequence[Row], *, values: bool) -> list[str]:
     """Format the changes. The column USER is omitted if no change has an author."""
     rows = [["REVISION", "TIME", "USER", "CHANGE"]]
-    for past in changes:
-        if past.is_unchanged:
+    for change in changes:
+        past = _dated(change)
+        if isinstance(change, RevisionSummary):
+            lines = [_counts_text(change)]
+        elif past.is_unchanged:
             lines = [describe_unchanged(past.change, values=values)]
         else:
             lines = describe(past.change, values=values)
@@ -129,9 +174,16 @@ def _table(changes: Sequence[DatedChange], *, values: bool) -> list[str]:
         user = past.user or _AUTHORS.get(past.author or "", "-")
         rows.append([str(past.revision), past.time_text, user, first])
         rows += (["", "", "", line] for line in details)
-    if not any(past.author for past in changes):
+    if not any(_dated(change).author for change in changes):
         rows = [[revision, when, change] for revision, when, _, change in rows]
     return columns(rows)
+
+
+def _counts_text(summary: RevisionSummary) -> str:
+    """Describe a revision, as in ``512 keys: 500 added, 12 changed``."""
+    counts = summary.counts
+    parts = [f"{counts[kind]} {kind}" for kind in (*KINDS, "unchanged") if counts[kind]]
+    return f"{counts.total()} keys: {', '.join(parts)}"
 
 
 def _past_fields(past: DatedChange, *, values: bool) -> dict[str, object]:

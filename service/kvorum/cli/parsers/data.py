@@ -178,6 +178,9 @@ List the changes of a key or a prefix, newest first, with their local times and 
 terminal, or with --values. The end says how far back the history reaches; `kvorum retention` makes
 it last.
 
+A revision with many changes is listed as one line with its counts, if they would crowd out earlier
+revisions. That line counts once towards --limit. JSON lists every change.
+
 examples:
   kvorum history shop/settings/rate_limit
   kvorum history --prefix shop/settings/

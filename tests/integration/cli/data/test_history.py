@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from msgspec.structs import replace
 
-from kvorum.client import Client
+from kvorum.client import Client, txn
 from kvorum.client.request import Response
 from kvorum.client.wire import calls
 from kvorum.client.wire.history_calls import ChangesPage
@@ -52,6 +52,42 @@ def test_a_write_of_the_same_value_is_unchanged(
     changes = kvorum("history", own, "-o", "json").json["changes"]
     assert [change["unchanged"] for change in changes] == [False, False, False, True, False]
     assert (changes[3]["change"], "new" in changes[3]) == ("changed", False)
+
+
+def write_keys(client: Client, prefix: str, count: int, value: int = 1) -> int:
+    return client.batch(txn.put(f"{prefix}{number:03}", value) for number in range(count)).revision
+
+
+def test_a_large_revision_does_not_hide_the_earlier_ones(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.put(f"{own}000", 1)
+    good = write_keys(client, own, 2, value=2)
+    client.put(f"{own}002", 1)
+    large = write_keys(client, own, 60)
+    client.delete(f"{own}000")
+    words = ("history", "--prefix", own, "--values")
+
+    printed = kvorum(*words)
+    rows = [(int(line.split()[0]), line.split("  ")[-1]) for line in printed.lines[1:7]]
+    assert rows[1] == (large, "60 keys: 57 added, 2 changed, 1 unchanged")
+    assert (good, f"~ {own}000: 1 -> 2") in rows
+    assert printed.lines[7].startswith("large revisions show only their counts")
+    assert "older changes" not in printed.out
+
+    printed = kvorum(*words, "--limit", "4")
+    assert printed.lines[4].startswith(f"{good} ")
+    assert "older changes" in printed.lines[6]
+    assert len(kvorum(*words, "--limit", "4", "-o", "json").json["changes"]) == 4
+    assert "keys:" not in kvorum(*words, "--limit", "65").out
+
+
+def test_a_large_revision_is_listed_if_it_hides_no_other(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    write_keys(client, own, 60)
+    text = kvorum("history", "--prefix", own).out
+    assert (text.count(f"  + {own}"), "older changes" in text) == (50, True)
 
 
 def test_since_omits_the_older_changes(kvorum: CommandLine, client: Client, own: str) -> None:

@@ -341,8 +341,8 @@ def test_the_history_downloads_only_the_values_that_it_shows(
 def test_only_the_text_form_is_bounded(kvorum: CommandLine, client: Client, own: str) -> None:
     fill(client, own, 600, 1)
     client.delete_range(prefix=own)
-    text = kvorum("history", "--prefix", own).out
-    assert (text.count(f"  - {own}"), "older changes" in text) == (50, True)
+    rows = [line.split("  ")[-1] for line in kvorum("history", "--prefix", own).lines[1:4]]
+    assert rows == ["600 keys: 600 deleted", "100 keys: 100 added", "500 keys: 500 added"]
     changes = kvorum("history", "--prefix", own, "-o", "json").json["changes"]
     assert len(changes) == len({(change["key"], change["change"]) for change in changes}) == 1200
 
