@@ -10,7 +10,7 @@ from argparse import (
 )
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from kvorum.cli.credentials import add_credentials, admin_socket, use_admin_socket
+from kvorum.cli.credentials import add_credentials, admin_socket, login_warning, use_admin_socket
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
@@ -170,6 +170,8 @@ def run_with_warnings(
 ) -> int:
     """Run a command, and name each option that was given different values, which can be secrets.
 
+    An unreadable login file gets a warning too.
+
     With ``-o json``, programs parse stderr if it has an error, or the result of an export whose
     keys go to stdout. The warnings then wait for the exit code, and are omitted in those cases.
     """
@@ -177,6 +179,8 @@ def run_with_warnings(
         f"{name} is given more than once with different values; only the last one is used"
         for name in overridden_options(arguments.given_options)
     ]
+    if warning := login_warning(arguments):
+        warnings.append(warning)
     if arguments.output != "json":
         for warning in warnings:
             console.warn(f"warning: {warning}")

@@ -13,6 +13,8 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import msgspec
+
 from kvorum.client.environment import (
     DEFAULT_ENDPOINT,
     ClientOptions,
@@ -52,6 +54,20 @@ def credentials_of(arguments: Namespace) -> ClientOptions:
 def token_file_of(arguments: Namespace) -> str | None:
     """Return the file whose token the command sends, if any. `login` and `logout` ignore it."""
     return None if arguments.command in _SIGNING_IN else getattr(arguments, "token_file", None)
+
+
+def login_warning(arguments: Namespace) -> str:
+    """Return a warning if the command would use a saved login, but their file cannot be read.
+
+    The command still runs, because the cluster may require no login.
+    """
+    if not getattr(arguments, "needs_cluster", False) or arguments.command in _SIGNING_IN:
+        return ""
+    names_socket = arguments.socket_file and arguments.admin_socket is None
+    if arguments.token_file or arguments.as_user or names_socket:
+        return ""
+    problem = Logins().problem
+    return f"{problem}. No saved login is used" if problem else ""
 
 
 def add_credentials(arguments: Namespace, environment: Environment) -> None:
@@ -159,6 +175,8 @@ class Logins:
     The client certificate used for the login is saved too. That certificate only secures the
     connection, for example to a proxy. Any other certificate identifies the user and overrides the
     token.
+
+    A file that cannot be read has no logins, and ``problem`` then names it and the error.
     """
 
     def __init__(self) -> None:
@@ -166,6 +184,16 @@ class Logins:
         home = os.environ.get("HOME", os.environ.get("USERPROFILE", "/"))  # Windows has no HOME.
         config = Path(folder) if folder else Path(home) / ".config"
         self._file = config / "kvorum" / "logins.json"
+        self._kept: dict[str, str] = {}
+        self.problem = ""
+        try:
+            self._kept = msgspec.json.decode(self._file.read_bytes(), type=dict[str, str])
+        except (FileNotFoundError, NotADirectoryError):
+            pass  # There has been no login.
+        except OSError as error:
+            self.problem = f"{self._file} cannot be read: {error.strerror}"
+        except (ValueError, msgspec.DecodeError) as error:
+            self.problem = f"{self._file} is damaged: {error}"
 
     def token(self, endpoints: Sequence[str], cert_file: str | None = None) -> str:
         """Return the token saved for all of the endpoints, or "" if they do not share one.
@@ -173,7 +201,7 @@ class Logins:
         This keeps a token from being sent to another cluster. With ``cert_file``, the login must
         have used the same certificate.
         """
-        kept = self._read()
+        kept = self._kept
         found = {kept.get(endpoint, "") for endpoint in endpoints}
         if cert_file:
             shown = {kept.get(_certificate_login_key(endpoint), "") for endpoint in endpoints}
@@ -184,7 +212,7 @@ class Logins:
     def keep(self, endpoints: Sequence[str], token: str, cert_file: str | None = None) -> None:
         """Save a token for the endpoints. An empty token deletes the saved one."""
         shown = str(Path(cert_file).absolute()) if cert_file and token else ""
-        kept = self._read() | dict.fromkeys(endpoints, token)
+        kept = self._kept | dict.fromkeys(endpoints, token)
         kept |= dict.fromkeys(map(_certificate_login_key, endpoints), shown)
         text = json.dumps({name: value for name, value in kept.items() if value})
         unfinished = self._file.with_name(f"{self._file.name}.{os.getpid()}")
@@ -195,13 +223,7 @@ class Logins:
             unfinished.replace(self._file)
         except OSError as error:
             raise InvalidOption(f"{self._file} cannot be written: {error.strerror}") from error
-
-    def _read(self) -> dict[str, str]:
-        try:
-            tokens = json.loads(self._file.read_text(encoding="utf-8"))
-        except (OSError, ValueError):
-            return {}
-        return tokens if isinstance(tokens, dict) else {}
+        self._kept = kept
 
 
 def _certificate_login_key(endpoint: str) -> str:

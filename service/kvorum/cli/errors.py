@@ -55,14 +55,19 @@ class CommandFailed(ToolError):
         self.fields = fields
 
 
-def report_failure(error: ToolError, console: Console, *, as_json: bool) -> int:
-    """Print an error to stderr, as text or as one JSON line, and return its exit code."""
+def report_failure(error: ToolError, console: Console, *, as_json: bool, warning: str = "") -> int:
+    """Print an error to stderr, as text or as one JSON line, and return its exit code.
+
+    ``warning`` may explain the error. It is added only to JSON, which is alone on stderr.
+    """
     if not isinstance(error, CommandFailed):
         code = _TOOL_CODES.get(type(error), Exit.FAILED)
         error = CommandFailed(code, str(error), hint=error.hint)
     if as_json:
         kind = _EXIT_KINDS.get(error.code, "other")
         payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
+        if warning:
+            payload["warning"] = warning
         console.warn(msgspec.json.encode(payload | error.fields).decode())
     else:
         console.warn(f"kvorum: {error}")
@@ -144,6 +149,7 @@ def report(
     as_json: bool,
     takes_request_id: bool = False,
     token_file: str | None = None,
+    warning: str = "",
 ) -> int:
     """Print an error to stderr and return its exit code.
 
@@ -153,7 +159,7 @@ def report(
     failure = error if isinstance(error, ToolError) else _failure_of(error, takes_request_id)
     if token_file and failure.hint == _LOGIN_HINT:  # The file would override a saved login.
         failure.hint = f"Put a valid token into {token_file}, or pass --user NAME instead."
-    return report_failure(failure, console, as_json=as_json)
+    return report_failure(failure, console, as_json=as_json, warning=warning)
 
 
 def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:

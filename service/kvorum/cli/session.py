@@ -5,7 +5,7 @@ from argparse import Namespace
 from collections.abc import Callable
 from functools import wraps
 
-from kvorum.cli.credentials import credentials_of, token_file_of
+from kvorum.cli.credentials import credentials_of, login_warning, token_file_of
 from kvorum.cli.errors import report
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
@@ -61,6 +61,7 @@ def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
                 as_json=as_json,
                 takes_request_id=hasattr(arguments, "request_id"),
                 token_file=token_file_of(arguments),
+                warning=login_warning(arguments),
             )
         except KvorumError as error:  # of settings, data directories and backups
             kind = InvalidOption if isinstance(error, ConfigurationError) else ToolError

@@ -454,7 +454,10 @@ def run_login(arguments: Namespace, console: Console) -> None:
     password = _login_password(user, arguments, console)
     with Client(**connection_of(arguments)) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")
-    Logins().keep(arguments.endpoint, token.text, arguments.cert_file)
+    logins = Logins()
+    logins.keep(arguments.endpoint, token.text, arguments.cert_file)
+    if logins.problem:
+        console.warn(f"warning: {logins.problem}. It was replaced, and now has only this login")
     console.say(f"logged in as {user}")
     other = arguments.password_owner
     if other not in (None, "", user) and not arguments.token_file:
@@ -472,10 +475,15 @@ def _login_password(user: str, arguments: Namespace, console: Console) -> str:
 def run_logout(arguments: Namespace, console: Console) -> None:
     """Revoke and delete the saved token. Succeed even if it has already expired."""
     logins = Logins()
+    if logins.problem:
+        raise ToolError(
+            f"{logins.problem}. No token was revoked",
+            hint="Log out as the file's owner, or delete it and use `kvorum token revoke`.",
+        )
     token = logins.token(arguments.endpoint)
     if token:
         options = connection_of(arguments) | {"token": token}
         with Client(**options) as client, suppress(Refused):
             client.users.tokens.logout()
-        logins.keep(arguments.endpoint, "")
+        Logins().keep(arguments.endpoint, "")  # Another login may have been saved meanwhile.
     console.say("logged out" if token else "not logged in")

@@ -1,5 +1,6 @@
 """User management commands on a real node, from the first user to admin socket recovery."""
 
+import json
 import shlex
 import ssl
 import stat
@@ -95,6 +96,38 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     root("user", "list", code=1)
     owner("auth", "disable")
     anonymous("get", "jobs/1")
+
+
+def test_an_unreadable_login_file_is_named(node: NodeProcess, tmp_path: Path, home: Path) -> None:
+    node.start()
+    roots = secret(tmp_path, "root", ROOT)
+    run = command_line(node)
+    file = home / "kvorum" / "logins.json"
+    file.mkdir(parents=True)  # Unlike a file's mode, this also stops root.
+    problem = f"{file} cannot be read: Is a directory"
+
+    def in_process(*words: str, **environ: str) -> tuple[int, str, str]:
+        with run.started(*words, environ=environ) as process:
+            return ended(process)
+
+    code, _, err = in_process("put", "a", "1")
+    assert (code, err) == (0, f"warning: {problem}. No saved login is used\n")
+    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    code, _, err = in_process("status", "--once")
+    assert (code, problem in err) == (1, True)
+    error = json.loads(in_process("get", "a", "-o", "json")[2])
+    assert (error["kind"], problem in error["warning"]) == ("not-signed-in", True)
+    assert in_process("get", "a", KVORUM_USER="root", KVORUM_PASSWORD_FILE=roots) == (0, "1\n", "")
+    assert problem in run("logout", code=1).err
+
+    file.rmdir()
+    assert run("logout").out == "not logged in\n"
+    for damaged in (b'{"http://a', b"[]", b'{"http://a": 1}', b'{"\xff": ""}'):
+        file.write_bytes(damaged)
+        assert f"{file} is damaged: " in run("logout", code=1).err
+    assert "It was replaced" in run("login", "root", stdin=ROOT.encode()).err
+    assert run("get", "a").out == "1\n"
 
 
 def check_du_shows_only_readable_keys(shop: CommandLine) -> None:
