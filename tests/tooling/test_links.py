@@ -15,7 +15,6 @@ PAGES = [
         "deploy/**/*.md",
         "client/*.md",
         "examples/*.md",
-        "service/**/README.md",
         "tests/faults/*.md",
     )
     for page in sorted(ROOT.glob(pattern))

@@ -20,7 +20,6 @@ TEXTS = (
     "README.md",
     "docs/**/*.md",
     "deploy/**/*.md",
-    "service/**/README.md",
     "deploy/helm/kvorum/templates/**/*.*",
     "deploy/helm/kvorum/rules/*",
     "deploy/helm/kvorum/values.*",

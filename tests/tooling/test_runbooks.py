@@ -1,9 +1,16 @@
-"""The runbooks quote real messages, and can be followed on a cluster that requires TLS."""
+"""The runbooks quote real messages, and can be followed on the site and with TLS.
 
+``tests/integration/console/test_runbooks.py`` follows their links in the console.
+"""
+
+import json
 import re
 from pathlib import Path
 
 import pytest
+
+from tools.release.markdown import relink
+from tools.release.site import navigation, site_files
 
 ROOT = Path(__file__).resolve().parents[2]
 RUNBOOKS = sorted((ROOT / "docs/runbooks").glob("*.md"))
@@ -14,14 +21,27 @@ def test_no_command_assumes_plain_http(page: Path) -> None:
     assert "http://" not in page.read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize(
-    "path", ["docs/runbooks/quarantined.md", "service/kvorum/node/integrity/README.md"]
-)
-def test_the_quarantines_table_quotes_messages_that_exist(path: str) -> None:
-    page = (ROOT / path).read_text(encoding="utf-8")
+@pytest.mark.parametrize("name", ["quarantined.md", "quarantine-reference.md"])
+def test_the_quarantines_table_quotes_messages_that_exist(name: str) -> None:
+    page = (ROOT / "docs/runbooks" / name).read_text(encoding="utf-8")
     first_cells = re.findall(r"^\| (.+?) \|", page, re.MULTILINE)
     quotes = re.findall(r"`(.+?)`", " ".join(first_cells))
     modules = (ROOT / "service/kvorum").rglob("*.py")
     source = "".join(module.read_text(encoding="utf-8") for module in modules)
     assert quotes
     assert [quote for quote in quotes if quote not in source] == []
+
+
+def test_the_site_keeps_every_link_of_a_runbook() -> None:
+    """The site unlinks a file that it lacks. ``make site`` then checks the anchors."""
+    files = site_files()
+    for page in RUNBOOKS:
+        name, text = str(page.relative_to(ROOT)), page.read_text(encoding="utf-8")
+        assert name in files
+        assert relink(text, name, root=ROOT, kept=files, source_url="") == text, name
+
+
+def test_the_sites_navigation_lists_every_page_of_the_manual_once() -> None:
+    listed = re.findall(r'"(docs/[^"]+)"', json.dumps(navigation()))
+    pages = [str(page.relative_to(ROOT)) for page in ROOT.glob("docs/**/*.md")]
+    assert sorted(listed) == sorted(pages)

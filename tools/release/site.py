@@ -47,16 +47,21 @@ def navigation() -> list[object]:
     for section in (ROOT / CONTENTS).read_text(encoding="utf-8").split("\n## ")[1:]:
         links = re.findall(r"\[([^\]]+)\]\(([^)#]+\.md)\)", section)
         pages = [(title, posixpath.normpath(f"docs/{path}")) for title, path in links]
-        entries = [{title: page} for title, page in pages if page != RUNBOOKS]
+        entries = [{title: page} for title, page in pages if not page.startswith("docs/runbooks/")]
         tabs.append({section.partition("\n")[0]: entries})
     runbooks = sorted(str(page.relative_to(ROOT)) for page in ROOT.glob("docs/runbooks/[a-z]*.md"))
     return [*tabs, {"Runbooks": [RUNBOOKS, *runbooks]}, {"Changelog": "CHANGELOG.md"}]
 
 
+def site_files() -> set[str]:
+    """Return the paths of the repository's files that the site contains."""
+    found = (file for pattern in PATTERNS for file in ROOT.glob(pattern) if file.is_file())
+    return {str(file.relative_to(ROOT)) for file in found}
+
+
 def build_site(destination: Path, version: str, source_url: str) -> None:
     """Build the site in ``destination``. Raises ReleaseError if a link or anchor is broken."""
-    found = (file for pattern in PATTERNS for file in ROOT.glob(pattern) if file.is_file())
-    names = {str(file.relative_to(ROOT)) for file in found}
+    names = site_files()
     with tempfile.TemporaryDirectory() as scratch:
         project = Path(scratch)
         for name in names:

@@ -191,7 +191,7 @@ def test_every_runbook_is_of_an_alert_or_a_finding_and_in_the_index() -> None:
     pages = {path.name for path in RUNBOOKS.glob("*.md")} - {"README.md"}
     alerts = {rule.runbook for rule in RULE_LIST}
     findings = {Path(HealthIssue(kind, "").runbook).name for kind in Kind}
-    assert pages == alerts | findings
+    assert pages == alerts | findings | {"quarantine-reference.md"}
     assert all(f"]({page})" in index for page in pages)
 
 

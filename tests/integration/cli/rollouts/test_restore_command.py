@@ -137,7 +137,7 @@ def test_an_undo_brings_back_every_write_and_can_be_undone(three: Jobs) -> None:
     assert colour(three) == "green"
 
 
-FAILURES = "service/kvorum/restore/README.md"
+FAILURES = "reference/restore.md"
 
 
 def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None:
@@ -148,7 +148,7 @@ def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None
         symptom = "it is down, or runs an older release"
         assert symptom in pod.stdout.readline()
         assert f"{FAILURES}#failures" in (ROOT / GUIDE).read_text("utf-8")
-        assert symptom in (ROOT / FAILURES).read_text("utf-8")
+        assert symptom in (ROOT / "docs" / FAILURES).read_text("utf-8")
         await_status(three, 1, f"delete job {manifest['metadata']['name']} ")
         pod.terminate()
         code, _, error = ended(pod)
