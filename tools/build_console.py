@@ -21,9 +21,10 @@ BUILT = ROOT / "service" / "kvorum" / "rest" / "console_files"
 COPIED = ("index.html", "icon.svg")
 BUNDLED = ("preact", "@preact/signals", "@preact/signals-core")
 LICENCES = "LICENSES.txt"
+RUNBOOKS = "runbooks.json"
 
-SIZE_MAX = 85_000
-"""The limit on the total gzipped size of the files that a browser loads, in bytes."""
+SIZE_MAX = 66_000
+"""The limit on the total gzipped size of the files that a browser loads at startup, in bytes."""
 
 
 def build(target: Path) -> None:
@@ -43,7 +44,7 @@ def build(target: Path) -> None:
     subprocess.run([*esbuild, *style], cwd=SOURCE, check=True)
     for name in COPIED:
         shutil.copyfile(SOURCE / "src" / name, target / name)
-    (target / "runbooks.json").write_text(runbooks_json(), encoding="utf-8")
+    (target / RUNBOOKS).write_text(runbooks_json(), encoding="utf-8")
     (target / LICENCES).write_text(licences(), encoding="utf-8")
 
 
@@ -57,7 +58,7 @@ def licences() -> str:
 
 
 def size(directory: Path) -> int:
-    files = (path for path in directory.iterdir() if path.name != LICENCES)
+    files = (path for path in directory.iterdir() if path.name not in (LICENCES, RUNBOOKS))
     return sum(len(gzip.compress(path.read_bytes(), mtime=0)) for path in files)
 
 

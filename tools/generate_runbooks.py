@@ -1,5 +1,8 @@
 """Copy the runbooks into the console, which shows them without internet access.
 
+Their links lead to most other pages of the manual, so the copy includes those. Some of them are
+generated, which is why this generator runs last.
+
 Usage: python -m tools.generate_runbooks [--check]
 """
 
@@ -8,14 +11,21 @@ import sys
 
 from tools.generated_files import ROOT, bring_up_to_date
 
-RUNBOOKS = ROOT / "docs" / "runbooks"
+PAGES = ("docs/**/*.md", "deploy/**/README.md")
 COPY = ROOT / "service" / "kvorum" / "rest" / "console_files" / "runbooks.json"
 
 
+def console_pages() -> set[str]:
+    """Return the paths of the repository's pages that the console contains."""
+    return {page.relative_to(ROOT).as_posix() for pattern in PAGES for page in ROOT.glob(pattern)}
+
+
 def runbooks_json() -> str:
-    """Return a JSON object with the Markdown of each runbook, by file name without extension."""
-    pages = sorted(RUNBOOKS.glob("*.md"))
-    texts = {page.stem: page.read_text(encoding="utf-8") for page in pages if page.stem != "README"}
+    """Return a JSON object with the Markdown of each page, by its name in console/src/manual.ts."""
+    texts = {}
+    for path in sorted(console_pages()):
+        name = path.removeprefix("docs/runbooks/").removesuffix(".md")
+        texts[name] = (ROOT / path).read_text(encoding="utf-8")
     return json.dumps(texts, ensure_ascii=False, indent=0) + "\n"
 
 

@@ -221,7 +221,7 @@ export function Shell({ pages, children }: { pages: Page[]; children: ComponentC
         {children}
       </main>
       <Announcer />
-      {route.value.query.runbook && <Runbook name={route.value.query.runbook} />}
+      {route.value.query.runbook && <Runbook name={route.value.query.runbook} section={route.value.query.section ?? ""} />}
       {isHelping.value && <Help onClose={() => (isHelping.value = false)} />}
       {(needsSignIn.value || isSigningIn.value) && <SignIn />}
     </>

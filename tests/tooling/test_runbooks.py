@@ -1,14 +1,16 @@
-"""The runbooks quote real messages, and can be followed on the site and with TLS.
+"""The runbooks quote real messages, and can be followed in the console, on the site and with TLS.
 
-``tests/integration/console/test_runbooks.py`` follows their links in the console.
+``tests/integration/console/test_runbooks.py`` follows their links in a browser.
 """
 
 import json
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from tools.generate_runbooks import console_pages
 from tools.release.markdown import relink
 from tools.release.site import navigation, site_files
 
@@ -32,9 +34,10 @@ def test_the_quarantines_table_quotes_messages_that_exist(name: str) -> None:
     assert [quote for quote in quotes if quote not in source] == []
 
 
-def test_the_site_keeps_every_link_of_a_runbook() -> None:
-    """The site unlinks a file that it lacks. ``make site`` then checks the anchors."""
-    files = site_files()
+@pytest.mark.parametrize("list_files", [console_pages, site_files])
+def test_every_link_of_a_runbook_is_kept(list_files: Callable[[], set[str]]) -> None:
+    """Both show a link as text if they lack its file. ``test_links.py`` checks the anchors."""
+    files = list_files()
     for page in RUNBOOKS:
         name, text = str(page.relative_to(ROOT)), page.read_text(encoding="utf-8")
         assert name in files

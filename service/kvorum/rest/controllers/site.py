@@ -133,7 +133,8 @@ class SiteController(Controller):
 
     @get("/console/{asset:str}", include_in_schema=False)
     async def console_asset(self, request: Request, asset: FromPath[str]) -> Response[bytes]:
-        return Response(_console_response(request, asset))
+        # Compressing the runbooks would block the event loop for too long.
+        return Response(await asyncio.to_thread(_console_response, request, asset))
 
     @get("/swagger", include_in_schema=False)
     async def swagger(self, request: Request) -> Response[bytes]:
