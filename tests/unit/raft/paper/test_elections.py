@@ -32,18 +32,21 @@ from tests.support.raft.cores import (
 SPLIT = {("1", "4"), ("2", "3")}  # Dropped, so that 3 votes for 1 and 4 votes for 2.
 
 
-def test_election_safety() -> None:
+@pytest.mark.parametrize(("candidates", "winners"), [([1, 2], {1}), ([1, 2, 3, 4, 5], set())])
+def test_election_safety(candidates: list[int], winners: set[int]) -> None:
     """Figure 3, "Election Safety"; §3.4: at most one leader in a term.
 
-    Five candidates compete in one term. The cluster's invariants fail on a second leader.
+    Nodes 1 and 2 do not hear each other, so neither yields. If they are the only candidates, the
+    first gets the other three votes. Five candidates split the vote.
     """
     cluster = RaftCluster(5)
-    for number in range(1, 6):
+    for number in candidates:
         cluster.timeout(number)
-    cluster.settle()
-    assert len(cluster.invariants.leaders) <= 1
-    cluster.elect(4)
-    assert list(cluster.invariants.leaders.values())[-1] == node_id(4)
+    elected = set()
+    while cluster.deliver(lambda message: {message.sender, message.to} != {"1", "2"}):
+        elected.update(cluster.leaders)
+    assert elected == winners
+    assert {core.state.term for core in cluster.running.values()} == {1}
 
 
 def test_one_vote_in_a_term() -> None:
