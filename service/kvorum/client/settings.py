@@ -51,7 +51,9 @@ class KvorumSettingsSource(InitSettingsSource):
 
     Model validators run once, on the complete settings. So do the validators of a field that
     accepts its stored value. If a ``before`` validator raises on a number or boolean, that whole
-    field, which may be a nested model, is validated again with the text.
+    field, which may be a nested model, is validated again with the text. That takes an
+    ``AttributeError``, a ``TypeError``, or a validator that converts the text. Otherwise the error
+    is a rejection.
     """
 
     def __init__(

@@ -163,7 +163,7 @@ def _decode_json(text: bytes, kind: Any) -> Any:
         return msgspec.json.decode(text, type=kind, dec_hook=_load_other)
     if _has_output_aliases(kind):
         text = _without_output_aliases(text, kind)
-    return kind.__pydantic_validator__.validate_json(text, **_by_name())
+    return kind.__pydantic_validator__.validate_json(text, **by_name())
 
 
 def _without_output_aliases(text: bytes, model: Any) -> bytes:
@@ -182,7 +182,7 @@ def _without_output_aliases(text: bytes, model: Any) -> bytes:
 
 
 @cache
-def _by_name() -> dict[str, bool]:
+def by_name() -> dict[str, Any]:
     """Return the option with which pydantic 2.11 and later accept names as well as aliases."""
     version = tuple(map(int, sys.modules["pydantic"].VERSION.split(".")[:2]))
     return {"by_alias": True, "by_name": True} if version >= (2, 11) else {}
@@ -198,7 +198,7 @@ def convert(value: object, kind: Any) -> Any:
 
 def validate_model(kind: Any, values: object) -> Any:
     """Convert plain values to a pydantic model, as :func:`convert` does for other types."""
-    return kind.__pydantic_validator__.validate_python(values, strict=False, **_by_name())
+    return kind.__pydantic_validator__.validate_python(values, strict=False, **by_name())
 
 
 def load_model(kind: Any, value: object) -> object:

@@ -5,7 +5,8 @@ skips converters and demands a value for a computed field. Those classes are the
 from the inside out. msgspec converts everything else, and leaves finished instances as they are.
 
 An attrs converter gets the value as the field's type. If that fails, it gets the stored value, and
-must return that type. If it raises on that and on the value's text, the value is kept without it.
+must return that type. If it raises on that and on the value's text, the value is kept without it,
+provided that it raised only ``AttributeError`` or ``TypeError``. Any other error is a rejection.
 
 A constructor cannot skip a converter, or take a value for an ``init=False`` field. In those two
 cases :func:`_assemble` takes the steps of the generated constructor instead.
@@ -354,7 +355,7 @@ def _initial_value(attribute: Attribute, arguments: dict[str, Any], instance: ob
     try:
         return _run(attribute.converted, value, instance)
     except Exception as error:
-        if _is_untried(attribute, arguments) and not _is_rejection(error, value):
+        if _is_untried(attribute, arguments) and wants_text(error):
             return value
         raise
 
@@ -391,23 +392,37 @@ def without_converter(annotation: Any) -> Any:
     return Annotated[inner, *metadata] if metadata else inner
 
 
-def bypass_converter(value: Any, annotation: Any) -> Unconverted | None:
-    """Mark a plain value that has the field's type, unless the converter means to reject it."""
-    try:
-        check_member(deepcopy(value), annotation)
-    except Exception as error:  # noqa: BLE001 - a converter can raise anything
-        if _is_rejection(error, value):
-            return None
-    return Unconverted(value)
+def wants_text(error: Exception) -> bool:
+    """Return whether an error of the application's code is about the type of its argument."""
+    return isinstance(error, AttributeError | TypeError)
 
 
-def _is_rejection(error: Exception, value: object) -> bool:
-    """Return whether a converter's error is about the value, and not about its form.
+def converter_rejection(annotation: Any, value: Any, text: str | None = None) -> Exception | None:
+    """Return the error with which a field's converter rejects a plain value or its text, if any.
 
-    A converter that is written for text fails on a list in any way. A number has a text, which it
-    is also given, so a ``ValueError`` for that or for a string is deliberate.
+    The value must have the field's type. The text of ``1.0`` for an ``int`` field is ``"1"``.
     """
-    return isinstance(error, ValueError) and isinstance(value, str | int | float)
+    converted = _converter_of(annotation)
+    assert converted is not None, "the caller has checked that the field has a converter"
+    typed = _build_annotated(deepcopy(value), annotation)
+    readings = [typed, deepcopy(value)]
+    if text is not None:
+        is_whole = type(value) is float and type(typed) is int
+        readings.append(str(typed) if is_whole else text)
+    for reading in readings:
+        try:
+            _apply(converted, reading)
+        except Exception as error:  # noqa: BLE001 - a converter can raise anything
+            if not wants_text(error):
+                return error
+    return None
+
+
+def converter_result(value: Any, annotation: Any) -> object:
+    """Return what a field's converter makes of a plain value. Raises if it rejects the value."""
+    converted = _converter_of(annotation)
+    assert converted is not None, "the caller has checked that the field has a converter"
+    return _apply(converted, _build(value, annotation))
 
 
 def _is_untried(attribute: Attribute, arguments: dict[str, Any]) -> bool:
@@ -447,9 +462,21 @@ def _converter_input(stored: Any, annotation: Any, converted: Converted) -> obje
         typed = _build_annotated(stored, annotation)
         if type(typed) is not type(stored) or typed != stored:
             _apply(converted, _build_annotated(deepcopy(stored), annotation))
-    except Exception:
+    except Exception as error:
         with suppress(Exception):  # The first error describes the field better.
-            convert(_apply(converted, deepcopy(stored)), annotation)
-            return stored
+            result = _apply(converted, deepcopy(stored))
+            convert(result, annotation)
+            if not _evades(error, stored, result, annotation):
+                return stored
         raise
     return typed
+
+
+def _evades(error: Exception, stored: Any, result: object, annotation: Any) -> bool:
+    """Return whether a converter only passes a stored value on, past the code that rejected it."""
+    if isinstance(stored, str):
+        is_rejection = not (wants_text(error) or isinstance(error, UndefinedType))
+        return is_rejection and type(result) is str and result == stored
+    # Otherwise the field would get plain objects in place of the instances that failed to build.
+    members = list(result) if isinstance(result, tuple) else result
+    return _needs_constructor(annotation) and members == stored

@@ -70,6 +70,10 @@ class ExpectedNumber(Number, frozen=True):
     """A number for a numeric field. Its text must not get it past a validator that rejects it."""
 
 
+class ParsedText(Number, frozen=True):
+    """Text that was read as a number or a boolean, for a converter that may reject the text."""
+
+
 class _Split(dict[str, Any]):
     """A level of nesting that comes from a name such as ``DB__HOST``."""
 
@@ -156,7 +160,7 @@ class Matcher:
             with suppress(UnicodeDecodeError):
                 value = value.decode()
         if isinstance(value, str):
-            value = self._parsed(value, variants, is_lax=is_lax)
+            value = _with_text(self._parsed(value, variants, is_lax=is_lax), value, variants)
         if isinstance(value, dict):
             return self._mapping(value, variants, at, is_lax=is_lax)
         if isinstance(value, list):
@@ -331,13 +335,21 @@ def _number(stored: Number, variants: _Variants) -> object:
     return Decimal(stored.text) if Decimal in origins else stored
 
 
+def _with_text(parsed: Any, text: str, variants: _Variants) -> object:
+    """Keep the text of a parsed number or boolean, if the field has an attrs converter."""
+    if type(parsed) in (int, float, bool) and _has_converter(variants):
+        return ParsedText(text.rstrip("\r\n"), parsed)
+    return parsed
+
+
+def _has_converter(variants: _Variants) -> bool:
+    return any(isinstance(marker, Converted) for variant in variants for marker in variant.metadata)
+
+
 def _coerces_numbers(variants: _Variants) -> bool:
     """Return whether a field has an attrs converter, or pydantic's ``coerce_numbers_to_str``."""
-    for variant in variants:
-        for marker in variant.metadata:
-            if isinstance(marker, Converted) or _coerces(marker):
-                return True
-    return False
+    markers = (marker for variant in variants for marker in variant.metadata)
+    return _has_converter(variants) or any(map(_coerces, markers))
 
 
 def _coerces(marker: Any) -> bool:

@@ -130,7 +130,7 @@ class _Proxy:
                 if is_at(values, path):
                     name = str(path[0])
                     texts = {name: deepcopy(values[name])}
-                    give_validators_text(texts, self._trials)
+                    give_validators_text(texts, self._model, self._trials)
                     stored = exact_json.plain(value_at(values, path))
                     value = _replaced(value, stored, exact_json.plain(value_at(texts, path)))
         return value

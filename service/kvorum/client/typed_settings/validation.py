@@ -6,8 +6,13 @@ stores ``2028`` as a number even for a ``str`` field, and a pipe adds a line bre
 pydantic reports all invalid fields at once. msgspec stops at the first, so each part of a rejected
 value is validated with its own annotation.
 
-Text does not get a number past a validator of a numeric field that rejects it with ``ValueError``.
-If an attrs converter raises on both readings, see :func:`.construction.bypass_converter`.
+Text must not get a value past the application's own code. An ``AttributeError`` or a ``TypeError``
+means that the code wants text. Any other error is a rejection, unless the code converts the text
+when it is repeated, or the field's type itself needs the text. A validator's ``ValueError`` for the
+number of a numeric field is always a rejection.
+
+While one field is invalid, a validator that reads it from ``info.data`` fails too. So each text is
+checked again once the other fields have theirs, and the stored value returns if it then suffices.
 
 These rules are frozen: programs depend on them, so they are neither changed nor extended.
 
@@ -16,7 +21,8 @@ and a message from the application's own validator is passed on only if it quote
 """
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Container, Iterable, Iterator
 from copy import deepcopy
 from decimal import Decimal
 from functools import partial
@@ -28,27 +34,42 @@ import msgspec
 from kvorum.client.model import MISSING
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.construction import (
+    Unconverted,
     UndefinedType,
-    bypass_converter,
     check_member,
+    converter_rejection,
+    converter_result,
+    wants_text,
     without_converter,
 )
 from kvorum.client.typed_settings.exact_json import Number
-from kvorum.client.typed_settings.field_matching import ExpectedNumber, FieldPath
+from kvorum.client.typed_settings.field_matching import (
+    ExpectedNumber,
+    FieldPath,
+    Matcher,
+    ParsedText,
+)
 from kvorum.client.typed_settings.redaction import (
     CHANCE_CHARACTERS,
     quoting,
     texts_of,
     unless_quoting,
 )
-from kvorum.client.typed_settings.type_hints import members_of, model_of
-from kvorum.client.values import load_model
+from kvorum.client.typed_settings.type_hints import (
+    fields_of,
+    members_of,
+    model_of,
+    reachable_variants,
+)
+from kvorum.client.values import by_name, load_model
 
 _Build = Callable[[Any], object]
+_ByPath = dict[FieldPath, Any]
 
 _IS_MISSING = "is missing"
 _IS_REJECTED = "is rejected by a validator"
 _IS_REJECTED_WITH = f"{_IS_REJECTED} with"
+_IS_NO_STRING = "is not a valid string"
 _TYPE_NAMES = {"int": "integer", "float": "number", "bool": "boolean", "str": "string"}
 _COLLECTION_ERRORS = ("list_type", "tuple_type", "set_type", "frozen_set_type", "dict_type")
 
@@ -78,7 +99,8 @@ def validate(
         return value, []
     stored = values
     values = deepcopy(stored)
-    failures = _check_model(values, build) if model_of(kind) else _check(values, kind)[1]
+    model = model_of(kind)
+    failures = _check_model(values, model, build) if model else _check(values, kind)[1]
     if not failures:
         if values != stored:  # Otherwise a validator failed only once, which still counts.
             value, error = _attempt(build, values)
@@ -106,7 +128,7 @@ def fitted_to_types(values: dict[str, Any], check_types: _Build) -> dict[str, An
     validators split it.
     """
     texts = deepcopy(values)
-    _check_model(texts, check_types)
+    _retry_as_text(texts, check_types)
     for details in _pydantic_errors(_attempt(check_types, texts)[1]):
         path = _pydantic_failure(details, texts).path
         if is_at(values, path) and details["type"] not in _COLLECTION_ERRORS:
@@ -116,9 +138,11 @@ def fitted_to_types(values: dict[str, Any], check_types: _Build) -> dict[str, An
     return texts
 
 
-def give_validators_text(values: dict[str, Any], build: _Build) -> None:
-    """Replace the numbers and booleans that a validator raises on, unless text fails there too."""
-    replaced: dict[FieldPath, object] = {}
+def give_validators_text(values: dict[str, Any], model: Any, build: _Build) -> None:
+    """Replace the numbers and booleans whose text a field validator of ``model`` needs."""
+    from kvorum.client.typed_settings.type_checks import located_trials_of  # noqa: PLC0415 - pydantic is optional
+
+    replaced: _ByPath = {}
     while True:
         failures = _model_failures(values, build)
         rejected = [failure for failure in failures if failure.reason.startswith(_IS_REJECTED)]
@@ -131,7 +155,11 @@ def give_validators_text(values: dict[str, Any], build: _Build) -> None:
         if len(replaced) == count:
             break
     for path in replaced.keys() & {failure.path for failure in rejected}:
-        value_at(values, path[:-1])[path[-1]] = replaced[path]
+        value_at(values, path[:-1])[path[-1]] = replaced.pop(path)
+    for numbers in _by_field(replaced, model):
+        texts = _swap(values, numbers)
+        needs = _needs_for_text(values, texts, located_trials_of(model), rejected=())
+        _swap(values, {path: text for path, text in texts.items() if needs.get(path)})
 
 
 def failures_as_given(values: dict[str, Any], build: _Build) -> list[Failure]:
@@ -158,12 +186,30 @@ def _as_text(value: object) -> object:
 
 def _check(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
     """Return a value as the annotation accepts it, and the failures that remain."""
+    field_type = without_converter(annotation)
+    if field_type is annotation:
+        return _check_readings(value, annotation)
+    return _check_converted(value, annotation, field_type)
+
+
+def _check_converted(value: Any, annotation: Any, field_type: Any) -> tuple[Any, list[Failure]]:
+    """Check a field with an attrs converter, which is skipped if it only wants another type."""
+    text = exact_json.text_of(value) if isinstance(value, Number | bool) else None
+    if isinstance(value, ParsedText):
+        value = value.value
     checked, failures = _check_readings(value, annotation)
-    if failures and (field_type := without_converter(annotation)) is not annotation:
-        typed, type_failures = _check_readings(value, field_type)
-        if not type_failures and (kept := bypass_converter(exact_json.plain(typed), annotation)):
-            return kept, []
-    return checked, failures
+    if not failures:
+        is_text = text is not None and checked is not value
+        convert = partial(converter_result, annotation=annotation)
+        if not (is_text and _is_same_text(_attempt(convert, checked)[0], checked)):
+            return checked, []
+    typed, type_failures = _check_readings(value, field_type)
+    if type_failures:
+        return checked, failures
+    rejection = converter_rejection(annotation, exact_json.plain(typed), text)
+    if rejection is not None:
+        return value, [_msgspec_failure(rejection, value)]
+    return (Unconverted(exact_json.plain(typed)) if failures else checked), []
 
 
 def _check_readings(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
@@ -174,7 +220,7 @@ def _check_readings(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
     if not isinstance(value, dict | list):
         value = _as_text(value)
     elif model := model_of(annotation):
-        return value, _check_model(value, partial(load_model, model))
+        return value, _check_model(value, model, partial(load_model, model))
     elif failures := list(_check_members(value, annotation)):
         return value, failures
     error = _attempt(build, value)[1]
@@ -211,8 +257,20 @@ def _msgspec_failure(error: Exception, value: object) -> Failure:
 # --- pydantic --------------------------------------------------------------------------------
 
 
-def _check_model(values: Any, build: _Build) -> list[Failure]:
-    """Replace the rejected values with their text, and return the failures that remain."""
+def _check_model(values: Any, model: Any, build: _Build) -> list[Failure]:
+    """Replace the values that need it with their text, and return the failures that remain."""
+    failures, numbers = _retry_as_text(values, build)
+    if numbers and _restore_numbers(values, numbers, model, build, is_valid=not failures):
+        return _model_failures(values, build)
+    return failures
+
+
+def _retry_as_text(values: Any, build: _Build) -> tuple[list[Failure], _ByPath]:
+    """Replace the rejected values with their text.
+
+    Return the failures that remain, and the replaced numbers and booleans, except those of strings.
+    """
+    numbers: _ByPath = {}
     while True:
         failures = _model_failures(values, build)
         is_changed = False
@@ -223,8 +281,11 @@ def _check_model(values: Any, build: _Build) -> list[Failure]:
                 text = _retry_of(failure, stored)
                 parent[failure.path[-1]] = text
                 is_changed |= text is not stored and text != stored
+                is_number = text is not stored and not isinstance(stored, str)
+                if is_number and failure.reason != _IS_NO_STRING:
+                    numbers[failure.path] = stored
         if not is_changed:
-            return failures
+            return failures, numbers
 
 
 def _retry_of(failure: Failure, stored: object) -> object:
@@ -308,11 +369,7 @@ def _pydantic_failure(details: dict[str, Any], values: Any) -> Failure:
     kind = details["type"]
     message = details["msg"]
     location = details["loc"]
-    path: FieldPath = ()
-    for name in location[:-1] if kind == "missing" else location:
-        if _has(values, name):  # A location also names the alternatives of unions.
-            path = (*path, name)
-            values = values[name]
+    path = _path_in(values, location[:-1] if kind == "missing" else location)
     if kind == "missing":
         return Failure((*path, *location[-1:]), _IS_MISSING)
     path = path or location[:1]  # The value is a default, or comes from another source.
@@ -323,6 +380,15 @@ def _pydantic_failure(details: dict[str, Any], values: Any) -> Failure:
     if expected := re.match(r"should be (a valid [^,:]*)", rule[1]):
         return Failure(path, f"is not {expected[1]}")
     return Failure(path, rule[1].split(":")[0] if "error" in details.get("ctx", ()) else rule[1])
+
+
+def _path_in(values: Any, location: FieldPath) -> FieldPath:
+    path: FieldPath = ()
+    for name in location:
+        if _has(values, name):  # A location also names the alternatives of unions.
+            path = (*path, name)
+            values = values[name]
+    return path
 
 
 def _has(values: object, name: str | int) -> bool:
@@ -339,6 +405,158 @@ def value_at(values: Any, path: FieldPath) -> Any:
     for name in path:
         values = values[name] if _has(values, name) else None
     return values
+
+
+# --- Text that is not needed -----------------------------------------------------------------
+
+
+def _restore_numbers(
+    values: Any, numbers: _ByPath, model: Any, build: _Build, *, is_valid: bool
+) -> bool:
+    """Put back the numbers and booleans whose text is not needed. Return whether there were any.
+
+    ``is_valid`` says whether ``build`` accepts the values as they are.
+    """
+    from kvorum.client.typed_settings.type_checks import (  # noqa: PLC0415 - pydantic is optional
+        located_validators_of,
+        sees_other_fields,
+        type_check_of,
+    )
+
+    check_types = partial(type_check_of(model), strict=False, **by_name())
+    pending = _without_text_types(values, numbers, model, check_types)
+    has_restored = False
+    while True:
+        count = len(pending)
+        for stored in _by_field(pending, model):
+            texts = _swap(values, stored)
+            error = _attempt(build, values)[1]
+            if error is None:
+                kept = {} if sees_other_fields(model) else texts
+                is_valid = True
+            else:
+                # Only if the texts are valid does the error have to be about these numbers.
+                rejected = _rejected_paths(error, values, stored) if is_valid else set()
+                needs = dict.fromkeys(rejected, False)
+                needs |= _needs_for_text(values, texts, located_validators_of(model), rejected)
+                kept = {path: text for path, text in texts.items() if needs.get(path, True)}
+                is_valid &= len(kept) == len(texts)
+            _swap(values, kept)
+            for path in texts.keys() - kept.keys():
+                del pending[path]
+        if len(pending) == count:
+            return has_restored
+        has_restored = True
+
+
+def _without_text_types(values: Any, numbers: _ByPath, model: Any, check_types: _Build) -> _ByPath:
+    """Omit the numbers whose field takes only text, or rejects them without its validators."""
+    texts = _swap(values, numbers)
+    for_source = Matcher(model, has_one_attempt=True).match(values)
+    mismatched = {failure.path for failure in _model_failures(values, check_types)}
+    _swap(values, texts)
+    others = {}
+    for path, number in numbers.items():
+        is_text_field = isinstance(value_at(for_source, path), str)
+        if isinstance(number, ExpectedNumber) or not (is_text_field or path in mismatched):
+            others[path] = number
+    return others
+
+
+def _by_field(numbers: _ByPath, model: Any) -> list[_ByPath]:
+    """Group values by their field, so that the entries of a collection are validated together."""
+    names = set()
+    for variant in reachable_variants(model, lambda variant: variant.is_container):
+        for field in fields_of(variant.origin) or ():
+            names |= {field.name, field.attribute}
+    groups: dict[FieldPath, _ByPath] = defaultdict(dict)
+    for path, number in numbers.items():
+        groups[tuple(step for step in path if step in names)][path] = number
+    return list(groups.values())
+
+
+def _swap(values: Any, members: _ByPath) -> _ByPath:
+    """Set nested members, and return their former values."""
+    former = {path: value_at(values, path) for path in members}
+    for path, member in members.items():
+        value_at(values, path[:-1])[path[-1]] = member
+    return former
+
+
+def _rejected_paths(error: Exception, values: Any, numbers: _ByPath) -> set[FieldPath]:
+    """Return the paths of the numbers for which an error of the real validation is a rejection."""
+    errors = _pydantic_errors(error)
+    if not errors:
+        return set() if wants_text(error) else set(numbers)
+    rejected = set()
+    for details in errors:
+        failure = _pydantic_failure(details, values)
+        number = numbers.get(failure.path)
+        # A validator has taken the number, and its result violates a constraint.
+        is_result = isinstance(number, ExpectedNumber) and details["input"] != number.value
+        if failure.reason == _IS_REJECTED or (is_result and failure.reason.startswith("should")):
+            rejected.add(failure.path)
+    return rejected
+
+
+def _needs_for_text(
+    values: Any, texts: _ByPath, locate: _Build, rejected: Container[FieldPath]
+) -> dict[FieldPath, bool]:
+    """Return whether the validator that raises on each stored value needs its text.
+
+    A path is omitted if no validator raises on it, or if that validator raises on the text too.
+    ``locate`` may lack fields, so only a conversion overrides that the real validation has
+    ``rejected`` a value.
+    """
+    from kvorum.client.typed_settings.type_checks import raised_in  # noqa: PLC0415 - pydantic is optional
+
+    texts_below: dict[FieldPath, _ByPath] = defaultdict(dict)
+    for path, text in texts.items():
+        for depth in range(len(path) + 1):
+            texts_below[path[:depth]][path[depth:]] = text
+    needs: dict[FieldPath, bool] = {}
+    for details in _pydantic_errors(_attempt(locate, values)[1]):
+        raised = raised_in(details)
+        start = _path_in(values, details["loc"])
+        if raised is None or start not in texts_below:
+            continue
+        undecided = {}
+        for path, text in texts_below[start].items():
+            if wants_text(raised.error) and (*start, *path) not in rejected:
+                needs.setdefault((*start, *path), True)
+            else:
+                undecided[path] = text
+        if undecided:
+            for path, is_needed in _conversions(raised.repeat, raised.argument, undecided).items():
+                needs.setdefault((*start, *path), is_needed)
+    return needs
+
+
+def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[FieldPath, bool]:
+    """Repeat a validator with texts in its argument, and return whether it converts each one."""
+    if () in texts:
+        result, error = _attempt(validator, texts[()])
+        return {} if error is not None else {(): not _is_same_text(result, texts[()])}
+    texts = {path: text for path, text in texts.items() if is_at(argument, path)}
+    _swap(argument, texts)
+    result, error = _attempt(validator, argument)
+    if error is not None:
+        return {}
+    # It may also sort or rename the members, so their positions prove nothing.
+    converted = Counter(_strings_in(argument)) - Counter(_strings_in(result))
+    return {path: text in converted for path, text in texts.items()}
+
+
+def _is_same_text(result: object, text: str) -> bool:
+    return type(result) is str and result == text
+
+
+def _strings_in(value: object) -> Iterator[str]:
+    if isinstance(value, dict | list | tuple | set | frozenset):
+        for member in value.values() if isinstance(value, dict) else value:
+            yield from _strings_in(member)
+    elif type(value) is str:
+        yield value
 
 
 # --- Secrets ---------------------------------------------------------------------------------

@@ -256,12 +256,12 @@ def split(text: str) -> list[str]:
     [
         (tuple[Path, ...], split, '["a"]', (Path("a"),)),
         (list[Pool], split, f"[{LARGE}]", [CAPPED]),
-        (list[int], lambda text: [int(part) for part in split(str(text))], "[1, 2]", [1, 2]),
-        (timedelta, lambda text: timedelta(seconds=int(text)), '"PT5M"', timedelta(minutes=5)),
+        (list[int], lambda text: [int(part) for part in split(text)], "[1, 2]", [1, 2]),
+        (timedelta, lambda minutes: timedelta(minutes=minutes), '"PT5M"', timedelta(minutes=5)),
         (list[str], attrs.Converter(lambda text, _self: split(text), takes_self=True), "[]", []),
     ],
 )
-def test_a_value_of_the_fields_type_is_kept_if_the_converter_raises(
+def test_a_value_of_the_fields_type_is_kept_if_the_converter_wants_another_type(
     annotation: Any, converter: Any, text: str, expected: object
 ) -> None:
     kind = converting(annotation, converter)
