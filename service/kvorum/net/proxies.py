@@ -3,6 +3,7 @@
 httpx fails on an IPv6 network in NO_PROXY, and urllib3 reads none of these variables.
 """
 
+import os
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from urllib.parse import urlsplit
@@ -13,15 +14,16 @@ def proxy_for(url: str) -> str | None:
     """Return the URL of the HTTP proxy for a request to ``url``, or None to connect directly."""
     target, proxies = urlsplit(url), getproxies_environment()
     proxy = proxies.get(target.scheme, proxies.get("all", "")).strip()
-    if not proxy or is_exempt(url, proxies.get("no", "")):
+    if not proxy or is_exempt(url):
         return None
     if proxy.startswith("socks") and target.scheme not in proxies:
         return None  # SOCKS is not supported, and ALL_PROXY is often meant for other programs.
     return proxy if "://" in proxy else f"http://{proxy}"
 
 
-def is_exempt(url: str, no_proxy: str) -> bool:
-    """Return whether ``no_proxy``, a value of NO_PROXY, covers the host of ``url``."""
+def is_exempt(url: str) -> bool:
+    """Return whether NO_PROXY covers the host of ``url``. A non-empty no_proxy replaces it."""
+    no_proxy = getproxies_environment().get("no", "").strip() or os.environ.get("NO_PROXY", "")
     target = urlsplit(url)
     port = target.port or (443 if target.scheme == "https" else 80)
     entries = no_proxy.lower().replace(",", " ").split()

@@ -79,11 +79,6 @@ class _Connection(Protocol):
     def close(self) -> None: ...
 
 
-def _bypasses_proxy(url: SplitResult) -> bool:
-    """Return whether NO_PROXY covers a collector. As in the SDK, an empty no_proxy is unset."""
-    return is_exempt(url.geturl(), os.environ.get("no_proxy") or os.environ.get("NO_PROXY", ""))
-
-
 # --- OTLP/gRPC -------------------------------------------------------------------------------
 
 _EXPORT: Final = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
@@ -107,7 +102,7 @@ class _GrpcConnection:
         url = urlsplit(options.url)
         arguments = [("grpc.primary_user_agent", USER_AGENT), ("grpc.use_local_subchannel_pool", 1)]
         # gRPC reads no_proxy only in lower case, and knows neither ports nor "*" in it.
-        if "no_grpc_proxy" not in os.environ and _bypasses_proxy(url):
+        if "no_grpc_proxy" not in os.environ and is_exempt(options.url):
             arguments.append(("grpc.enable_http_proxy", 0))
         compression = grpc.Compression.Gzip if options.is_gzipped else None
         if url.scheme == "https":
@@ -263,7 +258,7 @@ def _address(url: SplitResult) -> tuple[str, int]:
 def _proxy_for(url: SplitResult) -> SplitResult | None:
     """Return the proxy that HTTP_PROXY, HTTPS_PROXY and NO_PROXY select."""
     proxy = getproxies().get(url.scheme)
-    if proxy is None or _bypasses_proxy(url):
+    if proxy is None or is_exempt(url.geturl()):
         return None
     return urlsplit(proxy if "://" in proxy else f"http://{proxy}")
 

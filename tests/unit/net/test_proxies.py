@@ -38,6 +38,10 @@ def test_no_proxy_exempts_hosts(
         ({"ALL_PROXY": PROXY}, PROXY),
         ({"ALL_PROXY": "socks5://proxy.invalid"}, None),
         ({"HTTPS_PROXY": PROXY, "no_proxy": "*"}, None),
+        ({"HTTPS_PROXY": PROXY, "NO_PROXY": "a.invalid", "no_proxy": ""}, None),
+        ({"HTTPS_PROXY": PROXY, "NO_PROXY": "a.invalid", "no_proxy": " "}, None),
+        ({"HTTPS_PROXY": PROXY, "NO_PROXY": "", "no_proxy": "a.invalid"}, None),
+        ({"HTTPS_PROXY": PROXY, "NO_PROXY": "a.invalid", "no_proxy": "b.invalid"}, PROXY),
     ],
 )
 def test_the_variable_for_the_scheme_applies(
