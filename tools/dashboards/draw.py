@@ -121,11 +121,18 @@ def _figure(panel: Panel) -> stat.Panel:
 
 
 def _states() -> statetimeline.Panel:
+    """Build a timeline that names its states in the bars and in the legend.
+
+    The value mappings supply the colours. Grafana's default colour mode has no legend, and the
+    mode "thresholds" would replace the mapped names.
+    """
+    colour = builders.FieldColor().mode(models.FieldColorModeId.FIXED).fixed_color(NEUTRAL)
     legend = options.VizLegendOptions().show_legend(True)
     legend = legend.display_mode(common.LegendDisplayMode.LIST)
     return (
         statetimeline.Panel()
-        .show_value(common.VisibilityMode.NEVER)
+        .color_scheme(colour)
+        .show_value(common.VisibilityMode.AUTO)
         .merge_values(True)
         .row_height(0.8)
         .fill_opacity(70)

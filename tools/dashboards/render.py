@@ -7,6 +7,7 @@ from grafana_foundation_sdk.builders import dashboard as builders
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.models import dashboard as models
 
+from tools.dashboards.annotations import annotations
 from tools.dashboards.draw import SOURCE, draw
 from tools.dashboards.promql import expand_selectors
 from tools.dashboards.spec import Dashboard, Row
@@ -31,9 +32,8 @@ def render(dashboard: Dashboard) -> str:
     )
     for variable in _variables():
         builder = builder.with_variable(variable)
-    for annotation in _annotations():
-        builder = builder.annotation(annotation)
     model = builder.build()
+    model.annotations = models.AnnotationContainer(list_val=annotations())
     model.panels = list(_layout(dashboard.rows))
     return json.dumps(model, cls=JSONEncoder, indent=2, ensure_ascii=False) + "\n"
 
@@ -49,7 +49,7 @@ def _links() -> builders.DashboardLink:
     )
 
 
-# --- variables and annotations ---------------------------------------------------------------
+# --- variables -------------------------------------------------------------------------------
 
 
 def _variables() -> Iterator[builders.DatasourceVariable | builders.QueryVariable]:
@@ -91,26 +91,6 @@ def _variable(name: str, label: str, query: str, *, many: bool) -> builders.Quer
         return variable
     everything = models.VariableOption(selected=True, text=["All"], value=["$__all"])
     return variable.include_all(True).all_value(".*").current(everything)
-
-
-def _annotations() -> Iterator[builders.AnnotationQuery]:
-    yield _mark("New leader", "purple", "max(changes(kvorum_term{@}[2m])) > 0")
-    yield _mark(
-        "Restart",
-        "orange",
-        "count by (instance) (time() - process_start_time_seconds{@} < 60)",
-    )
-
-
-def _mark(name: str, colour: str, expr: str) -> builders.AnnotationQuery:
-    return (
-        builders.AnnotationQuery()
-        .name(name)
-        .datasource(SOURCE)
-        .enable(True)
-        .icon_color(colour)
-        .expr(expand_selectors(expr))
-    )
 
 
 # --- layout ----------------------------------------------------------------------------------

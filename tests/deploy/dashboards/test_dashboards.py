@@ -19,6 +19,8 @@ from tools.generate_dashboards import DASHBOARDS
 WIDTH = 24
 VALUES = {
     "__rate_interval": "4m",
+    "__interval_ms": "60000",
+    "__interval": "1m",
     "namespace": ".*",
     "job": "kvorum",
     "node": ".*",
@@ -35,8 +37,8 @@ def test_there_are_four_dashboards_with_distinct_uids() -> None:
 
 def test_every_metric_of_a_panel_exists() -> None:
     existing = existing_metrics() | MADE_BY_PROMETHEUS
-    asked = [*targets(), *annotations()]
-    assert not {(one.name, name) for one in asked for name in metrics_of(one.expr) - existing}
+    asked = [(one.name, one.filled(VALUES)) for one in [*targets(), *annotations()]]
+    assert not {(query, name) for query, expr in asked for name in metrics_of(expr) - existing}
 
 
 def test_every_query_parses(tmp_path: Path) -> None:
@@ -108,6 +110,17 @@ def show(rare: Rare, tmp_path: Path) -> None:
     promtool("test", "rules", path)
 
 
+def test_timelines_name_their_states() -> None:
+    """Grafana has no legend in its default colour mode, and ignores mappings in "thresholds"."""
+    found = [one for path in FILES for one in panels(load(path)) if one["type"] == "state-timeline"]
+    assert [panel["title"] for panel in found] == ["Roles", "Roles"]
+    for panel in found:
+        field, options = panel["fieldConfig"]["defaults"], panel["options"]
+        assert field["color"]["mode"] == "fixed"
+        assert (options["legend"]["showLegend"], options["showValue"]) == (True, "auto")
+        assert field["mappings"][0]["options"]["1"]["text"] == "leader"
+
+
 def test_rates_are_as_wide_as_grafana_says() -> None:
     """A fixed window would be empty with a longer scrape interval."""
     windows = {w for one in targets() for w in re.findall(r"\[([^\]]*)\]", one.expr)}
@@ -154,6 +167,8 @@ class TestEachDashboard:
         for panel in document["panels"]:
             if panel["type"] == "heatmap":  # the library adds it on reading
                 panel["fieldConfig"]["defaults"]["custom"] = {}
+        for mark in document["annotations"]["list"]:  # Only the data source knows these fields.
+            del mark["titleFormat"], mark["textFormat"], mark["useValueForTime"]
         model = Dashboard.from_json(load(path))
         assert json.loads(json.dumps(model, cls=JSONEncoder)) == document
 

@@ -23,6 +23,7 @@ from tests.deploy.rules.rule_file import RULES
 from tests.faults.chaos.places import NODES, SPARE
 from tests.faults.chaos.processes import Processes
 from tests.support.wait import eventually_async
+from tools.dashboards.annotations import RESOLUTION
 
 VALUES = {"__rate_interval": "10s", "namespace": ".*", "job": "kvorum", "node": ".*"}
 SETTINGS = {
@@ -93,10 +94,11 @@ class MonitoredCluster:
 
     async def marked(self, name: str) -> None:
         """Wait until the query of the named dashboard annotation returns data."""
-        (query,) = {mark.filled(VALUES) for mark in annotations() if mark.panel == name}
+        values = VALUES | {"__interval_ms": "5000", "__interval": "5s"}
+        (query,) = {mark.filled(values) for mark in annotations() if mark.panel == name}
 
         async def is_there() -> bool:
-            return bool(await self._watcher.query(query.replace("[2m]", "[5s]")))
+            return bool(await self._watcher.query(query.replace(RESOLUTION, "1s")))
 
         await eventually_async(f"mark {name}", is_there)
 
