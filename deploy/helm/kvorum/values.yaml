@@ -116,8 +116,10 @@ jobPodAnnotations: {}
 # -- Labels for the hook, backup and test pods. If a service mesh injects sidecars that never exit,
 # exclude these pods (for example, `sidecar.istio.io/inject: "false"`), or `helm upgrade` hangs.
 jobPodLabels: {}
-# -- Security context of all pods. The default meets the restricted Pod Security Standard. On
-# OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+# -- Omit runAsUser, runAsGroup and fsGroup from podSecurityContext, so that OpenShift can assign
+# IDs from the namespace's range.
+openshift: false
+# -- Security context of all pods. The default meets the restricted Pod Security Standard.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001

@@ -6,7 +6,16 @@ from urllib.parse import SplitResult, urlsplit
 import pytest
 
 from kvorum.cli.arguments import parse
-from tests.deploy.chart.helm import Manifest, environment, one, pod_templates, render
+from tests.deploy.chart.helm import (
+    Manifest,
+    environment,
+    expanded,
+    node,
+    one,
+    pod_templates,
+    render,
+    settings,
+)
 
 PATTERN = "prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001"
 
@@ -209,6 +218,13 @@ def test_backups_reach_the_store_whatever_port_is_behind_its_service(peers: list
     assert policy["spec"]["egress"] == [{"to": peers} if peers else {}]
 
 
+SECRET = {"secretRef": {"name": "own"}}
+PROTOCOL = {
+    "name": "OTEL_EXPORTER_OTLP_PROTOCOL",
+    "valueFrom": {"secretKeyRef": {"name": "own", "key": "protocol"}},
+}
+
+
 def _otlp(**variables: str) -> dict[str, object]:
     return {"config": {f"OTEL_EXPORTER_OTLP_{name}": text for name, text in variables.items()}}
 
@@ -221,6 +237,10 @@ def _otlp(**variables: str) -> dict[str, object]:
         (_otlp(ENDPOINT="http://otel2/otlp", PROTOCOL="http/protobuf"), [80, 4318]),
         (_otlp(TRACES_ENDPOINT="https://otel/v1/traces", PROTOCOL="http/protobuf"), [443, 4318]),
         ({"networkPolicy.egress.otlpTo": [{"podSelector": {}}]}, [4317, 4318]),
+        (_otlp(ENDPOINT="http://[$(HOST_IP)]:14317"), [14317, 4317]),
+        (_otlp(ENDPOINT="http://otel/otlp") | {"existingSecret": "own"}, [4317, 80, 4318]),
+        (_otlp(ENDPOINT="https://otel/a:1") | {"extraEnvFrom": [SECRET]}, [443, 4317, 4318]),
+        (_otlp(ENDPOINT="http://otel:81/otlp") | {"extraEnv": [PROTOCOL]}, [81, 4317, 4318]),
     ],
 )
 def test_traces_reach_a_collector_behind_a_service(
@@ -228,3 +248,19 @@ def test_traces_reach_a_collector_behind_a_service(
 ) -> None:
     *_, collector = one(render(values), "NetworkPolicy", "prod-kvorum")["spec"]["egress"]
     assert [each["port"] for each in collector["ports"]] == ports
+
+
+def test_the_collectors_url_can_refer_to_variables() -> None:
+    values = _otlp(ENDPOINT="http://$(NODE_NAME):4317", TRACES_ENDPOINT="http://$(HOST_IP):4317")
+    found = render(values | {"extraEnv": [{"name": "HOST_IP", "value": "10.0.0.7"}]})
+    variables = environment(node(found))
+
+    assert expanded(found)["OTEL_EXPORTER_OTLP_ENDPOINT"] == "http://worker:4317"
+    assert variables["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"] == "http://$(HOST_IP):4317"
+    order = list(variables).index  # Kubernetes expands only references to earlier variables.
+    assert order("NODE_NAME") < order("OTEL_EXPORTER_OTLP_ENDPOINT")
+    assert order("HOST_IP") < order("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
+
+
+def test_a_secret_can_override_a_collectors_url_without_references(full: list[Manifest]) -> None:
+    assert "OTEL_EXPORTER_OTLP_ENDPOINT" in settings(full).keys() - environment(node(full)).keys()

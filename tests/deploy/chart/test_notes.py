@@ -61,6 +61,14 @@ WARNINGS = [
         "may need 3584Mi for QUOTA_BYTES=3221225472, but the limit is 3Gi",
     ),
     ({"persistence.size": "8Gi"}, "volumes (8Gi) are smaller than a full store may need: 12544Mi"),
+    (
+        {"config": {"OTEL_SERVICE_NAME": "$(POD_NAME)"}},
+        "config.OTEL_SERVICE_NAME contains $(POD_NAME), which is not expanded there",
+    ),
+    (
+        {"config": {"OTEL_EXPORTER_OTLP_ENDPOINT": "http://$(HOST_IP):4317"}},
+        "OTLP_ENDPOINT contains $(HOST_IP), but the chart does not define that variable",
+    ),
 ]
 
 
@@ -79,6 +87,12 @@ def test_default_values_warn_only_of_tls_and_backups(default_notes: str) -> None
     bullets = [line for line in warnings.splitlines() if line.startswith("- ")]
 
     assert [bullet.split()[1] for bullet in bullets] == ["TLS", "Backups"], warnings
+
+
+def test_references_that_are_expanded_cause_no_warning() -> None:
+    config = {"REST_URL": "http://$(POD_NAME)/", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://$(HOST)"}
+
+    assert "contains $(" not in notes({"config": config, "extraEnv": [{"name": "HOST"}]})
 
 
 def _commands(text: str) -> Iterator[list[str]]:

@@ -1,5 +1,6 @@
 """Every rendered pod is restricted, and node pods are configured as Kubernetes requires."""
 
+import json
 import re
 from typing import Any
 
@@ -14,6 +15,9 @@ from tests.deploy.chart.helm import (
     pod_templates,
     render,
 )
+from tests.deploy.chart.matrix import FILES
+
+IDS = ("runAsUser", "runAsGroup", "fsGroup")
 
 
 def test_every_pod_is_restricted(manifests: list[Manifest]) -> None:
@@ -46,8 +50,24 @@ def _is_restricted(container: dict[str, Any]) -> None:
 def test_every_pod_has_the_image_user_and_group(default: list[Manifest]) -> None:
     for _, pod in pod_templates(default):
         security = pod["spec"]["securityContext"]
-        wanted = ("runAsUser", "runAsGroup", "fsGroup")
-        assert [security[name] for name in wanted] == [10001] * 3
+        assert [security[name] for name in IDS] == [10001] * 3
+
+
+@pytest.mark.parametrize(
+    "values",
+    [{"openshift": True}, {f"podSecurityContext.{name}": None for name in IDS}],
+    ids=["switch", "nulls"],
+)
+def test_openshift_assigns_the_ids_of_every_pod(values: dict[str, object]) -> None:
+    found = render(values | {"bootstrap.from": "/backups"}, files=[FILES["volume-backup"]])
+    restore_job = json.loads(one(found, "ConfigMap", "store-desired")["data"]["restore-job"])
+
+    for name, pod in pod_templates([*found, restore_job]):
+        assert pod["spec"]["securityContext"] == {
+            "runAsNonRoot": True,
+            "fsGroupChangePolicy": "OnRootMismatch",
+            "seccompProfile": {"type": "RuntimeDefault"},
+        }, name
 
 
 def test_only_tmp_and_the_data_can_be_written(manifests: list[Manifest]) -> None:

@@ -31,6 +31,14 @@ def test_a_cluster_can_be_switched_on_and_off(umbrella: Path) -> None:
     assert stateful_set(manifests(template(values, chart=umbrella)))
 
 
+def test_a_parent_chart_can_select_openshift(umbrella: Path, tmp_path: Path) -> None:
+    """Helm loses nulls in a parent's values.yaml, so they cannot remove the IDs."""
+    parent = shutil.copytree(umbrella, tmp_path / "shop")
+    (parent / "values.yaml").write_text("kva: {openshift: true}")
+    pod = stateful_set(manifests(template(ONE, chart=parent)))["spec"]["template"]["spec"]
+    assert not {"runAsUser", "runAsGroup", "fsGroup"} & pod["securityContext"].keys()
+
+
 def test_a_release_can_get_a_second_cluster(umbrella: Path) -> None:
     first = stateful_set(live(ONE, chart=umbrella))
     both = live({}, first, chart=umbrella)

@@ -101,26 +101,53 @@ k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NOD
 {{- get $config "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" | default (get $config "OTEL_EXPORTER_OTLP_ENDPOINT") | default "" | trim -}}
 {{- end -}}
 
-{{/* "true" if config or extraEnv selects OTLP over HTTP. */}}
-{{- define "kvorum.isOtlpHttp" -}}
+{{/*
+The OTLP protocol: "http" if config or extraEnv selects it, "unknown" if a variable that Helm cannot
+read may select it, and otherwise "grpc".
+*/}}
+{{- define "kvorum.otlpProtocol" -}}
+{{- $names := list "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL" "OTEL_EXPORTER_OTLP_PROTOCOL" -}}
 {{- $given := merge (dict) (.Values.config | default dict) -}}
-{{- range .Values.extraEnv }}{{ $_ := set $given .name .value }}{{ end -}}
-{{- $protocol := get $given "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL" | default (get $given "OTEL_EXPORTER_OTLP_PROTOCOL") -}}
-{{- if eq ($protocol | toString | trim | lower) "http/protobuf" }}true{{ end -}}
+{{- $isUnknown := or .Values.existingSecret .Values.extraEnvFrom -}}
+{{- range .Values.extraEnv -}}
+{{- $_ := set $given .name .value -}}
+{{- if and (has .name $names) (or .valueFrom (contains "$(" (toString .value))) }}{{ $isUnknown = true }}{{ end -}}
+{{- end -}}
+{{- $protocol := get $given (first $names) | default (get $given (last $names)) -}}
+{{- if eq ($protocol | toString | trim | lower) "http/protobuf" }}http{{ else if $isUnknown }}unknown{{ else }}grpc{{ end -}}
 {{- end -}}
 
 {{/*
 The ports of the trace collector, separated by spaces: the one in its URL, and the protocol's default
-port, which the collector's Service may target. If the URL is unknown, both default ports.
+port, which the collector's Service may target. If the protocol is unknown, those of both protocols.
+If the URL is unknown, both default ports. urlParse is not used, because it rejects some references
+to variables.
 */}}
 {{- define "kvorum.otlpPorts" -}}
-{{- with include "kvorum.otlpEndpoint" . -}}
-{{- $url := urlParse . -}}
-{{- $isGrpc := include "kvorum.isOtlpHttp" $ | empty -}}
-{{- $implied := eq $url.scheme "https" | ternary "443" ($isGrpc | ternary "4317" "80") -}}
-{{- $port := regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default $implied -}}
-{{- list $port ($isGrpc | ternary "4317" "4318") | uniq | join " " -}}
+{{- with include "kvorum.otlpEndpoint" . | lower -}}
+{{- $protocol := include "kvorum.otlpProtocol" $ -}}
+{{- $port := regexFind "//[^/?#]*" . | regexFind ":[0-9]+$" | trimPrefix ":" | default (hasPrefix "https:" . | ternary "443" "") -}}
+{{- $ports := list -}}
+{{- if ne $protocol "http" }}{{ $ports = concat $ports (list ($port | default "4317") "4317") }}{{ end -}}
+{{- if ne $protocol "grpc" }}{{ $ports = concat $ports (list ($port | default "80") "4318") }}{{ end -}}
+{{- $ports | uniq | join " " -}}
 {{- else -}}
 4317 4318
+{{- end -}}
+{{- end -}}
+
+{{/* Warnings for the notes about each $(NAME) in config that stays as it is. */}}
+{{- define "kvorum.referenceWarnings" -}}
+{{- $expanded := list "REST_URL" "OTEL_RESOURCE_ATTRIBUTES" "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" -}}
+{{- $defined := include "kvorum.configData" . | fromYaml | keys -}}
+{{- range include "kvorum.nodeVariables" . | fromYamlArray }}{{ $defined = append $defined .name }}{{ end -}}
+{{- range $name, $value := .Values.config -}}
+{{- range regexFindAll "\\$\\(\\w+\\)" (toString $value) -1 | uniq -}}
+{{- if not (has $name $expanded) }}
+- config.{{ $name }} contains {{ . }}, which is not expanded there. Move the setting to extraEnv.
+{{- else if not (or (has (regexFind "\\w+" .) $defined) $.Values.existingSecret $.Values.extraEnvFrom) }}
+- config.{{ $name }} contains {{ . }}, but the chart does not define that variable.
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}

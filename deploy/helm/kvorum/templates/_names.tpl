@@ -1,4 +1,7 @@
-{{/* Names and labels, following Helm's conventions. */}}
+{{/*
+Names and labels, following Helm's conventions. Quote a name or label that has no fixed suffix,
+because YAML reads 1234 as a number and no as a boolean.
+*/}}
 
 {{- define "kvorum.name" -}}
 {{- .Values.nameOverride | default .Chart.Name | replace "." "-" | trunc 45 | trimSuffix "-" -}}
@@ -46,8 +49,8 @@ releases with the same name could collide. Takes (list $ namespace).
 
 {{/* Selector labels of the release. They are immutable, like a StatefulSet's selector. */}}
 {{- define "kvorum.releaseLabels" -}}
-app.kubernetes.io/name: {{ include "kvorum.name" . }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/name: {{ include "kvorum.name" . | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
 {{/* Selector labels of the voters' pods. Job pods have a different component. */}}
@@ -94,7 +97,7 @@ labels and namespace.
 {{- define "kvorum.metadata" -}}
 {{- $root := index . 0 -}}
 {{- $own := concat . (list nil nil nil) -}}
-namespace: {{ index $own 4 | default $root.Release.Namespace }}
+namespace: {{ index $own 4 | default $root.Release.Namespace | quote }}
 labels:
   {{- include "kvorum.labels" (list $root (index . 1) (index $own 3)) | nindent 2 }}
 {{- with include "kvorum.annotations" (list $root (index $own 2)) }}{{ . | nindent 0 }}{{ end }}

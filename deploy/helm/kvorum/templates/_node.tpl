@@ -50,15 +50,22 @@
 {{- end }}
 {{- toYaml (list $variable) | nindent 0 }}
 {{- end }}
+{{- /* Kubernetes expands $(NAME) only in env, and only if NAME is defined earlier. */}}
+{{- range $name, $url := pick (.Values.config | default dict) "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" }}
+{{- if contains "$(" (toString $url) }}
+- name: {{ $name }}
+  value: {{ $url | quote }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* The ConfigMaps and Secrets from which a node reads further variables, as a YAML list. */}}
 {{- define "kvorum.nodeEnvFrom" -}}
 - configMapRef:
-    name: {{ include "kvorum.fullname" . }}
+    name: {{ include "kvorum.fullname" . | quote }}
 {{- with .Values.existingSecret }}
 - secretRef:
-    name: {{ . }}
+    name: {{ . | quote }}
 {{- end }}
 {{- with .Values.extraEnvFrom }}
 {{- toYaml . | nindent 0 }}
@@ -115,7 +122,7 @@
 {{- if or .Values.certificates.enabled (ne (include "kvorum.tlsMode" .) "off") }}
 - name: tls
   secret:
-    secretName: {{ include "kvorum.certificateSecret" . }}
+    secretName: {{ include "kvorum.certificateSecret" . | quote }}
     defaultMode: 0440
 {{- end }}
 {{- if .Values.tls.clientSecret }}
@@ -124,7 +131,7 @@
 {{- if .Values.auth.enabled }}
 - name: users
   secret:
-    secretName: {{ include "kvorum.usersSecret" . }}
+    secretName: {{ include "kvorum.usersSecret" . | quote }}
     defaultMode: 0440
 {{- end }}
 {{- if include "kvorum.usesApiServer" . }}

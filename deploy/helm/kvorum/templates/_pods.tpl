@@ -10,12 +10,16 @@ enableServiceLinks: false
 imagePullSecrets:
   {{- toYaml (uniq .) | nindent 2 }}
 {{- end }}
-{{- with .Values.podSecurityContext }}
+{{- $security := .Values.podSecurityContext | default dict }}
+{{- if .Values.openshift }}
+{{- $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}
+{{- end }}
+{{- with $security }}
 securityContext:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .Values.runtimeClassName }}
-runtimeClassName: {{ . }}
+runtimeClassName: {{ . | quote }}
 {{- end }}
 {{- with .Values.dnsPolicy }}
 dnsPolicy: {{ . }}
@@ -121,7 +125,7 @@ serviceAccountName, env, volumes and volumeMounts.
 {{- $hasCertificate := include "kvorum.jobsHaveCertificate" $root -}}
 restartPolicy: {{ .restartPolicy | default "Never" }}
 {{- with .serviceAccountName }}
-serviceAccountName: {{ . }}
+serviceAccountName: {{ . | quote }}
 {{- end }}
 {{ include "kvorum.podBasics" $root }}
 {{- with include "kvorum.placement" $root | trim }}{{ . | nindent 0 }}{{ end }}

@@ -95,7 +95,7 @@ before the Secret exists, and other pods wait for it.
 {{- define "kvorum.authorityVolume" -}}
 name: authority
 secret:
-  secretName: {{ include "kvorum.certificateSecret" (first .) }}
+  secretName: {{ include "kvorum.certificateSecret" (first .) | quote }}
   {{- if last . }}
   optional: true
   {{- end }}
@@ -113,7 +113,7 @@ secret:
 {{- define "kvorum.clientTlsVolume" -}}
 name: client-tls
 secret:
-  secretName: {{ (first .).Values.tls.clientSecret }}
+  secretName: {{ (first .).Values.tls.clientSecret | quote }}
   defaultMode: 0440
   items:
     {{- range rest . }}

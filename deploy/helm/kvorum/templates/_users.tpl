@@ -26,7 +26,7 @@ the Secret exists. Takes (list $ user).
 {{- define "kvorum.jobsVolume" -}}
 name: users
 secret:
-  secretName: {{ include "kvorum.usersSecret" (first .) }}
+  secretName: {{ include "kvorum.usersSecret" (first .) | quote }}
   optional: true
   defaultMode: 0440
   items:

@@ -138,12 +138,12 @@ The environment variables for the object store's address and credentials. Takes 
 - name: AWS_ACCESS_KEY_ID
   valueFrom:
     secretKeyRef:
-      name: {{ .s3.existingSecret }}
-      key: {{ .s3.accessKeyIdKey }}
+      name: {{ .s3.existingSecret | quote }}
+      key: {{ .s3.accessKeyIdKey | quote }}
 - name: AWS_SECRET_ACCESS_KEY
   valueFrom:
     secretKeyRef:
-      name: {{ .s3.existingSecret }}
-      key: {{ .s3.secretAccessKeyKey }}
+      name: {{ .s3.existingSecret | quote }}
+      key: {{ .s3.secretAccessKeyKey | quote }}
 {{- end }}
 {{- end }}

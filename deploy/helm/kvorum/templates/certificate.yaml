@@ -5,7 +5,7 @@
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ $secret }}
+  name: {{ $secret | quote }}
   {{- include "kvorum.metadata" (list . "node" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 type: kubernetes.io/tls
 data:
@@ -24,10 +24,10 @@ data:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.fullname" . | quote }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 spec:
-  secretName: {{ $secret }}
+  secretName: {{ $secret | quote }}
   duration: {{ .Values.certificates.duration }}
   renewBefore: {{ include "kvorum.renewBefore" . }}
   privateKey:

@@ -1,7 +1,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.fullname" . | quote }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 data:
   {{- $data := include "kvorum.configData" . | fromYaml }}

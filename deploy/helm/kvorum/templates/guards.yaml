@@ -123,7 +123,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $problems = concat $problems (include "kvorum.settingProblems" $ | fromYamlArray) }}
 {{- with include "kvorum.otlpEndpoint" $ }}
 {{- $name := get $config "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" | empty | ternary "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" }}
-{{- if include "kvorum.isOtlpHttp" $ }}
+{{- if ne (include "kvorum.otlpProtocol" $) "grpc" }}
 {{- if not (regexMatch "(?i)^https?://[^/]" .) }}
 {{- $problems = append $problems (printf
   "config.%s is %q, but it must be a URL, such as http://otel-collector.observability:4318"

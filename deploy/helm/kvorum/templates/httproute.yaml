@@ -3,7 +3,7 @@
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.fullname" . | quote }}
   {{- include "kvorum.metadata" (list . "node" .Values.httpRoute.annotations) | nindent 2 }}
 spec:
   parentRefs:

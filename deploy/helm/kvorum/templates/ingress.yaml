@@ -2,11 +2,11 @@
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.fullname" . | quote }}
   {{- include "kvorum.metadata" (list . "node" .Values.ingress.annotations) | nindent 2 }}
 spec:
   {{- with .Values.ingress.className }}
-  ingressClassName: {{ . }}
+  ingressClassName: {{ . | quote }}
   {{- end }}
   rules:
     {{- range .Values.ingress.hosts }}
@@ -17,7 +17,7 @@ spec:
             pathType: Prefix
             backend:
               service:
-                name: {{ include "kvorum.fullname" $ }}
+                name: {{ include "kvorum.fullname" $ | quote }}
                 port:
                   name: http
     {{- end }}

@@ -5,7 +5,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.fullname" . | quote }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 spec:
   podSelector:

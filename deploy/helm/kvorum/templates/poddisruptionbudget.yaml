@@ -8,7 +8,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "kvorum.groupName" $ }}
+  name: {{ include "kvorum.groupName" $ | quote }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}

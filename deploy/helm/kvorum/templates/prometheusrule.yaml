@@ -6,7 +6,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "kvorum.fullname" $ }}{{ include "kvorum.fromNamespace" (list $ .namespace) }}
+  name: {{ print (include "kvorum.fullname" $) (include "kvorum.fromNamespace" (list $ .namespace)) | quote }}
   {{- include "kvorum.metadata" (list $ "monitoring" .annotations .labels .namespace) | nindent 2 }}
 spec:
   {{- $rules := $.Files.Get "rules/kvorum.rules.yaml" }}
@@ -20,8 +20,8 @@ spec:
         - record: kvorum:backup_max_age:hours
           expr: vector({{ $hours }})
           labels:
-            namespace: {{ $.Release.Namespace }}
-            job: {{ include "kvorum.fullname" $ }}
+            namespace: {{ $.Release.Namespace | quote }}
+            job: {{ include "kvorum.fullname" $ | quote }}
         {{- if and $.Values.backup.enabled ($.Values.backup.follow | default dict).enabled }}
         {{- $own := printf "{namespace=%q, job=%q}" $.Release.Namespace (include "kvorum.fullname" $) }}
         # A process that has never reached the cluster leaves no metric for the general rule.

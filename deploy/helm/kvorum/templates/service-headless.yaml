@@ -7,10 +7,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "kvorum.headless" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "node") | nindent 4 }}
-    kvorum/scrape: {{ include "kvorum.fullname" . }}
+    kvorum/scrape: {{ include "kvorum.fullname" . | quote }}
   {{- with include "kvorum.annotations" (list . .Values.headlessService.annotations) }}{{ . | nindent 2 }}{{ end }}
 spec:
   clusterIP: None

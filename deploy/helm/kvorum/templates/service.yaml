@@ -8,7 +8,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "kvorum.groupName" $ }}
+  name: {{ include "kvorum.groupName" $ | quote }}
   {{- include "kvorum.metadata" (list . "node" .Values.service.annotations .Values.service.labels) | nindent 2 }}
 spec:
   type: {{ $type }}
@@ -29,7 +29,7 @@ spec:
   {{- end }}
   {{- if eq $type "LoadBalancer" }}
   {{- with .Values.service.loadBalancerClass }}
-  loadBalancerClass: {{ . }}
+  loadBalancerClass: {{ . | quote }}
   {{- end }}
   {{- with .Values.service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges:

@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "kvorum.serviceAccountName" . }}
+  name: {{ include "kvorum.serviceAccountName" . | quote }}
   {{- include "kvorum.metadata" (list . "node" .Values.serviceAccount.annotations) | nindent 2 }}
 automountServiceAccountToken: false
 {{- end }}

@@ -4,17 +4,17 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ include "kvorum.fullname" $ }}{{ include "kvorum.fromNamespace" (list $ .namespace) }}
+  name: {{ print (include "kvorum.fullname" $) (include "kvorum.fromNamespace" (list $ .namespace)) | quote }}
   {{- include "kvorum.metadata" (list $ "monitoring" .annotations .labels .namespace) | nindent 2 }}
 spec:
   # Give each cluster its own `job` label.
   jobLabel: kvorum/scrape
   namespaceSelector:
-    matchNames: [{{ $.Release.Namespace }}]
+    matchNames: [{{ $.Release.Namespace | quote }}]
   selector:
     # Not app.kubernetes.io/instance, which Argo CD may set to the name of its application.
     matchLabels:
-      kvorum/scrape: {{ include "kvorum.fullname" $ }}
+      kvorum/scrape: {{ include "kvorum.fullname" $ | quote }}
   endpoints:
     - port: http
       path: /metrics
@@ -26,7 +26,7 @@ spec:
         {{- if not $.Values.tls.publicAuthority }}
         ca:
           secret:
-            name: {{ include "kvorum.certificateSecret" $ }}
+            name: {{ include "kvorum.certificateSecret" $ | quote }}
             key: ca.crt
         {{- end }}
       {{- end }}
@@ -36,7 +36,7 @@ spec:
           name: {{ include "kvorum.fullname" $ }}-scrape
           key: username
         password:
-          name: {{ include "kvorum.usersSecret" $ }}
+          name: {{ include "kvorum.usersSecret" $ | quote }}
           key: prometheus
       {{- end }}
       interval: {{ .interval }}

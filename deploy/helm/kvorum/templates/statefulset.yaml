@@ -6,7 +6,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "kvorum.groupName" $ }}
+  name: {{ include "kvorum.groupName" $ | quote }}
   {{- $facts := dict }}
   {{- if not $.isReadReplica }}
   {{- /* Later upgrades read this annotation. */}}
@@ -57,13 +57,13 @@ spec:
         checksum/config: {{ include "kvorum.configData" . | sha256sum }}
         {{- include "kvorum.podAnnotations" (list .Values.podAnnotations) | nindent 8 }}
     spec:
-      serviceAccountName: {{ include "kvorum.serviceAccountName" . }}
+      serviceAccountName: {{ include "kvorum.serviceAccountName" . | quote }}
       {{- include "kvorum.podBasics" . | nindent 6 }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       {{- with .Values.schedulerName }}
-      schedulerName: {{ . }}
+      schedulerName: {{ . | quote }}
       {{- end }}
       {{- with include "kvorum.placement" . | trim }}{{ . | nindent 6 }}{{ end }}
       {{- with .Values.affinity }}

@@ -5,12 +5,12 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -18,8 +18,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   policyTypes:
     - Ingress
@@ -32,8 +32,8 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
     # Clients, and Prometheus, which scrapes the same port.
     - ports:
@@ -60,8 +60,8 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -70,11 +70,11 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-jobs
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: jobs
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -82,8 +82,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
@@ -111,8 +111,8 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -121,11 +121,11 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-restore
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: restore
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -133,8 +133,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   policyTypes:
     - Ingress
@@ -145,8 +145,8 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: restore
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -155,11 +155,11 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-restore-s3
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: restore
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -167,8 +167,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: restore
   policyTypes:
     - Egress
@@ -180,12 +180,12 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -195,8 +195,8 @@ spec:
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/serviceaccount.yaml
@@ -204,12 +204,12 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -220,12 +220,12 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -244,11 +244,11 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-kvorum-desired
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -264,11 +264,11 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-kvorum-cluster
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -285,16 +285,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-headless
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
-    kvorum/scrape: prod-kvorum
+    kvorum/scrape: "prod-kvorum"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -309,8 +309,8 @@ spec:
       targetPort: http
       appProtocol: http
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/service-peers.yaml
@@ -319,11 +319,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-0-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -336,8 +336,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-0
 ---
@@ -347,11 +347,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-1-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -364,8 +364,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-1
 ---
@@ -375,11 +375,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-2-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -392,8 +392,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-2
 ---
@@ -402,12 +402,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -420,20 +420,20 @@ spec:
       targetPort: http
       appProtocol: http
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -456,21 +456,21 @@ spec:
     whenScaled: Retain
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
         checksum/config: d2d9132ba02716ba1c7cc0dbb76d4b028dec4a5fd27bdad9fde2fe3ddbc8dbef
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
-      serviceAccountName: prod-kvorum
+      serviceAccountName: "prod-kvorum"
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -489,8 +489,8 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -499,8 +499,8 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
       terminationGracePeriodSeconds: 30
       containers:
@@ -543,7 +543,7 @@ spec:
               value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum
           envFrom:
             - configMapRef:
-                name: prod-kvorum
+                name: "prod-kvorum"
           ports:
             - name: http
               containerPort: 8081
@@ -602,8 +602,8 @@ spec:
       metadata:
         name: data
         labels:
-          app.kubernetes.io/name: kvorum
-          app.kubernetes.io/instance: prod
+          app.kubernetes.io/name: "kvorum"
+          app.kubernetes.io/instance: "prod"
           app.kubernetes.io/component: node
       spec:
         accessModes:
@@ -618,10 +618,10 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: prod-kvorum-selftest
-  namespace: data
+  namespace: "data"
   labels:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: selftest
   annotations:
     helm.sh/hook: test
@@ -630,7 +630,7 @@ metadata:
 spec:
   activeDeadlineSeconds: 60
   restartPolicy: Never
-  serviceAccountName: prod-kvorum
+  serviceAccountName: "prod-kvorum"
   automountServiceAccountToken: false
   enableServiceLinks: false
   securityContext:
@@ -675,12 +675,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: prod-kvorum-pre-upgrade
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: pre-upgrade
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -696,8 +696,8 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-upgrade
       annotations:
@@ -763,12 +763,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: prod-kvorum-pre-rollback
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: pre-rollback
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -784,8 +784,8 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-rollback
       annotations:
@@ -852,12 +852,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: prod-kvorum-post-upgrade
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: post-upgrade
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -873,15 +873,15 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: post-upgrade
       annotations:
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       restartPolicy: Never
-      serviceAccountName: prod-kvorum
+      serviceAccountName: "prod-kvorum"
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -5,13 +5,13 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -21,8 +21,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   policyTypes:
     - Ingress
@@ -35,8 +35,8 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
     # Clients, and Prometheus, which scrapes the same port.
     - ports:
@@ -46,8 +46,8 @@ spec:
         # The nodes and this release's Jobs.
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: ingress
@@ -75,12 +75,14 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
     # The trace collector.
     - ports:
         - port: 4317
+          protocol: TCP
+        - port: 4318
           protocol: TCP
       to:
         - namespaceSelector:
@@ -96,12 +98,12 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-jobs
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: jobs
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -111,8 +113,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
@@ -140,8 +142,8 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
     - ports:
       - port: 9999
@@ -153,12 +155,12 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-backup
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -168,8 +170,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: backup
   policyTypes:
     - Egress
@@ -185,12 +187,12 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-restore
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: restore
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -200,8 +202,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   policyTypes:
     - Ingress
@@ -212,8 +214,8 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: restore
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -222,12 +224,12 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: prod-kvorum-restore-s3
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: restore
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -237,8 +239,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: restore
   policyTypes:
     - Egress
@@ -252,13 +254,13 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -270,8 +272,8 @@ spec:
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/serviceaccount.yaml
@@ -279,13 +281,13 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -299,13 +301,13 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -334,12 +336,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-kvorum-desired
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -357,12 +359,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-kvorum-cluster
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -380,17 +382,17 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-headless
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
-    kvorum/scrape: prod-kvorum
+    kvorum/scrape: "prod-kvorum"
   annotations:
     example.com/owner: storage
 spec:
@@ -411,8 +413,8 @@ spec:
       targetPort: http
       appProtocol: http
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/service-peers.yaml
@@ -421,12 +423,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-0-peer
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -445,8 +447,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-0
 ---
@@ -456,12 +458,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-1-peer
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -480,8 +482,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-1
 ---
@@ -491,12 +493,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-2-peer
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -515,8 +517,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-2
 ---
@@ -526,12 +528,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-3-peer
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -550,8 +552,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-3
 ---
@@ -561,12 +563,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-4-peer
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -585,8 +587,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-4
 ---
@@ -595,14 +597,14 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     exposed: "yes"
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -617,7 +619,7 @@ spec:
     - IPv4
     - IPv6
   externalTrafficPolicy: Local
-  loadBalancerClass: example.com/lb
+  loadBalancerClass: "example.com/lb"
   loadBalancerSourceRanges:
     - 10.0.0.0/8
   ports:
@@ -627,21 +629,21 @@ spec:
       appProtocol: http
       nodePort: 30081
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -665,16 +667,16 @@ spec:
     whenScaled: Retain
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   template:
     metadata:
       labels:
         network: data
         team: storage
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
@@ -682,7 +684,7 @@ spec:
         example.com/sidecar: "false"
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
-      serviceAccountName: prod-kvorum
+      serviceAccountName: "prod-kvorum"
       automountServiceAccountToken: false
       enableServiceLinks: false
       imagePullSecrets:
@@ -695,7 +697,7 @@ spec:
         runAsUser: 10001
         seccompProfile:
           type: RuntimeDefault
-      runtimeClassName: gvisor
+      runtimeClassName: "gvisor"
       dnsPolicy: ClusterFirst
       dnsConfig:
         options:
@@ -704,8 +706,8 @@ spec:
       hostAliases:
         - ip: "10.0.0.7"
           hostnames: ["minio.example"]
-      priorityClassName: important
-      schedulerName: default-scheduler
+      priorityClassName: "important"
+      schedulerName: "default-scheduler"
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
@@ -729,8 +731,8 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -739,8 +741,8 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
         - labelSelector:
             matchLabels:
@@ -804,9 +806,9 @@ spec:
               value: UTC
           envFrom:
             - configMapRef:
-                name: prod-kvorum
+                name: "prod-kvorum"
             - secretRef:
-                name: kvorum-settings
+                name: "kvorum-settings"
             - configMapRef:
                 name: more-settings
                 optional: true
@@ -877,7 +879,7 @@ spec:
             name: prod-kvorum-desired
         - name: tls
           secret:
-            secretName: prod-kvorum-tls
+            secretName: "prod-kvorum-tls"
             defaultMode: 0440
         - configMap:
             name: authorities
@@ -890,8 +892,8 @@ spec:
         name: data
         labels:
           tier: data
-          app.kubernetes.io/name: kvorum
-          app.kubernetes.io/instance: prod
+          app.kubernetes.io/name: "kvorum"
+          app.kubernetes.io/instance: "prod"
           app.kubernetes.io/component: node
         annotations:
           example.com/snapshots: "no"
@@ -908,12 +910,12 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: prod-kvorum-backup
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -933,8 +935,8 @@ spec:
     metadata:
       labels:
         team: storage
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: backup
     spec:
       backoffLimit: 2
@@ -944,14 +946,14 @@ spec:
         metadata:
           labels:
             team: storage
-            app.kubernetes.io/name: kvorum
-            app.kubernetes.io/instance: prod
+            app.kubernetes.io/name: "kvorum"
+            app.kubernetes.io/instance: "prod"
             app.kubernetes.io/component: backup
           annotations:
             instrumentation.opentelemetry.io/inject-python: "false"
         spec:
           restartPolicy: Never
-          serviceAccountName: prod-kvorum
+          serviceAccountName: "prod-kvorum"
           automountServiceAccountToken: false
           enableServiceLinks: false
           imagePullSecrets:
@@ -964,7 +966,7 @@ spec:
             runAsUser: 10001
             seccompProfile:
               type: RuntimeDefault
-          runtimeClassName: gvisor
+          runtimeClassName: "gvisor"
           dnsPolicy: ClusterFirst
           dnsConfig:
             options:
@@ -1040,13 +1042,13 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1057,7 +1059,7 @@ metadata:
     nginx.ingress.kubernetes.io/proxy-buffering: "off"
     nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
 spec:
-  ingressClassName: nginx
+  ingressClassName: "nginx"
   rules:
     - host: "kvorum.example"
       http:
@@ -1066,7 +1068,7 @@ spec:
             pathType: Prefix
             backend:
               service:
-                name: prod-kvorum
+                name: "prod-kvorum"
                 port:
                   name: http
   tls:
@@ -1079,13 +1081,13 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1093,7 +1095,7 @@ metadata:
   annotations:
     example.com/owner: storage
 spec:
-  secretName: prod-kvorum-tls
+  secretName: "prod-kvorum-tls"
   duration: 2160h
   renewBefore: 720h
   privateKey:
@@ -1125,13 +1127,13 @@ spec:
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1186,14 +1188,14 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     release: prometheus
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: monitoring
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1204,11 +1206,11 @@ spec:
   # Give each cluster its own `job` label.
   jobLabel: kvorum/scrape
   namespaceSelector:
-    matchNames: [data]
+    matchNames: ["data"]
   selector:
     # Not app.kubernetes.io/instance, which Argo CD may set to the name of its application.
     matchLabels:
-      kvorum/scrape: prod-kvorum
+      kvorum/scrape: "prod-kvorum"
   endpoints:
     - port: http
       path: /metrics
@@ -1234,11 +1236,11 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: prod-kvorum-selftest
-  namespace: data
+  namespace: "data"
   labels:
     team: storage
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: selftest
   annotations:
     example.com/owner: storage
@@ -1248,7 +1250,7 @@ metadata:
 spec:
   activeDeadlineSeconds: 60
   restartPolicy: Never
-  serviceAccountName: prod-kvorum
+  serviceAccountName: "prod-kvorum"
   automountServiceAccountToken: false
   enableServiceLinks: false
   imagePullSecrets:
@@ -1261,7 +1263,7 @@ spec:
     runAsUser: 10001
     seccompProfile:
       type: RuntimeDefault
-  runtimeClassName: gvisor
+  runtimeClassName: "gvisor"
   dnsPolicy: ClusterFirst
   dnsConfig:
     options:
@@ -1310,13 +1312,13 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: prod-kvorum-pre-upgrade
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: pre-upgrade
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1334,8 +1336,8 @@ spec:
     metadata:
       labels:
         team: storage
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-upgrade
       annotations:
@@ -1354,7 +1356,7 @@ spec:
         runAsUser: 10001
         seccompProfile:
           type: RuntimeDefault
-      runtimeClassName: gvisor
+      runtimeClassName: "gvisor"
       dnsPolicy: ClusterFirst
       dnsConfig:
         options:
@@ -1418,13 +1420,13 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: prod-kvorum-pre-rollback
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: pre-rollback
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1442,8 +1444,8 @@ spec:
     metadata:
       labels:
         team: storage
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-rollback
       annotations:
@@ -1462,7 +1464,7 @@ spec:
         runAsUser: 10001
         seccompProfile:
           type: RuntimeDefault
-      runtimeClassName: gvisor
+      runtimeClassName: "gvisor"
       dnsPolicy: ClusterFirst
       dnsConfig:
         options:
@@ -1527,13 +1529,13 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: prod-kvorum-post-upgrade
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: post-upgrade
     team: storage
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -1551,15 +1553,15 @@ spec:
     metadata:
       labels:
         team: storage
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: post-upgrade
       annotations:
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       restartPolicy: Never
-      serviceAccountName: prod-kvorum
+      serviceAccountName: "prod-kvorum"
       automountServiceAccountToken: false
       enableServiceLinks: false
       imagePullSecrets:
@@ -1572,7 +1574,7 @@ spec:
         runAsUser: 10001
         seccompProfile:
           type: RuntimeDefault
-      runtimeClassName: gvisor
+      runtimeClassName: "gvisor"
       dnsPolicy: ClusterFirst
       dnsConfig:
         options:

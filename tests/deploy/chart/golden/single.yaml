@@ -3,12 +3,12 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -27,11 +27,11 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: prod-kvorum-desired
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -48,16 +48,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-headless
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
-    kvorum/scrape: prod-kvorum
+    kvorum/scrape: "prod-kvorum"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -72,8 +72,8 @@ spec:
       targetPort: http
       appProtocol: http
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/service-peers.yaml
@@ -82,11 +82,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: prod-kvorum-0-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -99,8 +99,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: prod-kvorum-0
 ---
@@ -109,12 +109,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -127,20 +127,20 @@ spec:
       targetPort: http
       appProtocol: http
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: prod-kvorum
-  namespace: data
+  name: "prod-kvorum"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -160,21 +160,21 @@ spec:
     type: RollingUpdate
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
         checksum/config: d2d9132ba02716ba1c7cc0dbb76d4b028dec4a5fd27bdad9fde2fe3ddbc8dbef
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
-      serviceAccountName: default
+      serviceAccountName: "default"
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -226,7 +226,7 @@ spec:
               value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum
           envFrom:
             - configMapRef:
-                name: prod-kvorum
+                name: "prod-kvorum"
           ports:
             - name: http
               containerPort: 8081

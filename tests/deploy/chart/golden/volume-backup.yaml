@@ -5,12 +5,12 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: store
-  namespace: data
+  name: "store"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -18,8 +18,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   policyTypes:
     - Ingress
@@ -32,8 +32,8 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
     # Clients, and Prometheus, which scrapes the same port.
     - ports:
@@ -60,8 +60,8 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -70,11 +70,11 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: store-jobs
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: jobs
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -82,8 +82,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
@@ -111,8 +111,8 @@ spec:
       to:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -121,11 +121,11 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: store-restore
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: restore
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -133,8 +133,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   policyTypes:
     - Ingress
@@ -145,8 +145,8 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: restore
 ---
 # Source: kvorum/templates/networkpolicy.yaml
@@ -155,11 +155,11 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: store-restore-s3
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: restore
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -167,8 +167,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: restore
   policyTypes:
     - Egress
@@ -180,12 +180,12 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: store
-  namespace: data
+  name: "store"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -195,8 +195,8 @@ spec:
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/serviceaccount.yaml
@@ -204,12 +204,12 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: store
-  namespace: data
+  name: "store"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -220,12 +220,12 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: store
-  namespace: data
+  name: "store"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -244,11 +244,11 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: store-desired
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -264,11 +264,11 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: store-cluster
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -284,11 +284,11 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: store-backup
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -311,16 +311,16 @@ apiVersion: v1
 kind: Service
 metadata:
   name: store-headless
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
-    kvorum/scrape: store
+    kvorum/scrape: "store"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -335,8 +335,8 @@ spec:
       targetPort: http
       appProtocol: http
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/service-peers.yaml
@@ -345,11 +345,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: store-0-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -362,8 +362,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: store-0
 ---
@@ -373,11 +373,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: store-1-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -390,8 +390,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: store-1
 ---
@@ -401,11 +401,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: store-2-peer
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -418,8 +418,8 @@ spec:
       targetPort: grpc-peer
       appProtocol: tcp
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     statefulset.kubernetes.io/pod-name: store-2
 ---
@@ -428,12 +428,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: store
-  namespace: data
+  name: "store"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -447,20 +447,20 @@ spec:
       appProtocol: http
       nodePort: 30081
   selector:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
 ---
 # Source: kvorum/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: store
-  namespace: data
+  name: "store"
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -483,21 +483,21 @@ spec:
     whenScaled: Retain
   selector:
     matchLabels:
-      app.kubernetes.io/name: kvorum
-      app.kubernetes.io/instance: prod
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
       app.kubernetes.io/component: node
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
         checksum/config: b74191139aae2b4445d5ee92f9710b8e83d2200f79a2edce278727e49f77bff2
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
-      serviceAccountName: store
+      serviceAccountName: "store"
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -516,8 +516,8 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -526,8 +526,8 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: kvorum
-              app.kubernetes.io/instance: prod
+              app.kubernetes.io/name: "kvorum"
+              app.kubernetes.io/instance: "prod"
               app.kubernetes.io/component: node
       terminationGracePeriodSeconds: 30
       containers:
@@ -570,7 +570,7 @@ spec:
               value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=store,k8s.container.name=kvorum
           envFrom:
             - configMapRef:
-                name: store
+                name: "store"
           ports:
             - name: http
               containerPort: 8081
@@ -627,7 +627,7 @@ spec:
             name: store-desired
         - name: tls
           secret:
-            secretName: store-tls
+            secretName: "store-tls"
             defaultMode: 0440
   # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
@@ -636,8 +636,8 @@ spec:
       metadata:
         name: data
         labels:
-          app.kubernetes.io/name: kvorum
-          app.kubernetes.io/instance: prod
+          app.kubernetes.io/name: "kvorum"
+          app.kubernetes.io/instance: "prod"
           app.kubernetes.io/component: node
       spec:
         accessModes:
@@ -651,11 +651,11 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: store-backup
-  namespace: data
+  namespace: "data"
   labels:
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -671,8 +671,8 @@ spec:
   jobTemplate:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: backup
     spec:
       backoffLimit: 2
@@ -680,14 +680,14 @@ spec:
       template:
         metadata:
           labels:
-            app.kubernetes.io/name: kvorum
-            app.kubernetes.io/instance: prod
+            app.kubernetes.io/name: "kvorum"
+            app.kubernetes.io/instance: "prod"
             app.kubernetes.io/component: backup
           annotations:
             instrumentation.opentelemetry.io/inject-python: "false"
         spec:
           restartPolicy: Never
-          serviceAccountName: store
+          serviceAccountName: "store"
           automountServiceAccountToken: false
           enableServiceLinks: false
           securityContext:
@@ -743,10 +743,10 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: store-selftest
-  namespace: data
+  namespace: "data"
   labels:
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: selftest
   annotations:
     helm.sh/hook: test
@@ -755,7 +755,7 @@ metadata:
 spec:
   activeDeadlineSeconds: 60
   restartPolicy: Never
-  serviceAccountName: store
+  serviceAccountName: "store"
   automountServiceAccountToken: false
   enableServiceLinks: false
   securityContext:
@@ -800,12 +800,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: store-pre-upgrade
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: pre-upgrade
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -821,8 +821,8 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-upgrade
       annotations:
@@ -888,12 +888,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: store-pre-rollback
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: pre-rollback
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -909,8 +909,8 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-rollback
       annotations:
@@ -977,12 +977,12 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: store-post-upgrade
-  namespace: data
+  namespace: "data"
   labels:
     kvorum/hook: post-upgrade
     helm.sh/chart: kvorum-VERSION
-    app.kubernetes.io/name: kvorum
-    app.kubernetes.io/instance: prod
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
     app.kubernetes.io/version: "VERSION"
@@ -998,15 +998,15 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: kvorum
-        app.kubernetes.io/instance: prod
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
         app.kubernetes.io/component: rollout
         kvorum/hook: post-upgrade
       annotations:
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       restartPolicy: Never
-      serviceAccountName: store
+      serviceAccountName: "store"
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

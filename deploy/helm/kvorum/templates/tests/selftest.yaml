@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "kvorum.fullname" . }}-selftest
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "kvorum.jobPodLabels" (list . "selftest") | nindent 4 }}
   {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
