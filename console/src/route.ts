@@ -37,14 +37,13 @@ export function to(page: string, path = "", query: Record<string, string | undef
 export const route = signal(parse(location.hash));
 
 /** Called before navigation. Returning false cancels it. */
-let mayLeave: () => boolean = () => true;
+const guards = new Set<() => boolean>();
+const mayLeave = (): boolean => [...guards].every((check) => check());
 let shown = location.hash;
 
 export function guard(check: () => boolean): () => void {
-  mayLeave = check;
-  return () => {
-    mayLeave = () => true;
-  };
+  guards.add(check);
+  return () => guards.delete(check);
 }
 
 function arrived(): void {

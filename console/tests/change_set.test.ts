@@ -13,7 +13,8 @@ function item(key: string, fields = '"value":1'): Item {
 
 const many = (length: number, fields?: string): Item[] => Array.from({ length }, (_, at) => item(`a/${at}`, fields));
 const rollback = (now: Item[], then: Item[]): Plan => rollbackPlan("", { items: now, revision: 9 }, then);
-const writes = (wanted: Item[], stored: Item[] = []): Plan => writesPlan(new Map(wanted.map((one) => [one.key, one])), stored);
+const writes = (wanted: Item[], stored: Item[] = []): Plan =>
+  writesPlan(new Map(wanted.map((one) => [one.key, one])), { items: stored, revision: 9 });
 
 const VALUES = [
   null,
@@ -42,7 +43,7 @@ test("a rollback from any value to any other writes exactly the old one", () => 
 test("a rollback leaves leased and internal keys alone", () => {
   const leased = '"value":2,"lease":"l"';
   const plan = rollback([item("a", leased), item("b"), item("_backups/last")], [item("a"), item("b", leased), item("c", leased)]);
-  deepEqual(plan, { transactions: [], notes: ["3 keys with a lease are left alone."] });
+  deepEqual(plan, { transactions: [], revision: 9, notes: ["3 keys with a lease are left alone."] });
 });
 
 test("a rollback that one transaction cannot make is rejected", () => {

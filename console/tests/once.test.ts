@@ -42,3 +42,15 @@ test("a rejected retry leaves the outcome unknown", async () => {
   equal(await once.until(() => Promise.reject(errors.shift())), null);
   ok(once.note.value.endsWith("An earlier attempt may have been applied."));
 });
+
+test("a stop ends the retries, but lets a response arrive", async () => {
+  const once = new Once();
+  const stopping = (response: Promise<string>) => (): Promise<string> => {
+    once.isStopped.value = true;
+    return response;
+  };
+  Object.assign(globalThis, { setTimeout: (next: () => void) => next() });
+  deepEqual([await once.until(stopping(Promise.resolve("done"))), once.isUnconfirmed], ["done", false]);
+  once.isStopped.value = false;
+  deepEqual([await once.until(stopping(Promise.reject(new NetworkError()))), once.isUnconfirmed], [null, true]);
+});

@@ -29,8 +29,10 @@ export interface Transaction {
 
 export interface Plan {
   transactions: Transaction[];
-  /** Sentences about the keys that stay as they are. */
+  /** Sentences for the preview, such as about the keys that stay as they are. */
   notes: string[];
+  /** The revision of the preview. Each key that is written is still as it was then. */
+  revision: number;
   /** A key count to check first, if the folder has too many keys to guard each against deletion. */
   expected?: { prefix: string; keys: number };
 }
@@ -79,7 +81,7 @@ export function bodyOf({ compare, changes }: Transaction): string {
  * Plan the writes that give keys their wanted values, in transactions of about a megabyte. Each
  * transaction fails if one of its keys differs from `stored`.
  */
-export function writesPlan(wanted: Wanted, stored: Item[]): Plan {
+export function writesPlan(wanted: Wanted, { items: stored, revision }: FolderState): Plan {
   const byKey = new Map(stored.map((item) => [item.key, item]));
   const changes = [...wanted].map(([key, after]) => ({ key, before: byKey.get(key) ?? null, after })).filter(isEffective);
   const transactions: Transaction[] = [];
@@ -97,10 +99,18 @@ export function writesPlan(wanted: Wanted, stored: Item[]): Plan {
     characters += length;
   }
   const same = wanted.size - changes.length;
-  return { transactions, notes: same ? [`${plural(same, "key is", "keys are")} already up to date.`] : [] };
+  return { transactions, revision, notes: same ? [`${plural(same, "key is", "keys are")} already up to date.`] : [] };
 }
 
-/** All keys under a prefix at one revision. */
+/** Return a note if an undo would revert what other clients wrote after the changes `done`. */
+export function laterWritesNotes(undo: Plan, done: KeyChange[]): string[] {
+  const written = new Map(done.map(({ key, after }) => [key, after]));
+  const changes = undo.transactions.flatMap((transaction) => transaction.changes);
+  const keys = changes.filter(({ key, before }) => isEffective({ key, before, after: written.get(key) ?? null })).length;
+  return keys ? [`This also reverts other clients' later writes to ${plural(keys, "key", "keys")}.`] : [];
+}
+
+/** The keys under a prefix, or those of a plan, at one revision. */
 export interface FolderState {
   items: Item[];
   revision: number;
@@ -129,7 +139,7 @@ export function rollbackPlan(prefix: string, now: FolderState, then: Item[]): Pl
   const changes = differing.filter(({ before, after }) => !before?.lease && !after?.lease);
   const leased = differing.length - changes.length;
   const notes = leased ? [`${plural(leased, "key with a lease is", "keys with a lease are")} left alone.`] : [];
-  if (!changes.length) return { transactions: [], notes };
+  if (!changes.length) return { transactions: [], revision: now.revision, notes };
 
   const keysMax = TXN_OPERATIONS_MAX - 1; // one comparison covers the prefix
   if (changes.length > keysMax) throw tooLarge(`it changes ${plural(changes.length, "key", "keys")}, and the limit is ${keysMax}`);
@@ -143,6 +153,6 @@ export function rollbackPlan(prefix: string, now: FolderState, then: Item[]): Pl
     { prefix, target: "modRevision", op: "<", value: now.revision + 1 },
     ...guarded.map(({ key }) => ({ key, target: "exists", value: true })),
   ];
-  const plan = { transactions: [{ compare, changes }], notes };
+  const plan = { transactions: [{ compare, changes }], revision: now.revision, notes };
   return guarded.length < now.items.length ? { ...plan, expected: { prefix, keys: now.items.length } } : plan;
 }

@@ -3,14 +3,17 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
-import { json } from "../api.ts";
+import { json, newId } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
 import { count, plural, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { isLive } from "../status.ts";
 import { failure } from "../texts.ts";
-import { countBelow, type Item, prepare } from "./item.ts";
+import { StopButton, UndoCommands, useLeaveGuard } from "./bulk.tsx";
+import { TXN_OPERATIONS_MAX } from "./change_set.ts";
+import { type Item, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
+import { Rollback } from "./review.tsx";
 import { VerdictNotes } from "./verdict_notes.tsx";
 import { lastWrite } from "./verdicts.ts";
 
@@ -52,45 +55,76 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
   );
 }
 
-type Stage = "counting" | "asking" | "deleting" | "over";
+type Stage = "counting" | "asking" | "deleting" | "stopped" | "done";
+
+interface Deleted {
+  deleted: number;
+  more: boolean;
+  revision: number;
+}
 
 export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () => void }) {
   const total = useSignal(0);
   const deleted = useSignal(0);
   const stage = useSignal<Stage>("counting");
   const problem = useSignal("");
-  const shouldContinue = useSignal(true);
+  /** The revision to which the undo returns. */
+  const start = useSignal(0);
+  /** Whether a request with an unknown outcome may have deleted more keys. */
+  const isUncertain = useSignal(false);
+  const isUndoing = useSignal(false);
+  const once = useOnce();
+  useLeaveGuard(stage.value === "deleting");
   useEffect(() => {
-    countBelow(prefix).then(
+    json<{ count: number; revision: number }>("GET", "keys", { query: { prefix, countOnly: true } }).then(
       (found) => {
-        total.value = found;
+        total.value = found.count;
+        start.value = found.revision;
         stage.value = "asking";
       },
       (error: unknown) => (problem.value = failure(error)),
     );
-    return () => (shouldContinue.value = false);
   }, []);
+  if (isUndoing.value) {
+    return (
+      <Rollback prefix={prefix} revision={start.value} onClose={onClose}>
+        <p class="note">This also reverts other clients' later writes to this folder.</p>
+      </Rollback>
+    );
+  }
 
+  const mayHaveDeleted = (): boolean => deleted.value > 0 || isUncertain.value;
   const remove = async (): Promise<void> => {
     stage.value = "deleting";
-    try {
-      for (let more = true; more && shouldContinue.value; ) {
-        // No idempotency key is needed: each request only finds keys that still exist.
-        const response = await json<{ deleted: number; more: boolean; revision: number }>("DELETE", "keys", {
-          query: { prefix, limit: BATCH_SIZE },
-        });
-        deleted.value += response.deleted;
-        more = response.more;
-        if (response.deleted) lastWrite.value = { prefix, revision: response.revision };
+    once.isStopped.value = false;
+    for (let more = true; more; ) {
+      // With an idempotency key, a retry reports how many keys the lost attempt has deleted.
+      const request = { query: { prefix, limit: BATCH_SIZE }, headers: { "Idempotency-Key": newId() } };
+      const response = await once.until(() => json<Deleted>("DELETE", "keys", request));
+      if (!response) {
+        isUncertain.value ||= once.isUnconfirmed;
+        stage.value = "stopped";
+        return;
       }
-    } catch (error) {
-      problem.value = `${failure(error)} Check the folder for remaining keys.`;
+      if (response.deleted) {
+        if (!mayHaveDeleted()) start.value = response.revision - 1; // keys may have changed since the count
+        deleted.value += response.deleted;
+        lastWrite.value = { prefix, revision: response.revision };
+      }
+      more = response.more;
     }
-    stage.value = "over";
+    stage.value = "done";
+  };
+  const close = (): void => {
+    if (stage.value === "deleting") once.isStopped.value = true; // the dialog stays open for the report
+    else onClose();
   };
 
+  const isOver = stage.value === "stopped" || stage.value === "done";
+  const showsUndo = mayHaveDeleted() || (!isOver && total.value > BATCH_SIZE);
+  const canUndoHere = isOver && mayHaveDeleted() && Math.max(total.value, deleted.value) < TXN_OPERATIONS_MAX;
   return (
-    <Dialog title="Delete all keys under this prefix?" onClose={onClose}>
+    <Dialog title="Delete all keys under this prefix?" onClose={close}>
       <p>
         <bdi class="mono">{visible(prefix)}</bdi>
       </p>
@@ -98,29 +132,38 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
       {stage.value === "asking" && (
         <p>{total.value ? `${plural(total.value, "key", "keys")} will be deleted, including subfolders.` : "No keys found."}</p>
       )}
-      {(stage.value === "deleting" || stage.value === "over") && (
+      {stage.value === "asking" && total.value > BATCH_SIZE && (
+        <p>This takes several transactions, so other clients can see it partly applied.</p>
+      )}
+      {(stage.value === "deleting" || isOver) && (
         <>
           <progress max={Math.max(1, total.value)} value={deleted.value} aria-label="Deleted" />
           <p role="status">
+            {stage.value === "stopped" && "Stopped early: "}
             {count(deleted.value)} of {count(total.value)} deleted.
+            {isUncertain.value && " A request with an unknown outcome may have deleted more."}
           </p>
         </>
       )}
       {deleted.value > 0 && <VerdictNotes />}
-      <Problem text={problem.value} />
+      <Problem text={problem.value || once.note.value} />
+      {showsUndo && <UndoCommands names={[prefix]} revision={start.value} />}
       <div class="buttons">
-        {stage.value === "asking" && total.value > 0 && (
+        {((stage.value === "asking" && total.value > 0) || stage.value === "stopped") && (
           <button type="button" class="danger" disabled={!isLive.value} onClick={() => void remove()}>
-            Delete {plural(total.value, "key", "keys")}
+            {stage.value === "stopped" ? "Delete the rest" : `Delete ${plural(total.value, "key", "keys")}`}
+          </button>
+        )}
+        {canUndoHere && (
+          <button type="button" onClick={() => (isUndoing.value = true)}>
+            Undo…
           </button>
         )}
         {stage.value === "deleting" ? (
-          <button type="button" onClick={() => (shouldContinue.value = false)}>
-            Stop
-          </button>
+          <StopButton once={once} />
         ) : (
           <button type="button" onClick={onClose}>
-            {stage.value === "over" ? "Close" : "Cancel"}
+            {isOver ? "Close" : "Cancel"}
           </button>
         )}
       </div>

@@ -11,6 +11,10 @@ const RETRY_MS = 1000;
 export class Once {
   readonly isBusy = signal(false);
   readonly note = signal("");
+  /** Whether the last request that returned null may have been applied. */
+  isUnconfirmed = false;
+  /** Set this to send no more requests. Unlike {@link end}, it lets a response arrive. */
+  readonly isStopped = signal(false);
   private isCancelled = false;
 
   /** Stop retrying, and ignore any late response. */
@@ -18,7 +22,7 @@ export class Once {
     this.isCancelled = true;
   }
 
-  /** Send a write. Return null if it failed (`note` says why) or was cancelled. */
+  /** Send a write. Return null if it failed (`note` says why), or was stopped or cancelled. */
   do(change: Write): Promise<Outcome | null> {
     return this.until(() => write(change));
   }
@@ -27,22 +31,25 @@ export class Once {
   async until<T>(request: () => Promise<T>): Promise<T | null> {
     this.isBusy.value = true;
     this.note.value = "";
-    let wasUnknown = false;
+    this.isUnconfirmed = false;
     try {
-      while (!this.isCancelled) {
+      while (!this.isCancelled && !this.isStopped.value) {
         try {
           const outcome = await request();
+          this.isUnconfirmed = false;
+          this.note.value = "";
           return this.isCancelled ? null : outcome;
         } catch (error) {
-          wasUnknown ||= isUnknown(error);
-          if (!wasUnknown || !isRetryable(error)) {
-            this.note.value = failure(error) + (wasUnknown ? " An earlier attempt may have been applied." : "");
+          this.isUnconfirmed ||= isUnknown(error);
+          if (!this.isUnconfirmed || !isRetryable(error)) {
+            this.note.value = failure(error) + (this.isUnconfirmed ? " An earlier attempt may have been applied." : "");
             return null;
           }
           this.note.value = "The outcome is unknown. Retrying…";
           await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
         }
       }
+      this.note.value = this.isUnconfirmed ? "The outcome of the last request is unknown." : "";
       return null;
     } finally {
       this.isBusy.value = false;

@@ -2,6 +2,7 @@
 
 import { HttpError, type Options, text as ask } from "../api.ts";
 import { count, duration, stampTime, visible } from "../format.ts";
+import { shellWord } from "./commands.ts";
 import { isInternal } from "./internal.ts";
 
 /** The leader's record of a change. It is missing below format level 10. */
@@ -41,7 +42,7 @@ export function retentionCommand(folder: string, { oldestRevision, retention, re
   if (!oldestRevision || retention !== null || retainedPrefixes?.length) return "";
   // A name that is not shown as it is could not be copied.
   if (!folder || isInternal(folder) || visible(folder) !== folder) return "";
-  const word = /^[\w./:@-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", `'\\''`)}'`;
+  const word = shellWord(folder);
   const limits = "--age 365d --bytes 16MiB";
   return `kvorum retention set ${folder.startsWith("-") ? `${limits} -- ${word}` : `${word} ${limits}`}`;
 }

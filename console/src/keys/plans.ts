@@ -8,6 +8,7 @@ import {
   bodyOf,
   type FolderState,
   type KeyChange,
+  laterWritesNotes,
   type Plan,
   PlanError,
   rollbackPlan,
@@ -29,15 +30,19 @@ const FOLDER_KEYS_MAX = 10_000;
 export type Planner = (signal: AbortSignal, onRead: (keys: number) => void) => Promise<Plan>;
 
 /** Read those of `keys` that exist. */
-async function readKeys(keys: string[], signal: AbortSignal): Promise<Item[]> {
+async function readKeys(keys: string[], signal: AbortSignal): Promise<FolderState> {
   const body = JSON.stringify({ then: keys.map((key) => ({ get: { key } })) });
   const source = await ask("POST", "txn", { body, signal });
-  const results = elementsOf(parse(source), "results");
+  const response = parse(source);
+  const results = elementsOf(response, "results");
   if (!results.length && keys.length > 1) { // the values are too large for one response
     const half = Math.ceil(keys.length / 2);
-    return [...(await readKeys(keys.slice(0, half), signal)), ...(await readKeys(keys.slice(half), signal))];
+    const first = await readKeys(keys.slice(0, half), signal);
+    const second = await readKeys(keys.slice(half), signal);
+    return { items: [...first.items, ...second.items], revision: second.revision };
   }
-  return results.flatMap((result) => elementsOf(child(result, "get"), "items")).map((node) => itemOf(node, source));
+  const items = results.flatMap((result) => elementsOf(child(result, "get"), "items")).map((node) => itemOf(node, source));
+  return { items, revision: fieldOf(response, "revision")! };
 }
 
 export function writesPlanner(wanted: Wanted): Planner {
@@ -45,13 +50,24 @@ export function writesPlanner(wanted: Wanted): Planner {
     const keys = [...wanted.keys()];
     const denied = keys.find((key) => !may("both", single(key)));
     if (denied !== undefined) throw new PlanError(`You need permission to read and write ${visible(denied)}. Nothing was changed.`);
-    const stored: Item[] = [];
+    const stored: FolderState = { items: [], revision: 0 };
     for (let at = 0; at < keys.length; at += TXN_OPERATIONS_MAX) {
       const some = keys.slice(at, at + TXN_OPERATIONS_MAX);
-      stored.push(...(await readKeys(some, signal)));
+      const read = await readKeys(some, signal);
+      stored.items.push(...read.items);
+      stored.revision = read.revision;
       onRead(some.length);
     }
     return writesPlan(wanted, stored);
+  };
+}
+
+/** Plan the writes that give the keys of `done` the values that they had before. */
+export function undoPlanner(done: KeyChange[]): Planner {
+  const planner = writesPlanner(new Map(done.map(({ key, before }) => [key, before])));
+  return async (signal, onRead) => {
+    const plan = await planner(signal, onRead);
+    return { ...plan, notes: [...laterWritesNotes(plan, done), ...plan.notes] };
   };
 }
 
@@ -85,15 +101,19 @@ export function rollbackPlanner(prefix: string, revision: number, only?: string[
   };
 }
 
-/** After "failed", the `note` of the {@link Once} has the reason. */
-export type Result = "done" | "conflict" | "failed";
+export interface Result {
+  /** After "stopped", the `note` of the {@link Once} has the reason, unless the user asked for it. */
+  end: "done" | "conflict" | "stopped";
+  /** The changes of a transaction that may have been applied. */
+  unconfirmed: KeyChange[];
+}
 
 /** Send a plan's transactions in order, and stop at the first that does not succeed. */
 export async function apply(plan: Plan, once: Once, onApplied: (changes: KeyChange[], revision: number) => void): Promise<Result> {
   const { expected } = plan;
   if (expected) {
     const keys = await once.until(() => countBelow(expected.prefix));
-    if (keys !== expected.keys) return keys === null ? "failed" : "conflict";
+    if (keys !== expected.keys) return { end: keys === null ? "stopped" : "conflict", unconfirmed: [] };
   }
   const keys: string[] = [];
   let revision = 0;
@@ -101,12 +121,13 @@ export async function apply(plan: Plan, once: Once, onApplied: (changes: KeyChan
     for (const transaction of plan.transactions) {
       const request = { body: bodyOf(transaction), headers: { "Idempotency-Key": newId() } };
       const response = await once.until(() => json<{ succeeded: boolean; revision: number }>("POST", "txn", request));
-      if (!response?.succeeded) return response ? "conflict" : "failed";
+      if (!response) return { end: "stopped", unconfirmed: once.isUnconfirmed ? transaction.changes : [] };
+      if (!response.succeeded) return { end: "conflict", unconfirmed: [] };
       keys.push(...transaction.changes.map(({ key }) => key));
       revision = response.revision;
       onApplied(transaction.changes, revision);
     }
-    return "done";
+    return { end: "done", unconfirmed: [] };
   } finally {
     if (keys.length) recordWrite(keys, revision);
   }

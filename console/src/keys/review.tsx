@@ -9,15 +9,15 @@ import { count, folderName, plural, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { disabledReason, isLive } from "../status.ts";
 import { failure } from "../texts.ts";
+import { StopButton, UndoCommands, useLeaveGuard } from "./bulk.tsx";
 import { ChangeList } from "./change_list.tsx";
 import { type KeyChange, type Plan, PlanError, summary } from "./change_set.ts";
 import { useOnce } from "./once.ts";
-import { apply, type Planner, type Result, rollbackPlanner, writesPlanner } from "./plans.ts";
+import { apply, type Planner, type Result, rollbackPlanner, undoPlanner } from "./plans.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
 import type { Note } from "./verdicts.ts";
 
 const CONFLICT = "Another client has written or deleted keys since the preview.";
-const STOP = "The last write may still be applied. Stop, and check the folder's history afterwards?";
 
 interface Preview {
   planner: Planner;
@@ -54,7 +54,6 @@ function Planned({ plan, changes }: { plan: Plan; changes: KeyChange[] }) {
         <b>{parts ? `Preview: ${summary(changes)}.` : "There is nothing to change."}</b> {plan.notes.join(" ")}
       </p>
       {parts > 1 && <p class="note">This takes {count(parts)} transactions, so other clients can see it partly applied.</p>}
-      {parts > 0 && <ChangeList changes={changes} />}
     </>
   );
 }
@@ -69,58 +68,98 @@ interface Properties {
   children?: ComponentChildren;
 }
 
+/** What all attempts of one dialog have written. */
+interface Run {
+  /** The plan from which the first write was sent. Its revision is the start of the run. */
+  first: Plan;
+  applied: KeyChange[];
+  /** The revision of the last confirmed write, or 0. */
+  revision: number;
+  /** The changes of the transactions that may have been applied. */
+  unconfirmed: KeyChange[];
+}
+
+const changesOf = (plan: Plan | undefined): KeyChange[] => plan?.transactions.flatMap((one) => one.changes) ?? [];
+const mayHaveWritten = (run: Run | null): run is Run => run !== null && run.applied.length + run.unconfirmed.length > 0;
+
+function Report({ run, end, button }: { run: Run; end: Result["end"]; button: string }) {
+  const confirmed = run.revision ? ` at revision ${count(run.revision)}: ${summary(run.applied)}` : ", before any write was confirmed";
+  return (
+    <>
+      <p role="status">
+        {end === "done" ? "Done" : "Stopped early"}
+        {confirmed}.{run.unconfirmed.length > 0 && ` Possibly applied too: ${summary(run.unconfirmed)}.`}
+      </p>
+      {end !== "done" && (
+        <p>
+          To finish it, choose <i>Preview again</i>, and then <i>{button}</i>.
+        </p>
+      )}
+      {run.revision > 0 && <VerdictNotes />}
+    </>
+  );
+}
+
 export function Review({ title, button, planner, onClose, children }: Properties) {
   const attempt = useSignal(0);
   const { plan, problem, keysRead } = usePreview(planner, attempt.value);
-  const changes = useMemo(() => plan?.transactions.flatMap((one) => one.changes) ?? [], [plan]);
-  const phase = useSignal<"asking" | "writing" | Result>("asking");
-  /** The changes of all attempts so far. `revision` changes whenever this list grows. */
-  const applied = useSignal<KeyChange[]>([]).value;
-  const revision = useSignal(0);
+  const changes = useMemo(() => changesOf(plan), [plan]);
+  const phase = useSignal<"asking" | "writing" | Result["end"]>("asking");
+  const run = useSignal<Run | null>(null);
   const undo = useSignal<Planner | null>(null);
   const once = useOnce();
+  const written = mayHaveWritten(run.value) ? run.value : null;
+  const first = written?.first ?? plan;
+  // The user can choose other destinations for a later attempt, so the undo covers those of each.
+  const undoKeys = useMemo(() => {
+    const earlier = written ? [...written.applied, ...written.unconfirmed] : [];
+    return [...earlier, ...changes].map(({ key }) => key);
+  }, [changes]);
+  useLeaveGuard(phase.value === "writing");
   if (undo.value) return <Review title="Undo these changes" button="Undo" planner={undo.value} onClose={onClose} />;
 
   const write = async (): Promise<void> => {
     if (phase.value !== "asking") return;
     phase.value = "writing";
-    phase.value = await apply(plan!, once, (some, at) => {
-      applied.push(...some);
-      revision.value = at;
+    once.isStopped.value = false;
+    let progress: Run = written ?? { first: plan!, applied: [], revision: 0, unconfirmed: [] };
+    const result = await apply(plan!, once, (some, revision) => {
+      progress.applied.push(...some);
+      progress = { ...progress, revision };
+      run.value = progress;
     });
+    run.value = { ...progress, unconfirmed: [...progress.unconfirmed, ...result.unconfirmed] };
+    phase.value = result.end;
   };
   const previewAgain = (): void => {
     once.note.value = "";
     attempt.value += 1;
     phase.value = "asking";
   };
-  const previewUndo = (): void => {
-    undo.value = writesPlanner(new Map(applied.map(({ key, before }) => [key, before])));
-  };
   const close = (): void => {
-    if (phase.value !== "writing" || confirm(STOP)) onClose();
+    if (phase.value === "writing") once.isStopped.value = true; // the dialog stays open for the report
+    else onClose();
   };
 
   const isAsking = phase.value === "asking";
-  const isOver = !isAsking && phase.value !== "writing";
-  const hasWritten = revision.value > 0;
-  const canRepeat = problem !== undefined || (isOver && phase.value !== "done");
+  const isWriting = phase.value === "writing";
+  const end = phase.value === "asking" || phase.value === "writing" ? null : phase.value;
+  const canRepeat = problem !== undefined || (end !== null && end !== "done");
+  const takesSeveral = [first, plan].some((one) => one !== undefined && one.transactions.length > 1);
+  const showsUndo = first !== undefined && takesSeveral && (written !== null || end === null);
   return (
     <Dialog title={title} isWide onClose={close}>
       {isAsking && children}
+      {isAsking && written && <p>The earlier attempt stays applied: {summary(written.applied) || "no write was confirmed"}.</p>}
       {isAsking && plan && <Planned plan={plan} changes={changes} />}
       {!plan && !problem && <p role="status">Comparing… {plural(keysRead, "key", "keys")} read.</p>}
-      {phase.value === "writing" && <p role="status">Writing… {plural(applied.length, "key", "keys")} done.</p>}
-      {isOver && hasWritten && (
-        <>
-          <p role="status">
-            {phase.value === "done" ? "Done" : "Stopped early"} at revision {count(revision.value)}: {summary(applied)}.
-          </p>
-          <VerdictNotes />
-        </>
-      )}
-      {phase.value === "conflict" && <Problem text={`${CONFLICT} Nothing ${hasWritten ? "else " : ""}was changed.`} />}
+      {isWriting && <p role="status">Writing… {plural(written?.applied.length ?? 0, "key", "keys")} done.</p>}
+      {end && written && <Report run={written} end={end} button={button} />}
+      {end === "stopped" && !written && <p role="status">Nothing was changed.</p>}
+      {end === "conflict" && <Problem text={`${CONFLICT} Nothing ${written ? "else " : ""}was changed.`} />}
       <Problem text={problem ?? once.note.value} />
+      {showsUndo && <UndoCommands names={undoKeys} revision={first.revision} />}
+      {isAsking && changes.length > 0 && <ChangeList changes={changes} />}
       <div class="buttons pinned">
         {isAsking && changes.length > 0 && (
           <button type="button" class="main" disabled={!isLive.value} title={disabledReason()} onClick={() => void write()}>
@@ -132,14 +171,18 @@ export function Review({ title, button, planner, onClose, children }: Properties
             Preview again
           </button>
         )}
-        {isOver && hasWritten && (
-          <button type="button" onClick={previewUndo}>
+        {!isWriting && written && (
+          <button type="button" onClick={() => (undo.value = undoPlanner([...written.applied, ...written.unconfirmed]))}>
             Undo…
           </button>
         )}
-        <button type="button" onClick={close}>
-          {isOver ? "Close" : "Cancel"}
-        </button>
+        {isWriting ? (
+          <StopButton once={once} />
+        ) : (
+          <button type="button" onClick={onClose}>
+            {end || written ? "Close" : "Cancel"}
+          </button>
+        )}
       </div>
     </Dialog>
   );

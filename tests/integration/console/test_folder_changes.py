@@ -7,6 +7,7 @@ import pytest
 
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, choose_file, put, raw, roll_back_before
+from tests.support.cli.command_line import CommandLine, pasted
 
 _LOSE_ONE_RESPONSE = """
 const original = fetch;
@@ -14,6 +15,16 @@ window.fetch = async (url, options) => {
   const response = await original(url, options);
   if (options.method !== "POST") return response;
   window.fetch = original;
+  throw new TypeError("the response was lost");
+};
+"""
+_LOSE_RESPONSES = """
+const [method, text] = arguments;
+const original = fetch;
+window.restoreFetch = () => (window.fetch = original);
+window.fetch = async (url, options) => {
+  const response = await original(url, options);
+  if (options.method !== method || !(options.body ?? "").includes(text)) return response;
   throw new TypeError("the response was lost");
 };
 """
@@ -27,6 +38,33 @@ def values(store: httpx.Client, prefix: str) -> dict[str, object]:
 def preview_rollback(page: ConsolePage, before_revision: int) -> None:
     page.click("History…")
     roll_back_before(page, before_revision)
+
+
+def undo_commands(page: ConsolePage) -> list[str]:
+    page.sees("also reverts other clients' later writes")
+    return [element.text for element in page.all(".undo code")]
+
+
+def run_all(commands: list[str]) -> None:
+    """Run commands as a user would paste them. They must name their endpoint."""
+    for command in commands:
+        CommandLine("http://localhost:1")(*pasted(command))
+
+
+def stop_without_response(page: ConsolePage, button: str, method: str, text: str = "") -> None:
+    """Press a button, lose the responses to matching requests, and stop the retries."""
+    page.browser.execute_script(_LOSE_RESPONSES, method, text)
+    page.click(button)
+    page.sees("The outcome is unknown. Retrying")
+    page.click("Stop")
+    page.sees("Stopped early")
+    page.browser.execute_script("restoreFetch()")
+
+
+def ask_to_delete(page: ConsolePage, folder: str) -> None:
+    page.open("keys", folder)
+    page.click("Export, import, delete…")
+    page.click("Delete this folder…")
 
 
 def test_an_import_leaves_its_folder_only_on_request(
@@ -54,10 +92,111 @@ def test_an_import_leaves_its_folder_only_on_request(
     page.click("Import")
     page.click("Undo…")
     page.sees("Preview: 1 key changed, 1 key deleted", "999 5")
+    assert "other clients" not in page.text
     put(store, "env/prod/later", "1")
     page.click("Undo")
     page.sees("Done at revision")
     assert values(store, "env/prod/") == {"rate": 5, "later": 1}
+
+
+def test_the_undo_from_before_a_large_import_works_after_the_page_is_closed(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    folder, other = "it's  closed/", "-closed/rate"
+    put(store, f"{folder}0", '"old"')
+    page.open("keys", folder)
+    choose_file(page, tmp_path, {other: 1} | {f"{folder}{number}": 1 for number in range(600)})
+    page.choose("Write them outside this folder")
+    page.sees("Preview: 600 keys added, 1 key changed")
+    commands = undo_commands(page)
+    assert page.violations() == []
+    page.click("Import")
+    page.sees("Done at revision")
+    assert undo_commands(page) == commands
+    page.open("cluster")
+    run_all(commands)
+    assert (values(store, folder), values(store, other)) == ({"0": "old"}, {})
+
+
+def test_the_undo_of_a_stopped_import_covers_a_write_with_an_unknown_outcome(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    page.open("keys", "unknown/")
+    choose_file(page, tmp_path, {f"unknown/{number}": number for number in range(600)})
+    page.sees("Preview: 600 keys added")
+    stop_without_response(page, "Import", "POST", "unknown/599")
+    page.sees("512 keys added. Possibly applied too: 88 keys added", "To finish it, choose")
+    put(store, "unknown/0", '"theirs"')
+    page.click("Undo…")
+    page.sees("Preview: 600 keys deleted", "reverts other clients' later writes to 1 key")
+    page.click("Undo")
+    page.sees("Done at revision")
+    assert values(store, "unknown/") == {}
+
+
+def test_leaving_during_an_import_needs_confirmation(page: ConsolePage, tmp_path: Path) -> None:
+    page.open("keys", "leave/inner/")
+    page.click("leave")
+    page.sees("No keys start with leave/.")
+    choose_file(page, tmp_path, {"leave/rate": 1})
+    page.sees("Preview: 1 key added")
+    page.browser.execute_script(_LOSE_RESPONSES, "POST", "")
+    page.click("Import")
+    page.sees("The outcome is unknown. Retrying")
+    page.browser.execute_script("confirm = (text) => !(window.asked = text); history.back()")
+    page.wait("the question", lambda: page.browser.execute_script("return window.asked"))
+    page.browser.execute_script("restoreFetch()")
+    page.sees("Done at revision", "1 key added")
+
+
+def test_a_deleted_folder_can_be_restored(page: ConsolePage, store: httpx.Client) -> None:
+    put(store, "gone/rate", "1")
+    ask_to_delete(page, "gone/")
+    page.sees("1 key will be deleted")
+    put(store, "gone/rate", "2")
+    page.click("Delete 1 key")
+    page.click("Undo…")
+    page.sees("Preview: 1 key added", "also reverts other clients' later writes")
+    page.click("Roll back")
+    page.sees("Done at revision")
+    assert values(store, "gone/") == {"rate": 2}
+
+
+def test_a_delete_with_an_unknown_outcome_shows_its_undo(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    put(store, "unsure/rate", "1")
+    ask_to_delete(page, "unsure/")
+    stop_without_response(page, "Delete 1 key", "DELETE")
+    page.sees("Stopped early: 0 of 1 deleted", "may have deleted more", "Delete the rest")
+    assert values(store, "unsure/") == {}
+    run_all(undo_commands(page))
+    assert values(store, "unsure/") == {"rate": 1}
+
+
+@pytest.mark.long
+def test_a_stopped_delete_can_be_finished_and_undone(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    def count() -> int:
+        return store.get("/keys?prefix=many/&countOnly=true").json()["count"]
+
+    for first in range(0, 10_500, 500):
+        puts = [{"put": {"key": f"many/{first + at}", "value": 1}} for at in range(500)]
+        store.post("/txn", json={"then": puts}).raise_for_status()
+    ask_to_delete(page, "many/")
+    commands = undo_commands(page)
+    page.sees("will be deleted", "This takes several transactions")
+    stop_without_response(page, "Delete 10 500 keys", "DELETE")
+    page.sees("Stopped early: 0 of", "may have deleted more")
+    assert count() == 500
+    page.click("Delete the rest")
+    page.button("Close")
+    assert (count(), undo_commands(page)) == (0, commands)
+    run_all(commands)
+    assert count() == 10_500
+    while count():
+        store.delete("/keys?prefix=many/&limit=10000").raise_for_status()
 
 
 def test_a_large_import_stops_at_a_conflict_and_can_continue(
@@ -68,12 +207,14 @@ def test_a_large_import_stops_at_a_conflict_and_can_continue(
     choose_file(page, tmp_path, {f"large/{number}": number for number in range(600)})
     page.sees("Preview: 600 keys added", "This takes 2 transactions")
     assert len(page.all(".change-set > li")) == 20
+    commands = undo_commands(page)
     put(store, "large/599", '"theirs"')
     page.click("Import")
     page.sees("Stopped early", "512 keys added", "Nothing else was changed")
     assert raw(store, "large/599") == '"theirs"'
     page.click("Preview again")
-    page.sees("Preview: 87 keys added, 1 key changed")
+    page.sees("Preview: 87 keys added, 1 key changed", "stays applied: 512 keys added")
+    assert undo_commands(page) == commands
     page.click("Import")
     page.sees("599 keys added, 1 key changed")
     page.click("Close")
