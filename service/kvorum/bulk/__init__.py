@@ -3,6 +3,9 @@
 - ``readers``, ``writers``: the file formats.
 - ``source``: the input of an import, with its encoding, format and conversions.
 - ``importing``: the steps of an import, which ``import_batches`` or ``replacing`` then writes.
+- ``resuming``: whether an interrupted import may continue.
+- ``journal``: what a command that writes more than once has written, and its undo.
+- ``space``: whether a change fits the quota.
 - ``exporting``: the selection of keys, and the output file.
 - ``change_set``: the keys that a bulk change adds, changes and deletes.
 - ``differences``: the places in which two versions of one value differ.

@@ -21,6 +21,7 @@ class Batch(NamedTuple):
     end: int
     entries: tuple[Entry, ...]
     keys: frozenset[str]
+    is_last: bool = False
 
 
 def encoded_bytes(entry: Entry) -> int:
@@ -50,4 +51,4 @@ def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Ba
         keys.add(entry.key)
         size_bytes += entry_bytes
     if waiting:
-        yield Batch(first, end, tuple(waiting), frozenset(keys))
+        yield Batch(first, end, tuple(waiting), frozenset(keys), is_last=True)

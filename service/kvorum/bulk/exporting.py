@@ -4,7 +4,7 @@ import os
 import re
 import stat
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kvorum.bulk.merging import Transition
-from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped, is_internal
+from kvorum.bulk.readers import INCOMPLETE, INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped, is_internal
 from kvorum.bulk.writers import delete_line, lines_of
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
@@ -22,6 +22,8 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.util.reporting import Progress, Reporter, ToolError
 
+INCOMPLETE_LINE = f"\n{INCOMPLETE}\n".encode()
+"""It starts with a line break, because a signal can cut the line before it."""
 _ETCD_LEASE = re.compile("[0-9a-f]{16}")
 
 
@@ -65,6 +67,7 @@ class FileExport:
     prefix: str
     strip: bool  # removes the prefix
     leased: bool  # includes keys with a lease
+    is_complete: bool = True  # The source has all keys, unlike a damaged one.
     exported: int = 0
     skipped: Skipped = field(default_factory=Skipped)
 
@@ -127,11 +130,26 @@ def _is_lock_key(item: KeyValue) -> bool:
     return bool(of_etcd) or item.key.startswith(LOCK_PREFIXES)
 
 
+@contextmanager
+def marking_failure(write: Callable[[bytes], object]) -> Iterator[None]:
+    """End a stream with a line that an import rejects, if the block fails.
+
+    The reader of a pipe cannot see the exit code, and `import --replace` would delete the keys that
+    are missing.
+    """
+    try:
+        yield
+    except BaseException:
+        with suppress(OSError):  # The first error is the one to report.
+            write(INCOMPLETE_LINE)
+        raise
+
+
 def write_file(path: Path, parts: Iterable[bytes]) -> None:
     """Replace a file atomically, or write to a pipe. Raises :class:`ToolError`."""
     try:
         if path.exists() and not path.is_file():  # a pipe or terminal cannot be replaced
-            with path.open("wb") as out:
+            with path.open("wb") as out, marking_failure(out.write):
                 out.writelines(parts)
             return
         target = resolve_links(path)

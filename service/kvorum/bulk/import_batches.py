@@ -11,7 +11,7 @@ change in one assignment, and the threads communicate only through ``SimpleQueue
 
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from queue import SimpleQueue
 from threading import Thread
@@ -21,6 +21,7 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.bulk.batching import Batch
+from kvorum.bulk.journal import Journal
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import Full, NotSignedIn, Refused
@@ -73,7 +74,10 @@ class Counts(NamedTuple):
 
 
 class ImportState(Struct, frozen=True, rename="camel"):
-    """The progress of an import: the first ``done`` entries have been processed."""
+    """The progress of an import: the first ``done`` entries have been processed.
+
+    ``revision`` is that of the last confirmed write. Releases up to 0.12 did not save it.
+    """
 
     job: Job
     done: int = 0
@@ -81,16 +85,23 @@ class ImportState(Struct, frozen=True, rename="camel"):
     failed: int = 0
     failures: list[Failure] = []
     deleted: int = 0
+    revision: int = 0
 
     @property
     def counts(self) -> Counts:
         return Counts(self.done, self.imported, self.deleted, self.failed, tuple(self.failures))
 
-    def advanced(self, following: Counts) -> "ImportState":
+    def advanced(self, following: Counts, revision: int) -> "ImportState":
         """Return the state after further entries, which must start at ``done``."""
         total = self.counts.plus(following)
         return ImportState(
-            self.job, total.end, total.imported, total.failed, list(total.failures), total.deleted
+            self.job,
+            total.end,
+            total.imported,
+            total.failed,
+            list(total.failures),
+            total.deleted,
+            max(self.revision, revision),
         )
 
 
@@ -166,6 +177,7 @@ class Importer:
     parallel: int
     on_failure: Callable[[Failure], None]
     save: Callable[[ImportState], None]
+    journal: Journal = field(default_factory=Journal)
 
     def __post_init__(self) -> None:
         self.total = self.state.counts
@@ -182,6 +194,8 @@ class Importer:
         writers: list[Thread] = []
         try:
             for batch in batches:
+                if not batch.is_last:
+                    self.journal.announce()
                 while not self._can_send(batch):
                     self._take_result(progress)
                 if len(writers) == len(self._in_flight):  # No writer is known to be idle.
@@ -237,7 +251,7 @@ class Importer:
         finished = sent.deferred.plus(counts)
         index = self._in_flight.index(sent)
         if index == 0:
-            self.state = self.state.advanced(finished)
+            self.state = self.state.advanced(finished, self.journal.last_revision)
         else:
             previous = self._in_flight[index - 1]
             previous.deferred = previous.deferred.plus(finished)
@@ -257,17 +271,20 @@ class Importer:
 
     def _put(self, entries: tuple[Entry, ...]) -> list[Failure]:
         """Write a batch and return its failures. A rejected batch is bisected to find them."""
+        operations = (
+            delete(entry.key)
+            if entry.is_delete
+            else put(entry.key, entry.raw, content_type=entry.content_type)
+            for entry in entries
+        )
         try:
-            self.client.batch(
-                delete(entry.key)
-                if entry.is_delete
-                else put(entry.key, entry.raw, content_type=entry.content_type)
-                for entry in entries
-            )
+            with self.journal.sending():
+                self.journal.record(len(entries), self.client.batch(operations).revision)
         except (Full, NotSignedIn):  # not caused by any one entry
             raise
         except Refused as error:
             if len(entries) > 1:
+                self.journal.announce()
                 middle = len(entries) // 2
                 return self._put(entries[:middle]) + self._put(entries[middle:])
             return [Failure(entries[0].line, str(error), entries[0].key)]

@@ -1,7 +1,6 @@
 """An import: validate a file, write it in batches, and resume if interrupted."""
 
 import os
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -10,9 +9,10 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from kvorum.bulk.batching import OPERATIONS_MAX, batches
+from kvorum.bulk.batching import OPERATIONS_MAX, Batch, batches
 from kvorum.bulk.change_set import KeyChange, count_of
 from kvorum.bulk.import_batches import (
+    FAILURES_KEPT,
     SUFFIX,
     Failure,
     Importer,
@@ -22,23 +22,22 @@ from kvorum.bulk.import_batches import (
     load_state,
     save_state,
 )
+from kvorum.bulk.journal import Journal, Undo, covering_prefix, current_revision
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.reconciling import Plan, Reconciler
 from kvorum.bulk.replacing import Entries, first_overlap, replace
+from kvorum.bulk.resuming import why_not_resumable
 from kvorum.bulk.source import Source
 from kvorum.bulk.validating import validate_each
-from kvorum.client import Client
-from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
-from kvorum.client.txn import key
+from kvorum.client.errors import ClientError, Refused
+from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import common_prefix, printable
 
 PARALLEL_MAX = 64
 NAMED_KEYS_MAX = 1000
-LAST_KEYS = 100
-"""How many keys before the saved position are checked. If all are gone, the import restarts."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,7 +58,7 @@ class Replaced(NamedTuple):
 
     revision: int
     writes: Sequence[int] = ()
-    undo_fits: bool = True  # one transaction
+    undo: Undo | None = None
 
 
 class SentKeys:
@@ -85,6 +84,21 @@ class SentKeys:
             self.rest_prefix = key
         elif not key.startswith(self.rest_prefix):
             self.rest_prefix = common_prefix((self.rest_prefix, key))
+
+
+class _Span:
+    """The first and the last of some keys, which have the same common start as all of them."""
+
+    def __init__(self) -> None:
+        self._ends: tuple[str, str] | None = None
+
+    def add(self, key: str) -> None:
+        first, last = self._ends or (key, key)
+        self._ends = min(first, key), max(last, key)
+
+    def prefix(self, folder: str) -> str:
+        """Return a narrow prefix of the keys, which are known to start with ``folder``."""
+        return max(folder, covering_prefix(self._ends or ()), key=len)
 
 
 class ImportResult(NamedTuple):
@@ -123,19 +137,25 @@ class FileImport:
         self,
         source: Source,
         options: ImportOptions,
-        connect: Callable[[], AbstractContextManager[Client]],
+        connect: Callable[[], AbstractContextManager[ToolClient]],
         reporter: Reporter,
+        journal: Journal,
+        *,
+        warn: Callable[[str], None] = lambda _text: None,
     ) -> None:
         self._source = source
         self._options = options
         self._connect = connect
         self._reporter = reporter
+        self._journal = journal
+        self._warn = warn  # Unlike the reporter's warnings, these are JSON lines with -o json.
         folder, name = os.path.split(source.path)
         self._state_file = Path(folder, with_ending(name, SUFFIX))
         self._skipped = Skipped()
         self._invalid = 0
+        self._failures: list[Failure] = []  # the first of the invalid entries
+        self._span = _Span()
         self._sent = SentKeys()
-        self._saved_position = 0
         self._has_warned_of_state_file = False
 
     def run(self) -> ImportResult:
@@ -161,11 +181,20 @@ class FileImport:
         if source.is_stream and source.form != "jsonl":
             source.keep()
         # Read the whole file first, so that nothing is written if it has a fatal error.
-        total = None if source.is_stream else sum(1 for _ in source.entries())
+        total = None if source.is_stream else self._survey()
         with self._connect() as client:
             if source.is_settings and (source.flattens or source.prefix):
                 self._check_overlaps(client)
             return self._load(client, total)
+
+    def _survey(self) -> int:
+        """Note the span of the file's keys, and return the number of its entries."""
+        total = 0
+        for entry in self._source.entries():
+            total += 1
+            if isinstance(entry, Entry) and not _is_skipped(entry):
+                self._span.add(entry.key)
+        return total
 
     def _validate(self, settings_types: Mapping[str, type]) -> None:
         """Raise ``ToolError`` unless each type accepts the keys that the import would leave."""
@@ -195,7 +224,9 @@ class FileImport:
             preview.add(entry)
             total += 1
             deleted += entry.is_delete
-        result = ImportResult(total - deleted, self._skipped, self._invalid, deleted=deleted)
+        result = ImportResult(
+            total - deleted, self._skipped, self._invalid, self._failures, deleted=deleted
+        )
         try:
             with (
                 self._connect() as client,
@@ -206,7 +237,7 @@ class FileImport:
             return result._replace(why_not_compared=str(error))
         return result._replace(changes=preview)
 
-    def _check_overlaps(self, client: Client) -> None:
+    def _check_overlaps(self, client: ToolClient) -> None:
         """Look for keys of an earlier import that a mirror would show instead of the new ones.
 
         Keys may be nested on purpose, so this is an error only with --flatten.
@@ -234,15 +265,24 @@ class FileImport:
         check = partial(self._check_doubling, entries)
         with self._connect() as client:
             scope = Scope(prefix, is_prefix=True)
-            reconciler = Reconciler(client, scope, entries.values(), keeps_leased=False)
+            reconciler = Reconciler(
+                client,
+                scope,
+                entries.values(),
+                self._journal,
+                keeps_leased=False,
+                warn=self._warn,
+            )
             if self._options.dry_run:
                 plan = reconciler.plan()
                 check(plan)
+                if shortage := reconciler.shortage(plan):
+                    self._warn(shortage)
                 replaced = Replaced(plan.revision)
                 changes = plan.changes
             else:
                 revision = replace(reconciler, check)
-                replaced = Replaced(revision, reconciler.revisions, reconciler.undo_fits)
+                replaced = Replaced(revision, reconciler.revisions, reconciler.undo)
                 changes = reconciler.changes
                 for change in changes:
                     self._sent.add(change.key)
@@ -294,26 +334,31 @@ class FileImport:
         for entry in self._source.entries():
             if isinstance(entry, InvalidEntry):
                 self._invalid += 1
+                if len(self._failures) < FAILURES_KEPT:
+                    self._failures.append(Failure(entry.line, entry.reason))
                 self._reporter.failure("", entry.reason, entry.line)
             elif _is_skipped(entry):
                 self._count_skipped(entry)
             else:
                 yield entry
 
-    def _load(self, client: Client, total: int | None) -> ImportResult:
+    def _load(self, client: ToolClient, total: int | None) -> ImportResult:
         state = self._state(client)
         if state.done:
             self._reporter.warn(f"continuing after the first {state.done} entries")
         parallel = self._options.parallel
         # Only the complete result was validated, so it is one transaction if it fits.
         batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
-        importer = Importer(client, state, parallel, self._report_failure, self._save)
+        journal = self._journal
+        importer = Importer(client, state, parallel, self._report_failure, self._save, journal)
+        remaining = self._with_undo(client, batches(self._remaining(importer), batch))
         try:
             with self._reporter.progress("importing", total) as on_progress:
-                importer.run(batches(self._remaining(importer), batch), on_progress)
-        except (ClientError, KeyboardInterrupt):
-            self._reporter.warn(f"stopped; {self._resume_hint(importer.total.imported)}")
-            raise
+                importer.run(remaining, on_progress)
+        finally:
+            if journal.undo and self._source.is_stream:  # Its keys are known only now.
+                journal.undo = journal.undo._replace(prefix=self._span.prefix(self._source.folder))
+        journal.is_complete = True
         if not self._source.is_stream:
             self._remove_state()
         counts = importer.total
@@ -325,6 +370,19 @@ class FileImport:
             deleted=counts.deleted,
             written=self._sent if counts.imported or counts.deleted else None,
         )
+
+    def _with_undo(self, client: ToolClient, remaining: Iterator[Batch]) -> Iterator[Batch]:
+        """Yield the batches, and put their undo into the journal before the first one."""
+        source = self._source
+        for batch in remaining:
+            if self._journal.undo is None:
+                revision = current_revision(client, batch.entries[0].key)
+                prefix = source.folder if source.is_stream else self._span.prefix(source.folder)
+                self._journal.begin(Undo(revision, prefix))
+            if source.is_stream:
+                self._span.add(min(batch.keys))
+                self._span.add(max(batch.keys))
+            yield batch
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
@@ -345,7 +403,7 @@ class FileImport:
         self._skipped.leased += entry.had_lease
         self._skipped.records += entry.is_record
 
-    def _state(self, client: Client) -> ImportState:
+    def _state(self, client: ToolClient) -> ImportState:
         source = self._source
         if source.is_stream:
             return ImportState(Job(0, 0, source.prefix, source.form, ""))
@@ -355,39 +413,31 @@ class FileImport:
             self._remove_state()
             return ImportState(job)
         state = load_state(self._state_file, job)
-        if self._is_deleted(client, state):
-            self._reporter.warn(
-                f"the last keys of the first {state.done} entries have been deleted since; "
-                "starting over"
-            )
+        if reason := self._why_not_resumable(client, state):
+            self._reporter.warn(f"{reason}; starting over")
             self._remove_state()
             return ImportState(job)
-        self._saved_position = state.done
         return state
 
-    def _is_deleted(self, client: Client, state: ImportState) -> bool:
-        """Return whether all of the most recently imported keys have been deleted.
-
-        A few missing keys are normal, because other clients may delete them.
-        """
-        rejected = {failure.key for failure in state.failures}
-        put = (
-            entry.key
-            for entry in islice(self._source.entries(), state.done)
-            if isinstance(entry, Entry) and not (_is_skipped(entry) or entry.is_delete)
+    def _why_not_resumable(self, client: ToolClient, state: ImportState) -> str:
+        if not state.done:
+            return ""
+        rejected = {(failure.line, failure.key) for failure in state.failures}
+        written = (
+            (number, entry)
+            for number, entry in enumerate(islice(self._source.entries(), state.done))
+            if isinstance(entry, Entry)
+            and not _is_skipped(entry)
+            and (entry.line, entry.key) not in rejected
         )
-        last = deque((name for name in put if name not in rejected), LAST_KEYS)
-        try:
-            return bool(last) and client.txn(when=[key(name).is_missing for name in last]).succeeded
-        except (InvalidRequest, PermissionDenied):  # a write-only user cannot check
-            return False
+        with self._reporter.progress("checking the imported keys", state.done) as on_progress:
+            return why_not_resumable(client, state, written, on_progress)
 
     def _save(self, state: ImportState) -> None:
         if self._source.is_stream:
             return
         try:
             save_state(self._state_file, state)
-            self._saved_position = state.done
         except OSError as error:
             self._warn_of_state_file("written", error)
 
@@ -405,13 +455,6 @@ class FileImport:
                 f"{verb}: {error.strerror}"
             )
         self._has_warned_of_state_file = True
-
-    def _resume_hint(self, imported: int) -> str:
-        if self._source.is_stream:
-            return f"{imported} keys were imported"
-        if not self._saved_position:
-            return f"{imported} keys were imported; the same command starts over"
-        return f"the same command continues after the first {self._saved_position} entries"
 
     def _report_failure(self, failure: Failure) -> None:
         self._reporter.failure(failure.key, failure.error, failure.line)

@@ -28,6 +28,10 @@ from kvorum.util.env_files import assignments
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_text
 
+INCOMPLETE = "ERROR - the export failed, so this output is incomplete"
+"""The last line of a failed export to a stream. It is invalid in every format, also on its own."""
+_INCOMPLETE_ERROR = "the export that wrote this input has failed, so keys are missing"
+
 LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
 INTERNAL_PREFIXES = ("_backups/", "_moves/", RECORDS)
@@ -58,6 +62,10 @@ class Entry(NamedTuple):
 
 class EtcdEntry(Entry):
     """An entry from etcd. If its value is a JSON string, the quotes are part of its bytes."""
+
+
+class ArrayEntry(Entry):
+    """An entry of a JSON array that has only a key and a value, as in a file for Consul."""
 
 
 def flattened(entry: Entry) -> Iterator[Entry]:
@@ -249,7 +257,9 @@ class Cursor:
             raise self.error(f"unexpected text after the {what}: {found}")
 
     def error(self, reason: str) -> Unreadable:
-        """Return the error for the current position. A comment there replaces ``reason``."""
+        """Return the error for the current position. Known text there replaces ``reason``."""
+        if self._text.startswith(INCOMPLETE, self._at):
+            return Unreadable(self.line, _INCOMPLETE_ERROR)
         is_comment = self._text.startswith(_COMMENT_STARTS, self._at)
         return Unreadable(self.line, _COMMENT_ERROR if is_comment else reason)
 
@@ -289,8 +299,48 @@ def read_array(text: str, line: int = 1) -> Iterator[Entry | InvalidEntry]:
     cursor = Cursor(text, line)
     cursor.expect("[")
     for at in cursor.parts("]"):
-        yield _entry(at, cursor.value().decode())
+        raw = cursor.value()
+        entry = _entry(at, raw.decode())
+        is_bare = isinstance(entry, Entry) and _members_of(raw).keys() == _BARE
+        yield ArrayEntry(*entry) if is_bare else entry
     cursor.end("array")
+
+
+class ConsulHint:
+    """Recognizes a file for `consul kv import` that omits the optional ``flags``.
+
+    Such a file is an array whose values are all Base64. So are words such as "true" and "prod", so
+    one value must also decode to text.
+    """
+
+    def __init__(self) -> None:
+        self._is_possible = True
+        self._line = 0
+
+    def inspected(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
+        if self._is_possible and isinstance(entry, ArrayEntry):
+            try:
+                decoded = msgspec.json.decode(entry.raw, type=bytes | None) or b""
+            except ValueError:
+                self._is_possible = False
+            else:
+                self._line = self._line or (entry.line if _is_text(decoded) else 0)
+        return entry
+
+    def warn(self, warn: "Warn") -> None:
+        if self._is_possible and self._line:
+            warn(
+                self._line,
+                'this looks like a file for Consul, but an entry without "flags" is not decoded '
+                'from Base64. To decode the values, add "flags": 0 to each entry',
+            )
+
+
+def _is_text(raw: bytes) -> bool:
+    try:
+        return bool(raw) and "".join(raw.decode().split()).isprintable()
+    except UnicodeDecodeError:
+        return False
 
 
 class Content(Enum):
@@ -410,6 +460,8 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
     try:
         fields = _decode(text.encode())
     except (ValueError, RecursionError) as error:
+        if INCOMPLETE in text:
+            return InvalidEntry(line, _INCOMPLETE_ERROR)
         has_comment = any(start in _STRING.sub("", text) for start in _COMMENT_STARTS)
         reason = _COMMENT_ERROR if has_comment else f"invalid entry: {error}"
         return _other_entry(line, text) or InvalidEntry(line, reason)

@@ -13,30 +13,33 @@ it is, and ``app/c`` instead of ``app/b``::
     then   put app/c, and delete app/b
 
 Changes that do not fit are written in batches, without comparisons. The keys are read again
-afterwards, to detect other writers.
+afterwards, to detect other writers. The puts come first, so that readers miss no key, unless the
+store has room only for the result.
 """
 
 import re
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from kvorum.bulk.batching import BATCH_BYTES_MAX, OPERATIONS_MAX, batches, encoded_bytes
 from kvorum.bulk.change_set import KeyChange, is_same
+from kvorum.bulk.journal import Journal, Undo, changing_nothing
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry
-from kvorum.client import Client
-from kvorum.client.errors import ClientError, NotFound, TooLarge
+from kvorum.bulk.space import Space, growth_bytes
+from kvorum.client.errors import Full, NotFound, Refused, TooLarge
 from kvorum.client.model import KeyValue
-from kvorum.client.txn import Comparison, key, keys
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.txn import Comparison, key, keys, put
+from kvorum.client.wire import calls
 from kvorum.util.reporting import ToolError
-from kvorum.util.text import counted, printable, shortened
+from kvorum.util.text import printable, shortened
 
 CHANGES_MAX = OPERATIONS_MAX - 1
 """The most keys that one transaction changes. Each needs a comparison, and so does the range."""
 KEYS_MAX = 10_000
 """The most keys of a range that a node compares in one transaction."""
-_POSITION = re.compile(r"then\[(\d+)\]\.put\.(.*)")
+_POSITION = re.compile(r"(?:then|else)\[(\d+)\]\.put\.(.*)")
 """A node's error about one operation of a transaction."""
 
 
@@ -45,14 +48,6 @@ class DoesNotFit(ToolError):
         super().__init__(
             f"the rollback does not fit one transaction: {reason}. Nothing was changed"
         )
-
-
-class PartlyApplied(ToolError):
-    """A request failed with ``error`` after others were applied. The text describes those."""
-
-    def __init__(self, text: str, error: ClientError) -> None:
-        super().__init__(text, hint="Run the same command again to finish.")
-        self.error = error
 
 
 class Plan(NamedTuple):
@@ -88,7 +83,7 @@ class Plan(NamedTuple):
 
 
 class Reconciler:
-    """Makes the keys of ``scope`` equal to ``wanted``.
+    """Makes the keys of ``scope`` equal to ``wanted``, and records its writes in ``journal``.
 
     With ``keeps_leased``, a key is left alone if it has a lease or is wanted with one. Otherwise a
     lease counts as a difference.
@@ -96,36 +91,26 @@ class Reconciler:
 
     def __init__(
         self,
-        client: Client,
+        client: ToolClient,
         scope: Scope,
         wanted: Iterable[Entry | KeyValue],
+        journal: Journal,
         *,
         keeps_leased: bool,
+        warn: Callable[[str], None] = lambda _text: None,
     ) -> None:
         self._client = client
         self.scope = scope
         self._wanted = {_exact_key(item): item for item in wanted}
+        self._journal = journal
         self._keeps_leased = keeps_leased
+        self._warn = warn
         self.revisions: list[int] = []
         """The revisions of its writes."""
         self._written: list[Plan] = []
 
     def plan(self) -> Plan:
         """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
-        with self._reporting_earlier_writes():
-            return self._plan()
-
-    @contextmanager
-    def _reporting_earlier_writes(self) -> Iterator[None]:
-        try:
-            yield
-        except ClientError as error:
-            if not self.revisions:
-                raise
-            writes = counted(len(self.revisions), "write")
-            raise PartlyApplied(f"{self.scope} was partly replaced, in {writes}", error) from error
-
-    def _plan(self) -> Plan:
         missing = dict(self._wanted)
         pairs: list[tuple[KeyValue | None, Entry | KeyValue | None]] = []
         first_keys: list[str] = []
@@ -188,32 +173,75 @@ class Reconciler:
 
         Raises ``DoesNotFit`` if the plan needs several transactions, unless ``may_split`` is set.
         """
+        self._journal.begin(self._undo(plan.revision, fits=False))
         # The largest value goes first, so that nothing has changed if the nodes reject it.
         changes = sorted(plan.changes, key=lambda change: -len(_entry(change).raw))
-        with self._reporting_earlier_writes():
+        if not may_split:
+            return self._write_atomically(plan, changes)
+        space = self._space()
+        if not (space.has_alarm or _fits(space, changes)):
+            advice = "Delete other keys, or raise QUOTA_BYTES on all nodes"
+            raise Full(f"{space.shortage(changes)}. Nothing was changed. {advice}")
+        try:
+            return self._write_atomically(plan, changes)
+        except DoesNotFit:
+            return self._write_batches(plan, self._in_fitting_order(changes, space))
+
+    def shortage(self, plan: Plan) -> str:
+        """Describe why the store has no room for a plan, or return "" if it has."""
+        space = self._space()
+        return "" if _fits(space, plan.changes) else space.shortage(plan.changes)
+
+    def _space(self) -> Space:
+        try:
+            store = self._client.executor.run(calls.node_status()).store
+        except Refused:  # A proxy may pass only the routes for keys.
+            return Space()
+        return Space(store["sizeBytes"], store["quotaBytes"], store["isFull"])
+
+    def _in_fitting_order(self, changes: list[KeyChange], space: Space) -> list[KeyChange]:
+        """Return ``changes``, whose largest value is first, in an order that the quota allows."""
+        if space.has_alarm or space.accepts(_batched(changes)):
+            return changes
+        # No delete may precede a put that the nodes reject. They check an unused branch too.
+        longest = max(changes, key=lambda change: len(change.key.encode()))
+        for change, operation in (
+            (changes[0], changes[0].operation),
+            (longest, put(longest.key, None)),
+        ):
             try:
-                return self._write_atomically(plan, changes)
-            except DoesNotFit:
-                if not may_split:
-                    raise
-            return self._write_batches(plan, changes)
+                with changing_nothing():
+                    self._client.txn(otherwise=operation)
+            except TooLarge as error:
+                position = _POSITION.match(str(error))
+                raise _rejected(change, position[2] if position else str(error)) from error
+        self._warn("the store has room only for the result, so the deletes come first")
+        return sorted(changes, key=growth_bytes)
 
     def _write_atomically(self, plan: Plan, changes: list[KeyChange]) -> int | None:
         plan.check_fits()
         # Only a count can show that a key without a guard has been deleted.
         if plan.stored > len(plan.first_keys) and self.count() != plan.stored:
             return None
+        operations = [change.operation for change in changes]
         try:
-            done = self._client.txn(when=plan.guards, then=[change.operation for change in changes])
+            with self._journal.sending():
+                done = self._client.txn(when=plan.guards, then=operations)
+                if done.succeeded:
+                    self._record(changes, done.revision)
         except TooLarge as error:
             if position := _POSITION.match(str(error)):
                 raise _rejected(changes[int(position[1])], position[2]) from error
             raise DoesNotFit(str(error)) from error
         if not done.succeeded:
             return None
-        self.revisions.append(done.revision)
         self._written.append(plan)
+        self._journal.is_complete = True
         return done.revision
+
+    def _record(self, changes: list[KeyChange], revision: int) -> None:
+        self._journal.record(len(changes), revision)
+        self.revisions.append(revision)
 
     def count(self) -> int:
         """Return the number of stored keys."""
@@ -222,11 +250,16 @@ class Reconciler:
         return len(list(self._stored()))
 
     def _write_batches(self, plan: Plan, changes: list[KeyChange]) -> int | None:
-        for batch in _batched(changes):
-            done = self._client.batch(change.operation for change in batch)
-            self.revisions.append(done.revision)
+        transactions = list(_batched(changes))
+        if self._journal.writes + len(transactions) > 1:
+            self._journal.announce()
+        for batch in transactions:
+            with self._journal.sending():
+                done = self._client.batch(change.operation for change in batch)
+                self._record(batch, done.revision)
         self._written.append(plan)
         left = self.plan()
+        self._journal.is_complete = not left.changes
         return None if left.changes else left.revision
 
     @property
@@ -235,8 +268,17 @@ class Reconciler:
         return [change for plan in self._written for change in plan.changes]
 
     @property
-    def undo_fits(self) -> bool:
-        """Whether undoing its writes is sure to fit one transaction, with the default limits."""
+    def undo(self) -> Undo | None:
+        """The rollback that undoes its writes, once it has made all of them."""
+        return self._undo(self.revisions[0] - 1, fits=self._undo_fits()) if self.revisions else None
+
+    def _undo(self, revision: int, *, fits: bool) -> Undo:
+        if self.scope.is_prefix:
+            return Undo(revision, self.scope.name, fits=fits)
+        return Undo(revision, keys=[self.scope.name])
+
+    def _undo_fits(self) -> bool:
+        """Return whether the undo is sure to fit one transaction, with the default limits."""
         changes = [change.reverse for change in self.changes]
         # Assume the worst case: each change added a key, and each guard has the longest key.
         key_count = max((plan.stored for plan in self._written), default=0) + len(changes)
@@ -258,6 +300,11 @@ def _entry(change: KeyChange) -> Entry:
 def _batched(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
     for batch in batches(enumerate(map(_entry, changes)), OPERATIONS_MAX):
         yield changes[batch.first : batch.end]
+
+
+def _fits(space: Space, changes: list[KeyChange]) -> bool:
+    """Return whether the quota allows the changes at once, or with those that free space first."""
+    return space.accepts([changes]) or space.accepts(_batched(sorted(changes, key=growth_bytes)))
 
 
 def _rejected(change: KeyChange, reason: str) -> ToolError:

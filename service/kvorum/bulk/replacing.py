@@ -66,7 +66,4 @@ def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
         revision = reconciler.write(plan, may_split=True)
         if revision is not None:
             return revision
-    raise ToolError(
-        f"another client keeps changing the keys below {reconciler.scope}",
-        hint="Run the same command again to finish.",
-    )
+    raise ToolError(f"another client keeps changing the keys below {reconciler.scope}")

@@ -15,6 +15,7 @@ from kvorum.bulk.readers import (
     INTERNAL_PREFIXES,
     LOCK_PREFIXES,
     UNSUPPORTED,
+    ConsulHint,
     Content,
     Entry,
     EtcdEntry,
@@ -110,12 +111,14 @@ class Source:
             stream = _PrefixedStream(start, raw)
             text = TextIOWrapper(stream, encoding=encoding_of(start), newline="")
             try:
-                entries = self._read(text)
+                consul = ConsulHint()
+                entries: Iterator[Entry | InvalidEntry] = map(consul.inspected, self._read(text))
                 if self.is_settings:
                     entries = map(self._inspected, entries)
                 if self.flattens or self._options.raw:
                     entries = (part for entry in entries for part in self._converted(entry))
                 yield from map(self._with_prefix, filter(self._is_selected, entries))
+                consul.warn(self._warn)
             except (Unreadable, UnicodeError) as error:
                 is_syntax = isinstance(error, Unreadable)
                 reason = error if is_syntax else "it is not UTF-8: save it as UTF-8"

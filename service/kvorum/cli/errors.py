@@ -55,14 +55,21 @@ class CommandFailed(ToolError):
         self.fields = fields
 
 
+def as_failure(error: ClientError | ToolError) -> CommandFailed:
+    """Return an error with its exit code, hint and JSON fields."""
+    if isinstance(error, CommandFailed):
+        return error
+    if isinstance(error, ClientError):
+        return _failure_of(error, takes_request_id=False)
+    return CommandFailed(_TOOL_CODES.get(type(error), Exit.FAILED), str(error), hint=error.hint)
+
+
 def report_failure(error: ToolError, console: Console, *, as_json: bool, warning: str = "") -> int:
     """Print an error to stderr, as text or as one JSON line, and return its exit code.
 
     ``warning`` may explain the error. It is added only to JSON, which is alone on stderr.
     """
-    if not isinstance(error, CommandFailed):
-        code = _TOOL_CODES.get(type(error), Exit.FAILED)
-        error = CommandFailed(code, str(error), hint=error.hint)
+    error = as_failure(error)
     if as_json:
         kind = _EXIT_KINDS.get(error.code, "other")
         payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
@@ -157,8 +164,9 @@ def report(
     ``token_file`` is the file from which the command read its token, if any.
     """
     failure = error if isinstance(error, ToolError) else _failure_of(error, takes_request_id)
-    if token_file and failure.hint == _LOGIN_HINT:  # The file would override a saved login.
-        failure.hint = f"Put a valid token into {token_file}, or pass --user NAME instead."
+    if token_file:  # The file would override a saved login.
+        advice = f"Put a valid token into {token_file}, or pass --user NAME instead."
+        failure.hint = failure.hint.replace(_LOGIN_HINT, advice)
     return report_failure(failure, console, as_json=as_json, warning=warning)
 
 
@@ -178,13 +186,6 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
 def hint_of(error: ClientError) -> str:
     """Return advice for a client error in terms of the command line, or "" if there is none."""
     return next((hint for kind, hint in _HINTS if isinstance(error, kind)), "")
-
-
-def partial_failure(error: ClientError, done: str, *, hint: str, **fields: object) -> CommandFailed:
-    """Return the error of a command that failed midway. ``done`` describes the completed steps."""
-    code = Exit.UNKNOWN if isinstance(error, OutcomeUnknown) else Exit.FAILED
-    text = _text(error).removesuffix(". Nothing was applied")  # true only of the last step
-    return CommandFailed(code, f"{done}, then: {text}", hint=hint, **fields, **_fields(error))
 
 
 def _is_revision_known(error: PreconditionFailed) -> bool:

@@ -51,6 +51,13 @@ class ConsoleReporter:
     def warn(self, text: str) -> None:
         self.console.warn(f"kvorum: {printable(text)}")
 
+    def warning(self, text: str) -> None:
+        """Print a warning that is a JSON line in JSON mode, and does not count as a failure."""
+        if self.as_json:
+            self.console.warn(json_line({"warning": text}))
+        else:
+            self.warn(text)
+
     def progress(self, what: str, total: int | None) -> AbstractContextManager[Progress]:
         return progress(self.console, what, total)
 

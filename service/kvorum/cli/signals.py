@@ -108,7 +108,12 @@ Handler = Callable[[int, FrameType | None], None]
 
 @contextmanager
 def handling(numbers: tuple[signal.Signals, ...], handler: Handler) -> Iterator[None]:
-    """Install a signal handler for the block. Ignored signals stay ignored, as under nohup."""
+    """Install a signal handler for the block. Ignored signals stay ignored, as under nohup.
+
+    A program may run a command in another thread than the main one, which gets no signals.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        numbers = ()
     changed = [number for number in numbers if signal.getsignal(number) != signal.SIG_IGN]
     before = [(number, signal.signal(number, handler)) for number in changed]
     try:

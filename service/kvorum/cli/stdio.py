@@ -54,16 +54,35 @@ class Unprintable(Exception):
 class Console(NamedTuple):
     """The standard streams. Results go to ``stdout``, prompts and errors to ``stderr``.
 
-    Methods that write to ``stdout`` raise BrokenPipeError if the reader has exited, and
-    :class:`Unprintable` for other write errors.
+    Methods that write to ``stdout`` raise BrokenPipeError if the reader has exited, which ends a
+    listing with exit code 0, and :class:`Unprintable` for other write errors.
     """
 
     stdin: TextIO
     stdout: TextIO
     stderr: TextIO
+    outlives_reader: bool = False
+
+    def outliving_reader(self) -> "Console":
+        """Return a console that discards its output once the reader has exited.
+
+        A command needs it if work or an exit code other than 0 can follow its output.
+        """
+        return self._replace(outlives_reader=True)
+
+    @contextmanager
+    def _printing(self) -> Iterator[None]:
+        try:
+            yield
+        except BrokenPipeError:
+            if not self.outlives_reader:
+                raise
+            _discard(self.stdout)
+        except OSError as error:
+            raise Unprintable(error.strerror) from error
 
     def say(self, text: str) -> None:
-        with _printing():
+        with self._printing():
             print(text, file=self.stdout)
 
     def print_verbatim(self, text: str) -> None:
@@ -85,13 +104,13 @@ class Console(NamedTuple):
 
     def write(self, raw: bytes) -> None:
         """Write bytes to stdout, after flushing any buffered text."""
-        with _printing():
+        with self._printing():
             self.stdout.flush()
             self.stdout.buffer.write(raw)
             self.stdout.buffer.flush()
 
     def flush(self) -> None:
-        with _printing():
+        with self._printing():
             self.stdout.flush()
 
     def log(self, text: str) -> None:
@@ -128,16 +147,6 @@ class Console(NamedTuple):
                 stream.flush()
             except OSError:
                 _discard(stream)
-
-
-@contextmanager
-def _printing() -> Iterator[None]:
-    try:
-        yield
-    except BrokenPipeError:
-        raise
-    except OSError as error:
-        raise Unprintable(error.strerror) from error
 
 
 def process_console() -> Console:

@@ -17,6 +17,7 @@ from uuid import uuid4
 
 from msgspec import Struct
 
+from kvorum.bulk.journal import Journal, Undo
 from kvorum.bulk.readers import LOCK_PREFIXES, is_internal
 from kvorum.etcd.remote import (
     Change,
@@ -228,7 +229,7 @@ class Writer:
     """A buffered writer for the target. ``failures`` maps rejected keys to the reason."""
 
     def __init__(
-        self, target: Store, mark: bytes, leases: Leases, on_failure: Callable[[bytes, str], None]
+        self, target: Store, mark: bytes, leases: Leases, callbacks: "Callbacks", journal: Journal
     ) -> None:
         self.failures: dict[bytes, str] = {}
         self.marked_revision = 0
@@ -236,7 +237,9 @@ class Writer:
         self._target = target
         self._mark: Final = mark
         self._leases = leases
-        self._on_failure = on_failure
+        self._on_failure = callbacks.failure
+        self._undo_of = callbacks.undo_of
+        self._journal = journal
         self._run = uuid4().hex
         self._has_write_succeeded = False  # until a write succeeds, a rejection may be fatal
         self._number = 0
@@ -319,12 +322,21 @@ class Writer:
         self.failures[entry.key] = reason
 
     async def _put(self, entries: Sequence[Entry], revision: int) -> None:
+        journal = self._journal
+        if journal.undo is None:
+            journal.begin(self._undo_of(await self._target.revision()))
+        if entries:
+            journal.announce()
         self._number += 1
         value = json.dumps({"run": self._run, "write": self._number, "revision": revision}).encode()
         while True:
             mark = Mark(self._mark, value, self.marked_revision)
-            made = await self._target.write(entries, mark)
+            with journal.sending(WriteRejected, LeaseExpired, StoreFailed):
+                made = await self._target.write(entries, mark)
+                if made is not None:
+                    journal.record(len(entries), made)
             if made is not None:
+                journal.unconfirmed = 0  # The new marker rejects any earlier write that is delayed.
                 self.marked_revision, self._has_write_succeeded = made, True
                 return
             found = await self.mark()
@@ -334,6 +346,7 @@ class Writer:
                 )
             self.marked_revision = found.revision
             if found.value == value:  # an earlier attempt was applied after all
+                journal.record(len(entries), found.revision)
                 return
 
 
@@ -356,12 +369,16 @@ class Callbacks(NamedTuple):
     """Called with each source revision that the target has reached."""
     after_first_copy: Callable[[], Awaitable[None]] | None = None
     """Called while leases are renewed, and again if that copy must be repeated."""
+    undo_of: Callable[[int], Undo] = Undo
+    """Returns the undo, given the target's revision before the first write."""
 
 
 class Migrator:
     """One migration. The target is complete up to source revision ``revision`` (0: not yet)."""
 
-    def __init__(self, source: Store, target: Store, mark: bytes, callbacks: Callbacks) -> None:
+    def __init__(
+        self, source: Store, target: Store, mark: bytes, callbacks: Callbacks, journal: Journal
+    ) -> None:
         self.revision = 0
         self.keys = 0
         """The number of source keys read by the latest copy."""
@@ -369,7 +386,7 @@ class Migrator:
         self._target = target
         self._callbacks = callbacks
         self._leases = Leases(source, target)
-        self._writer = Writer(target, mark, self._leases, callbacks.failure)
+        self._writer = Writer(target, mark, self._leases, callbacks, journal)
 
     @property
     def failures(self) -> dict[bytes, str]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
+from kvorum.bulk.journal import Journal, Undo
 from kvorum.client import AsyncClient
 from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth
@@ -40,7 +41,7 @@ class MigrationOptions:
 class Migration:
     """A migration whose attributes describe its progress, also after it failed or was cancelled."""
 
-    def __init__(self, options: MigrationOptions, reporter: Reporter) -> None:
+    def __init__(self, options: MigrationOptions, reporter: Reporter, journal: Journal) -> None:
         self.names = ("etcd", "kvorum") if options.is_import else ("kvorum", "etcd")
         """The names of the source and the target."""
         self.migrator: Migrator | None = None
@@ -49,6 +50,7 @@ class Migration:
         """The revision of the source when the migration was cancelled, or 0 if it is unknown."""
         self._options = options
         self._reporter = reporter
+        self._journal = journal
         self._reported_s = 0.0
         self._left_in_etcd = ["any users and roles of etcd: an import does not copy them"]
         self._revision_advice = "revisions: etcd counts its own, so resumed watches may hang"
@@ -78,6 +80,7 @@ class Migration:
         if cluster_id == await target.cluster_id():
             raise StoreFailed("both addresses belong to the same cluster")
         mark = f"{cluster_id}/{self._options.prefix}".encode()
+        undone_prefix = self._options.prefix if self._options.is_import else None
         callbacks = Callbacks(
             note=self._reporter.warn,
             failure=lambda key, reason: self._reporter.failure(key_text(key), reason),
@@ -85,8 +88,9 @@ class Migration:
             copied=self._report_copied,
             reached=self._report_reached,
             after_first_copy=after_first_copy,
+            undo_of=partial(Undo, prefix=undone_prefix),
         )
-        self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks)
+        self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks, self._journal)
         follows, replaces = not self._options.once, self._options.replace
         try:
             await self.migrator.run(follows=follows, replaces=replaces)

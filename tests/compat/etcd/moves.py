@@ -239,14 +239,14 @@ def with_authentication(address: str, endpoint: str, directory: Path) -> None:
 
         with run.started(*there, *login) as process:
             assert process.stderr is not None
-            assert "following until Ctrl-C" in process.stderr.readline()
+            assert any("following until Ctrl-C" in line for line in process.stderr)
             revoke_tokens()
             root.ask("lease/grant", TTL=600, ID=4712)
             root.change({"followed": b"2"}, lease=4712)
             eventually("it is copied", lambda: run("get", f"{PREFIX}followed", code=None).code == 0)
         with run.started("export", "--to-etcd", address, "--prefix", PREFIX, *login) as process:
             assert process.stderr is not None
-            assert "following until Ctrl-C" in process.stderr.readline()
+            assert any("following until Ctrl-C" in line for line in process.stderr)
             revoke_tokens()
             run("put", f"{PREFIX}back", "3")
             eventually("it is copied back", lambda: root.all().get("back") == b"3")

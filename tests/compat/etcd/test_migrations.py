@@ -45,7 +45,7 @@ def test_import_resumes_after_etcd_restarts(tmp_path: Path) -> None:
             assert "same cluster" in refused.err
             with run.started("import", "--from-etcd", endpoints) as process:
                 assert process.stderr is not None
-                assert "copied 1 key of etcd" in process.stderr.readline()
+                assert any("copied 1 key of etcd" in line for line in process.stderr)
                 old.stop()
                 assert "cannot be reached" in process.stderr.readline()
                 old.start(ETCD_ADDRESS=address)

@@ -39,7 +39,9 @@ class Shop:
         return self.cli("put", f"{self.folder}{name}", value).err
 
     def delete_all(self) -> str:
-        return self.cli("del", "--prefix", self.folder).err
+        """Return the verdicts, which follow the command's own undo."""
+        printed = self.cli("del", "--prefix", self.folder).err
+        return printed.partition("To undo it: ")[2].partition("\n")[2]
 
     def transact(self, values: dict[str, object]) -> str:
         puts = [{"put": {"key": key, "value": value}} for key, value in values.items()]

@@ -1,5 +1,6 @@
 """How the command line reports the errors of :mod:`kvorum.bulk`, and its released module names."""
 
+from functools import partial
 from pathlib import Path
 
 import httpx
@@ -8,8 +9,9 @@ import pytest
 from kvorum.bulk.batching import OPERATIONS_MAX
 from kvorum.cli.changes import importing
 from kvorum.cli.stdio import Exit
+from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine
-from tests.support.client.scripted import make_client, ok, problem_response
+from tests.support.client.scripted import ok, problem_response
 
 
 def test_a_replacement_that_fails_midway_reports_what_was_written(
@@ -18,6 +20,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     responses = iter(
         (
             ok(items=[], more=False, revision=1),
+            ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
             ok(revision=2, changed=OPERATIONS_MAX, requestId="r"),
             problem_response(507, "full", "the store is full"),
         )
@@ -26,12 +29,20 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     def node(_request: httpx.Request) -> httpx.Response:
         return next(responses)
 
-    monkeypatch.setattr(importing, "ToolClient", lambda *_, **__: make_client("sync", node))
+    monkeypatch.setattr(
+        importing, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(node))
+    )
     file = tmp_path / "app.env"
     file.write_text("".join(f"K{number}=1\n" for number in range(OPERATIONS_MAX + 1)))
     run = CommandLine("http://a:1")
     ran = run("import", str(file), "--prefix", "app/", "--replace", code=Exit.FAILED)
+    undo = (
+        "  The undo returns app/ to the start of this run, so it also reverts other clients' later "
+        "writes.\n"
+        "  To undo it: kvorum rollback --prefix app/ --to 1 --batched\n"
+    )
     assert ran.err == (
-        "kvorum: app/ was partly replaced, in 1 write, then: the store is full\n"
-        "  Run the same command again to finish.\n"
+        f"kvorum: this takes several transactions\n{undo}"
+        "kvorum: changed 512 keys at revision 2, then: the store is full\n"
+        f"  To finish it: kvorum import {file} --prefix app/ --replace\n{undo}"
     )

@@ -3,6 +3,7 @@
 import threading
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
@@ -64,7 +65,7 @@ class FakeClient:
         self._at_once = 0
         self._lock = threading.Lock()
 
-    def batch(self, operations: Iterable[Put]) -> None:
+    def batch(self, operations: Iterable[Put]) -> SimpleNamespace:
         writes = [operation.fields for operation in operations]
         with self._lock:
             self.requests += 1
@@ -79,6 +80,7 @@ class FakeClient:
         finally:
             with self._lock:
                 self._at_once -= 1
+        return SimpleNamespace(revision=self.requests)
 
     def close(self) -> None:
         self.is_closed = True
@@ -147,13 +149,13 @@ class TestImporter:
         release = threading.Event()
 
         class Slow(FakeClient):
-            def batch(self, operations: Iterable[Put]) -> None:
+            def batch(self, operations: Iterable[Put]) -> SimpleNamespace:
                 given_ = list(operations)
                 if given_[0].fields["key"] == "0":
                     assert release.wait(30)
                 if given_[0].fields["key"] == "9":
                     release.set()
-                super().batch(given_)
+                return super().batch(given_)
 
         seen: list[int] = []
         kit = Kit(Slow(), parallel=2)

@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+from kvorum.bulk.journal import Journal
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.reconciling import CHANGES_MAX, Reconciler
 from kvorum.client.model import KeyValue
@@ -11,7 +12,9 @@ from kvorum.client.txn import key, keys
 def test_a_changed_key_is_guarded_although_it_sorts_last() -> None:
     stored = [KeyValue(f"a/{number:03}", b"1", 1, 7, 1) for number in range(600)]
     client = SimpleNamespace(range=lambda prefix: stored)
-    reconciler = Reconciler(client, Scope("a/", is_prefix=True), stored[:-1], keeps_leased=True)
+    reconciler = Reconciler(
+        client, Scope("a/", is_prefix=True), stored[:-1], Journal(), keeps_leased=True
+    )
     unwritten, *existing = reconciler.plan().guards
     assert unwritten == (keys(prefix="a/").mod_revision < 8)
     assert (len(existing), key("a/599").exists in existing) == (CHANGES_MAX, True)

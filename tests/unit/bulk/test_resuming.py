@@ -14,8 +14,10 @@ import pytest
 from kvorum.bulk import import_batches
 from kvorum.bulk.import_batches import FAILURES_KEPT
 from kvorum.bulk.importing import FileImport, ImportOptions
+from kvorum.bulk.journal import Journal
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.client.errors import InvalidRequest, Unavailable
+from kvorum.client.model import KeyValue, OpResult
 
 ENTRIES = [
     "invalid",
@@ -29,6 +31,11 @@ ENTRIES = [
     {"key": "d", "value": 1},
     "invalid",
 ]
+
+
+class NoKeys(tuple):
+    __slots__ = ()
+    revision = 1
 
 
 class Cluster:
@@ -45,9 +52,15 @@ class Cluster:
         if "rejected" in keys:
             raise InvalidRequest("no")
         self.written.update(keys)
+        return SimpleNamespace(revision=2)
 
-    def txn(self, **_arguments):
-        return SimpleNamespace(succeeded=False)
+    def range(self, **_arguments):
+        return NoKeys()
+
+    def txn(self, then):
+        """Find each key as the file has it, so that the import resumes."""
+        keys = [get.fields["key"] for get in then if get.fields["key"] != "c"]
+        return SimpleNamespace(results=[OpResult((KeyValue(key, b"1", 1, 1, 1),)) for key in keys])
 
     def close(self):
         pass
@@ -72,7 +85,7 @@ def run_import(path, cluster, *, batch=2, parallel=1, on_progress=lambda _done: 
     )
     source = Source(str(path), SourceOptions(), io.StringIO())
     options = ImportOptions(batch=batch, parallel=parallel)
-    return FileImport(source, options, lambda: nullcontext(cluster), reporter).run()
+    return FileImport(source, options, lambda: nullcontext(cluster), reporter, Journal()).run()
 
 
 def check_resumes(path, stopped):
@@ -125,11 +138,11 @@ def test_after_later_batches_have_overtaken_a_slow_one(path, slow_batch_fails):
 
 def test_the_list_of_failures_is_limited_across_runs(tmp_path):
     entries = []
-    for key in "abc":
+    for key in "abd":
         entries += [{"key": key, "value": 1}, *["invalid"] * FAILURES_KEPT]
     path = file_of(entries, tmp_path)
     with pytest.raises(Unavailable):
-        run_import(path, failing_at("c"), batch=1)
+        run_import(path, failing_at("d"), batch=1)
     result = run_import(path, Cluster())
     assert (result.imported, result.failed) == (3, 3 * FAILURES_KEPT)
     assert [failure.line for failure in result.failures] == list(range(2, FAILURES_KEPT + 2))

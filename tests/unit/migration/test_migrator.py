@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager, nullcontext
 
 import pytest
 
+from kvorum.bulk.journal import Journal
 from kvorum.etcd.remote import Entry, Mark, Page, StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Callbacks, Migrator, is_left_out
 from tests.support.tasks import cancel_and_join
@@ -34,7 +35,7 @@ class Move:
             copied=self.when_copied,
             reached=lambda _revision: None,
         )
-        self.mover = Migrator(self.old, self.new, MARK, telling)
+        self.mover = Migrator(self.old, self.new, MARK, telling, Journal())
 
     async def copy(self, *, replaces: bool = False) -> None:
         await self.mover.run(follows=False, replaces=replaces)

@@ -1,8 +1,9 @@
 """The `auth`, `user`, `role`, `token`, `login`, `logout` and `whoami` commands."""
 
 from argparse import Namespace
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from math import inf
 from typing import Any
 
@@ -15,8 +16,10 @@ from kvorum.cli.credentials import (
     prompt_password,
 )
 from kvorum.cli.errors import CommandFailed
+from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import connection_of, reports_errors, with_client
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import key_warning, prefix_warning, warning_if_missing
 from kvorum.client import Client
@@ -261,12 +264,27 @@ def run_show_role(client: Client, arguments: Namespace, console: Console) -> Non
     _show(role, arguments, console, role_text(role))
 
 
+class _PermissionsRun(MultiWrite):
+    """A grant or a revocation, which takes three requests with --with-locks."""
+
+    noun = "permission"
+
+    def send(self, request: Callable[[], Role]) -> Role:
+        with self.journal.sending():
+            role = request()
+            self.journal.record()
+        return role
+
+
 @with_client
 def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> None:
     prefixes = _lock_prefixes(arguments)
-    role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
-    for prefix in prefixes:
-        role = client.users.roles.grant(arguments.name, arguments.access, prefix=prefix)
+    grant = partial(client.users.roles.grant, arguments.name, arguments.access)
+    run = _PermissionsRun(Invocation.of(arguments), console, as_json=arguments.output == "json")
+    with run.running(is_enabled=bool(prefixes)):
+        role = run.send(partial(grant, **_keys(arguments)))
+        for prefix in prefixes:
+            role = run.send(partial(grant, prefix=prefix))
     if warning := prefix_warning(arguments.prefix) or key_warning(arguments.key):
         console.warn(f"warning: {warning}")
     _show(role, arguments, console, role_text(role))
@@ -274,12 +292,17 @@ def run_grant_permission(client: Client, arguments: Namespace, console: Console)
 
 @with_client
 def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> None:
-    for prefix in _lock_prefixes(arguments):  # first, so that a failed command can be repeated
-        held = client.users.roles.show(arguments.name).permissions
-        if any(permission.prefix == prefix for permission in held):
-            client.users.roles.revoke(arguments.name, prefix=prefix)
-    with warning_if_missing(arguments.prefix, console, as_json=arguments.output == "json"):
-        role = client.users.roles.revoke(arguments.name, **_keys(arguments))
+    prefixes = _lock_prefixes(arguments)
+    revoke = partial(client.users.roles.revoke, arguments.name)
+    as_json = arguments.output == "json"
+    run = _PermissionsRun(Invocation.of(arguments), console, as_json=as_json)
+    with run.running(is_enabled=bool(prefixes)):
+        for prefix in prefixes:  # first, so that a failed command can be repeated
+            held = client.users.roles.show(arguments.name).permissions
+            if any(permission.prefix == prefix for permission in held):
+                run.send(partial(revoke, prefix=prefix))
+        with warning_if_missing(arguments.prefix, console, as_json=as_json):
+            role = run.send(partial(revoke, **_keys(arguments)))
     _show(role, arguments, console, role_text(role))
 
 

@@ -2,8 +2,8 @@
 
 An application is a user, a role with its permissions, and possibly an ``oidc:`` role
 (:mod:`kvorum.schemas.role_names`). The first role's name records which file owns the user, so the
-command needs no other state. The whole plan is made before the first change. Each change is one
-request, and their order lets a later run complete an interrupted one.
+command needs no other state. The whole plan is made before the first change. Their order lets a
+later run complete an interrupted one.
 
 To move a user to another file, an operator grants it that file's role. The next apply that lists
 the user deletes the other file's role. Until then, neither file removes the user.
@@ -13,7 +13,7 @@ older file, as a Helm rollback does, discards no history.
 """
 
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -22,8 +22,10 @@ from kvorum.cli.auth.applications import Application, parse_applications
 from kvorum.cli.auth.auth import UNENFORCED, permission_text
 from kvorum.cli.changes.retention import Limits, budget_warnings, retained_prefixes
 from kvorum.cli.credentials import first_line
+from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console
 from kvorum.client import Users
 from kvorum.client.errors import NotSignedIn
@@ -31,7 +33,7 @@ from kvorum.client.model import Permission, User
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
 from kvorum.util.reporting import InvalidOption, ToolError
-from kvorum.util.shell import shell_line
+from kvorum.util.shell import positionals, shell_line
 
 _PASSWORD_CHARACTERS_MIN = 12
 
@@ -44,6 +46,18 @@ class Step(NamedTuple):
     removed_user: str = ""
     check: Callable[[], object] = lambda: None
     """What a dry run does instead."""
+    readded: "Readded | None" = None
+
+
+class Readded(NamedTuple):
+    """The second request of a step that removes a password, for which the REST API has none.
+
+    It adds the deleted user again. ``other_roles`` are those that the file would not give back.
+    """
+
+    user: str
+    other_roles: Sequence[str]
+    run: Callable[[], object]
 
 
 class Planner:
@@ -164,8 +178,10 @@ class Planner:
         if user is None:
             yield Step(f"+ user {name}", partial(api.add, name, password, roles=roles))
         elif password is None and user.has_password:
-            roles += (role for role in user.roles if not role.startswith(OIDC))
-            yield Step(f"- user {name}: password", partial(self._recreate, name, roles))
+            kept = [role for role in user.roles if not role.startswith(OIDC)]
+            others = [role for role in kept if not is_applied_role(role, name)]
+            readded = Readded(name, others, partial(api.add, name, roles=roles + kept))
+            yield Step(f"- user {name}: password", partial(api.delete, name), readded=readded)
         else:
             if oidc_role and oidc_role not in user.roles:
                 yield Step(f"+ user {name}: role {oidc_role}", partial(api.grant, name, oidc_role))
@@ -183,10 +199,45 @@ class Planner:
         self._api.tokens.revoke(token.id)
         return True
 
-    def _recreate(self, name: str, roles: list[str]) -> None:
-        """Remove a user's password, for which the REST API has no request."""
-        self._api.delete(name)
-        self._api.add(name, roles=roles)
+
+class _ApplyRun(MultiWrite):
+    verb = "made"
+    noun = "change"
+
+    def __init__(self, invocation: Invocation, console: Console, *, as_json: bool) -> None:
+        super().__init__(invocation, console, as_json=as_json)
+        self._made: list[str] = []
+        self._readding: Readded | None = None
+
+    def make(self, step: Step) -> None:
+        self._readding = step.readded
+        last = step.run
+        if step.readded:
+            with self.journal.sending():
+                step.run()
+                self.journal.record(0)
+            last = step.readded.run
+        with self.journal.sending():
+            last()
+            self.journal.record()
+            self._made.append(step.text)
+        self._readding = None
+
+    def applied(self) -> str:
+        if self._readding is None:
+            return super().applied()
+        return f"{super().applied()}, and began to recreate user {printable(self._readding.user)}"
+
+    def finish_command(self) -> str:
+        commands = [self.invocation.repeated()]
+        if self._readding:
+            for role in self._readding.other_roles:
+                words = positionals(self._readding.user, role)
+                commands.append(self.invocation.command("user grant", *words))
+        return " && ".join(commands)
+
+    def details(self) -> dict[str, object]:
+        return {"changes": self._made}
 
 
 def _retention_steps(
@@ -222,6 +273,9 @@ def _warn_of_applications(wanted: Mapping[str, Application], warn: Callable[[str
 
 @with_client
 def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    console = console.outliving_reader()
+    run = _ApplyRun(Invocation.of(arguments), console, as_json=arguments.output == "json")
+    run.reads_stream = arguments.file == "-"
     file = Path(arguments.file)
     file_name, wanted = parse_applications(_read(arguments.file, console), file)
     deferred: list[str] = []  # A JSON error must be alone on stderr.
@@ -232,18 +286,20 @@ def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> Non
         for name, application in wanted.items()
         if application.password_file
     }
-    mode = client.users.mode().mode
-    steps = Planner(client.users, file_name).plan(wanted, passwords)
-    steps += _retention_steps(client, wanted, warn)  # last, because they need format level 10
-    if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
-        _confirm_removals(steps, console)
-    for step in steps:
-        if arguments.dry_run:
-            step.check()
-        else:
-            step.run()
-        if arguments.output != "json":
-            console.say(printable(step.text))
+    with run.running(is_enabled=not arguments.dry_run):
+        mode = client.users.mode().mode
+        steps = Planner(client.users, file_name).plan(wanted, passwords)
+        steps += _retention_steps(client, wanted, warn)  # last, because they need format level 10
+        if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
+            _confirm_removals(steps, console)
+        for step in steps:
+            if arguments.dry_run:
+                step.check()
+            else:
+                run.make(step)
+            if arguments.output != "json":
+                console.say(printable(step.text))
+                console.flush()  # SIGKILL must not hide a change.
     if arguments.output == "json":
         changes = [step.text for step in steps]
         console.say(json_block({"changes": changes, "dryRun": arguments.dry_run}))

@@ -168,6 +168,7 @@ def keys_of(arguments: Namespace, console: Console, *, prefix: str | None = None
 
 @reports_errors
 def run_status(arguments: Namespace, console: Console) -> int:
+    console = console.outliving_reader()
     if not is_target(arguments.source, os.environ):
         return show_status(arguments, console)
     archive, chain = _archive(arguments, console), arguments.chain or ""

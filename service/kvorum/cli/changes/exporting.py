@@ -1,13 +1,25 @@
 """The `kvorum export` command."""
 
+import os
+import stat
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
+from itertools import chain
 from pathlib import Path
 
 from msgspec import to_builtins
 
-from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
+from kvorum.bulk.exporting import (
+    INCOMPLETE_LINE,
+    FileExport,
+    Listing,
+    list_prefix,
+    list_ranges,
+    marking_failure,
+    write_file,
+)
 from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, select, source_side
 from kvorum.bulk.merging import Merge
 from kvorum.bulk.past_states import Scope
@@ -21,7 +33,7 @@ from kvorum.cli.parsers.data import Everything
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.stdio import STANDARD_OUTPUTS, Console, Exit
+from kvorum.cli.stdio import STANDARD_OUTPUTS, Console, Exit, Unprintable
 from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
@@ -61,10 +73,24 @@ def run_export(arguments: Namespace, console: Console) -> int:
     export = FileExport(
         reporter, form, arguments.prefix, strip=arguments.strip, leased=arguments.leased
     )
-    if arguments.source is None:
-        with connect(arguments, options_of(arguments)) as client:
-            return _export(export, _listing(client, arguments, console), arguments, console)
-    return _export_backup(export, arguments, console)
+    if arguments.file not in STANDARD_OUTPUTS:
+        console = console.outliving_reader()
+    with graceful_termination(), _marking_failure(arguments.file, console):
+        if arguments.source is None:
+            with connect(arguments, options_of(arguments)) as client:
+                return _export(export, _listing(client, arguments, console), arguments, console)
+        return _export_backup(export, arguments, console)
+
+
+def _marking_failure(file: str, console: Console) -> AbstractContextManager[None]:
+    """Mark a failure on standard output, even one before the first key. A terminal needs none."""
+
+    def write(line: bytes) -> None:
+        with suppress(Unprintable):  # The first error is the one to report.
+            console.write(line)
+
+    is_read = file in STANDARD_OUTPUTS and not console.stdout.isatty()
+    return marking_failure(write) if is_read else nullcontext()
 
 
 def _check_comparison(arguments: Namespace, form: str) -> None:
@@ -85,6 +111,7 @@ def _export_backup(export: FileExport, arguments: Namespace, console: Console) -
 
     if not (arguments.diff or arguments.changes):
         keys = keys_of(arguments, console)
+        export.is_complete = keys.is_complete
         items = list(keys)
         code = _export(export, Listing(keys.revision, len(items), items), arguments, console)
     else:
@@ -131,8 +158,7 @@ def _export_changes(
     console: Console,
 ) -> int:
     selection = select(merge, export.covers, set(arguments.take), takes_all=arguments.take_all)
-    with graceful_termination():
-        written = export.run_changes(selection.taken, partial(_write, arguments.file, console))
+    written = export.run_changes(selection.taken, partial(_write, export, arguments.file, console))
     selection = selection._replace(taken=written)
     notes = [*merge_notes(merge, selection), *source_notes]
     is_piped = arguments.file in STANDARD_OUTPUTS
@@ -159,8 +185,7 @@ def _export(
     console: Console,
     review: KeysToReview | None = None,
 ) -> int:
-    with graceful_termination():
-        revision = export.run(listing, partial(_write, arguments.file, console))
+    revision = export.run(listing, partial(_write, export, arguments.file, console))
     if review is None and not export.exported:
         _warn_of_empty_export(export, arguments, console)
     _print_result(export, revision, review, arguments, console)
@@ -197,7 +222,20 @@ def _listing(client: ToolClient, arguments: Namespace, console: Console) -> List
         return list_ranges(client, ranges, revision, timeout_s)
 
 
-def _write(file: str, console: Console, parts: Iterable[bytes]) -> None:
+def _is_pipe(file: str, console: Console) -> bool:
+    try:
+        status = (
+            os.fstat(console.stdout.fileno()) if file in STANDARD_OUTPUTS else Path(file).stat()
+        )
+    except OSError:  # a new file, or a stream in memory
+        return False
+    return stat.S_ISFIFO(status.st_mode) or stat.S_ISSOCK(status.st_mode)
+
+
+def _write(export: FileExport, file: str, console: Console, parts: Iterable[bytes]) -> None:
+    # A file with the remains of a damaged source stays valid, because its author sees the error.
+    if not export.is_complete and _is_pipe(file, console):
+        parts = chain(parts, [INCOMPLETE_LINE])
     if file in STANDARD_OUTPUTS:
         for part in gathered(parts):
             console.write(part)

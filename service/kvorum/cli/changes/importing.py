@@ -12,18 +12,19 @@ from kvorum.bulk.importing import (
     ImportResult,
     SentKeys,
 )
-from kvorum.bulk.reconciling import PartlyApplied
+from kvorum.bulk.journal import Undo
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
 from kvorum.cli.credentials import password_file_of
-from kvorum.cli.errors import CommandFailed, partial_failure
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
-from kvorum.cli.shell_commands import rollback_command, shell_line
+from kvorum.cli.shell_commands import Invocation, shell_line
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning
@@ -32,9 +33,24 @@ from kvorum.util import shell
 from kvorum.util.reporting import InvalidOption, ToolError
 
 
+class _ImportRun(MultiWrite):
+    verb = "imported"
+
+    def finish_command(self) -> str:
+        if self.journal.may_have_changed:  # Any saved position is now this run's.
+            return self.invocation.without_flag("--again").repeated()
+        return self.invocation.repeated()
+
+
+class _ReplaceRun(MultiWrite):
+    def is_summarized(self) -> bool:
+        return bool(self.journal.writes)
+
+
 @reports_errors
 def run_import(arguments: Namespace, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
+    console = console.outliving_reader()
     if arguments.etcd:
         for option in ("flatten", "document", "type"):
             if getattr(arguments, option):
@@ -67,28 +83,36 @@ def _import_file(arguments: Namespace, console: Console) -> int:
     source = Source(arguments.file, reading, console.stdin)
     as_json = arguments.output == "json"
     reporter = ConsoleReporter(console, as_json=as_json)
-    try:
-        result = FileImport(source, options, partial(_connect, arguments), reporter).run()
-    except PartlyApplied as partly:
-        raise partial_failure(partly.error, str(partly), hint=partly.hint) from partly.error
-    except DoubledPrefix as error:
-        command = _without_prepending(arguments)
-        hint = f"To keep their names, run: {command}"
-        raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
-    finally:
-        reporter.finish()
-    _print_warnings(source, result, arguments, ConsoleReporter(console, as_json=as_json))
-    undo = _undo_command(result, source.folder, arguments)
-    if as_json:
-        for line in _json_lines(result, undo, arguments):
-            console.say(line)
-    else:
-        if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
-            reporter.warn(hint)
-        _print_result(result, undo, arguments, console)
-    if result.written and result.written.keys:
-        revision = result.replaced.revision if result.replaced else 0
-        _show_verdicts(result.written, revision, arguments, console)
+    kind = _ReplaceRun if options.replace else _ImportRun
+    run = kind(Invocation.of(arguments), console, as_json=as_json)
+    run.reads_stream = source.is_stream
+    connect = partial(_connect, arguments)
+    with run.running(is_enabled=not options.dry_run):
+        try:
+            result = FileImport(
+                source, options, connect, reporter, run.journal, warn=reporter.warning
+            ).run()
+        except DoubledPrefix as error:
+            command = _without_prepending(arguments)
+            hint = f"To keep their names, run: {command}"
+            raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
+        finally:
+            reporter.finish()
+        _print_warnings(source, result, arguments, ConsoleReporter(console, as_json=as_json))
+        undo = _undo_of(result, run)
+        if as_json:
+            for line in _json_lines(result, undo_fields(undo, run.invocation), arguments):
+                console.say(line)
+        else:
+            if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
+                reporter.warn(hint)
+            _print_result(result, arguments, console)
+            if result.replaced:
+                for line in undo_lines(undo, run.invocation):
+                    console.say(line)
+        if result.written and result.written.keys:
+            revision = result.replaced.revision if result.replaced else 0
+            _show_verdicts(result.written, revision, arguments, console)
     return Exit.FAILED if result.failed else Exit.DONE
 
 
@@ -134,12 +158,11 @@ def _without_prepending(arguments: Namespace) -> str:
     return shell_line(["kvorum", *words])
 
 
-def _undo_command(result: ImportResult, prefix: str, arguments: Namespace) -> str | None:
-    if not (result.replaced and result.replaced.writes and result.changes):
-        return None
-    before = result.replaced.writes[0] - 1
-    fits = result.replaced.undo_fits
-    return rollback_command(arguments, prefix, before, is_prefix=True, fits=fits)
+def _undo_of(result: ImportResult, run: MultiWrite) -> Undo | None:
+    """Return the undo of a replacement, or of an import that took several transactions."""
+    if result.replaced:
+        return result.replaced.undo
+    return run.journal.undo if run.journal.writes > 1 else None
 
 
 def _print_warnings(
@@ -162,13 +185,17 @@ def _print_warnings(
     warnings.finish()
 
 
-def _json_lines(result: ImportResult, undo: str | None, arguments: Namespace) -> Iterable[str]:
+def _json_lines(
+    result: ImportResult, undo: dict[str, object], arguments: Namespace
+) -> Iterable[str]:
     fields = {"imported": result.imported, "failed": result.failed, "failures": result.failures}
     fields |= {"leftOut": result.skipped.count, "dryRun": arguments.dry_run}
     if result.replaced or result.deleted:
         fields["deleted"] = result.deleted
     if result.replaced:
-        fields |= {"revision": result.replaced.revision, "undo": undo}
+        fields["revision"] = result.replaced.revision
+    if result.replaced or undo["undo"]:
+        fields |= undo
     if result.why_not_compared:
         fields["notCompared"] = result.why_not_compared
     if result.changes is None:
@@ -177,9 +204,7 @@ def _json_lines(result: ImportResult, undo: str | None, arguments: Namespace) ->
     return json_block_with_list(fields, "changes", changes)
 
 
-def _print_result(
-    result: ImportResult, undo: str | None, arguments: Namespace, console: Console
-) -> None:
+def _print_result(result: ImportResult, arguments: Namespace, console: Console) -> None:
     for line in change_lines(result.changes or (), values=shows_values(arguments, console.stdout)):
         console.say(line)
     verb = "would import" if arguments.dry_run else "imported"
@@ -189,8 +214,6 @@ def _print_result(
     console.say(f"{done}{effect}{result.skipped.summary}{failed}")
     if result.why_not_compared:
         console.say(f"not compared with the cluster: {printable(result.why_not_compared)}")
-    if undo:
-        console.say(f"To undo it: {undo}")
 
 
 def _effect(result: ImportResult, *, dry_run: bool) -> str:

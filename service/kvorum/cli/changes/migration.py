@@ -7,9 +7,11 @@ from typing import Final
 
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
+from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
+from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning
@@ -21,6 +23,20 @@ from kvorum.migration.session import Migration, MigrationOptions, key_text
 from kvorum.util.reporting import InvalidOption, ToolError
 
 FAILURES_LISTED: Final = 1000
+
+
+class _MigrationRun(MultiWrite):
+    def __init__(
+        self, invocation: Invocation, console: Console, *, as_json: bool, etcd_user: str | None
+    ) -> None:
+        super().__init__(invocation, console, as_json=as_json)
+        self._etcd_user = etcd_user
+
+    def finish_command(self) -> str:
+        name, colon, _password = (self._etcd_user or "").partition(":")
+        if not colon:
+            return self.invocation.repeated()
+        return self.invocation.without_option("--etcd-user").repeated(*option("--etcd-user", name))
 
 
 def run_from_etcd(arguments: Namespace, console: Console) -> int:
@@ -42,6 +58,7 @@ def run_to_etcd(arguments: Namespace, console: Console) -> int:
 
 
 def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool) -> int:
+    console = console.outliving_reader()
     options = MigrationOptions(
         is_import=is_import,
         addresses=arguments.etcd.addresses,
@@ -55,14 +72,19 @@ def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool
     reporter = ConsoleReporter(console, as_json=arguments.output == "json")
     if warning := prefix_warning(prefix):  # Now, because the migration runs until it is stopped.
         reporter.add({"warning": warning}, warning)
-    migration = Migration(options, reporter)
-    try:
-        asyncio.run(_until_signal(migration, arguments))
-    except (Unreachable, WriteRejected, StoreFailed) as error:
-        code = Exit.UNAVAILABLE if isinstance(error, Unreachable) else Exit.FAILED
-        raise CommandFailed(code, str(error)) from error
-    finally:
-        _print_result(migration, reporter)
+    run = _MigrationRun(
+        Invocation.of(arguments), console, as_json=reporter.as_json, etcd_user=arguments.etcd_user
+    )
+    migration = Migration(options, reporter, run.journal)
+    with run.running():
+        try:
+            asyncio.run(_until_signal(migration, arguments))
+            run.journal.is_complete = True
+        except (Unreachable, WriteRejected, StoreFailed) as error:
+            code = Exit.UNAVAILABLE if isinstance(error, Unreachable) else Exit.FAILED
+            raise CommandFailed(code, str(error)) from error
+        finally:
+            _print_result(migration, reporter)
     return Exit.FAILED if migration.migrator and migration.migrator.failures else Exit.DONE
 
 
@@ -115,8 +137,7 @@ def _print_result(migration: Migration, reporter: ConsoleReporter) -> None:
 def _summary(migration: Migration, migrator: Migrator) -> str:
     source, target = migration.names
     if not migrator.revision:
-        advice = "run the same command again to continue"
-        return f"{target} may be missing keys from {source}; {advice}"
+        return f"{target} may be missing keys from {source}"
     line = f"every key up to revision {migrator.revision} of {source} is in {target}"
     if migrator.failures:
         line += f", except for {counted(len(migrator.failures), 'key')}"

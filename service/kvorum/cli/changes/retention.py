@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.errors import CommandFailed
+from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.parsers.retention import (
     DEFAULT_AGE,
@@ -18,7 +19,7 @@ from kvorum.cli.parsers.retention import (
     short_age_warning,
 )
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import command_line, option, positional
+from kvorum.cli.shell_commands import Invocation, command_line, option, positional
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning, warning_if_missing
 from kvorum.client import Client, txn
@@ -241,6 +242,17 @@ def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
     console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
 
 
+class _ForgetRun(MultiWrite):
+    """An erasure. It is one write, but only its output says where copies remain."""
+
+    verb = "erased the past values of"
+
+    def finish_command(self) -> str:
+        # If the key is deleted and its history was erased, nothing shows that it ever existed.
+        added = ["--force"] if self.journal.may_have_changed else []
+        return self.invocation.repeated(*added)
+
+
 @with_client
 def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
     key = arguments.key
@@ -259,7 +271,12 @@ def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
     copies = {
         copy: _deletion(copy, arguments, key_exists=exists) for copy in copies_of(client, key)
     }
-    result = preview if arguments.dry_run else client.retention.forget(key)
+    result = preview
+    if not arguments.dry_run:
+        run = _ForgetRun(Invocation.of(arguments), console, as_json=arguments.output == "json")
+        with run.running(), run.journal.sending():
+            result = client.retention.forget(key)
+            run.journal.record()
     lines = [f"{'would erase' if arguments.dry_run else 'erased'} the past values of {name}"]
     if exists:
         lines.append("Its current value is kept. If that has leaked, replace it and repeat this.")

@@ -4,16 +4,19 @@ import time
 from argparse import Namespace
 from typing import NamedTuple
 
+from kvorum.bulk.journal import Journal
 from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
-from kvorum.bulk.reconciling import DoesNotFit, PartlyApplied, Plan, Reconciler
+from kvorum.bulk.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.cli.changes.history import retention_advice, scope_of, scope_warnings
-from kvorum.cli.errors import CommandFailed, partial_failure
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.keys.keys import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
 from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import rollback_command, shell_line
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.model import KeyValue
@@ -30,16 +33,58 @@ class _State(NamedTuple):
     items: list[KeyValue]
 
 
+class _RollbackRun(MultiWrite):
+    def __init__(
+        self, invocation: Invocation, console: Console, *, as_json: bool, is_batched: bool
+    ) -> None:
+        super().__init__(invocation, console, as_json=as_json)
+        self.target: tuple[Scope, int] | None = None
+        """The selected keys and revision of the cluster's history, once they are known."""
+        self._is_batched = is_batched
+
+    def command(self, *, is_batched: bool) -> str | None:
+        """Return the running command, with the revision that a time has selected."""
+        if self.target is None:
+            added = ["--batched"] if is_batched else []
+            return self.invocation.without_flag("--batched").repeated(*added)
+        (name, is_prefix), revision = self.target
+        return self.invocation.rollback(name, revision, is_prefix=is_prefix, fits=not is_batched)
+
+    def finish_command(self) -> str | None:
+        return self.command(is_batched=self._is_batched)
+
+    def is_summarized(self) -> bool:
+        return bool(self.journal.writes)
+
+
 @with_client
 def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    console = console.outliving_reader()
     scope = scope_of(arguments)
-    if arguments.source is None:
-        past = _from_history(client, scope, arguments)
-    else:
-        past = _from_backup(client, scope, arguments, console)
-    wanted = [item for item in past.items if scope.covers(item.key)]
-    reconciler = Reconciler(client, scope, wanted, keeps_leased=True)
-    plan = reconciler.plan()
+    as_json = arguments.output == "json"
+    invocation = Invocation.of(arguments)
+    run = _RollbackRun(invocation, console, as_json=as_json, is_batched=arguments.batched)
+    with run.running(is_enabled=not arguments.dry_run):
+        if arguments.source is None:
+            past = _from_history(client, scope, arguments)
+            run.target = scope, past.revision
+        else:
+            past = _from_backup(client, scope, arguments, console)
+        wanted = [item for item in past.items if scope.covers(item.key)]
+        warn = ConsoleReporter(console, as_json=as_json).warning
+        reconciler = Reconciler(client, scope, wanted, run.journal, keeps_leased=True, warn=warn)
+        plan = reconciler.plan()
+        _check_selection(plan, past)
+        rollback = _Rollback(run, reconciler, plan, past.revision, arguments, console)
+        revision = rollback.carry_out()
+        rollback.print_result(revision)
+        if revision is not None:
+            written = [change.key for change in plan.changes]
+            show_verdicts(client, arguments, console, keys=written, revision=revision)
+
+
+def _check_selection(plan: Plan, past: _State) -> None:
+    scope = plan.scope
     if not (past.items or plan.stored):
         raise key_not_found_error(scope.name, hint=_not_found_hint(scope))
     if plan.leased and not scope.is_prefix:
@@ -48,12 +93,6 @@ def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> 
             "back",
             hint="Find its earlier value with `kvorum history`, and use `kvorum put` or `del`.",
         )
-    rollback = _Rollback(reconciler, plan, past.revision, arguments, console)
-    revision = rollback.carry_out()
-    rollback.print_result(revision)
-    if revision is not None:
-        written = [change.key for change in plan.changes]
-        show_verdicts(client, arguments, console, keys=written, revision=revision)
 
 
 def _not_found_hint(scope: Scope) -> str:
@@ -87,7 +126,7 @@ def _from_backup(
     if arguments.to and until != (None, None):
         raise InvalidOption("give only one of --to, --until and --until-revision")
     # Fail now if the cluster cannot be read, and not after loading the backup.
-    Reconciler(client, scope, (), keeps_leased=True).count()
+    Reconciler(client, scope, (), Journal(), keeps_leased=True).count()
     keys = keys_of(arguments, console, prefix=scope.name)
     if not keys.is_complete:
         raise ToolError(
@@ -104,6 +143,7 @@ def _from_backup(
 class _Rollback(NamedTuple):
     """Previews, confirms and writes a plan that returns the keys to the revision ``target``."""
 
+    run: _RollbackRun
     reconciler: Reconciler
     plan: Plan
     target: int
@@ -130,7 +170,7 @@ class _Rollback(NamedTuple):
             return self._write()
         except DoesNotFit as error:
             if self.plan.scope.is_prefix:
-                command = self._batched_command()
+                command = self.run.command(is_batched=True)
                 error.hint = f"Roll back narrower prefixes, or use several transactions: {command}"
             raise
 
@@ -155,41 +195,11 @@ class _Rollback(NamedTuple):
         # Batches have no comparisons, so check that the preview is still right.
         if is_batched and self.reconciler.plan().changes != self.plan.changes:
             raise _outdated(scope)
-        try:
-            revision = self.reconciler.write(self.plan, may_split=is_batched)
-        except PartlyApplied as partly:
-            raise partial_failure(
-                partly.error, str(partly), hint=self._next_steps()
-            ) from partly.error
-        except KeyboardInterrupt:
-            if self.reconciler.revisions:
-                self.console.warn(f"kvorum: {scope} was partly rolled back\n  {self._next_steps()}")
-            raise
-        if revision is not None:
+        if self.reconciler.write(self.plan, may_split=is_batched) is not None:
             return self.reconciler.revisions[-1]
         if self.reconciler.revisions:
-            text = f"{scope} was rolled back, but another client has changed it meanwhile"
-            raise CommandFailed(Exit.CONFLICT, text, hint=self._next_steps())
+            raise CommandFailed(Exit.CONFLICT, f"another client has changed {scope} meanwhile")
         raise _outdated(scope)
-
-    def _next_steps(self) -> str:
-        return f"To finish it: {self._batched_command()}\n  To undo it: {self._undo(fits=False)}"
-
-    def _command(self, revision: int, *, fits: bool) -> str | None:
-        name, is_prefix = self.plan.scope
-        return rollback_command(self.arguments, name, revision, is_prefix=is_prefix, fits=fits)
-
-    def _undo(self, *, fits: bool) -> str | None:
-        return self._command(self.reconciler.revisions[0] - 1, fits=fits)
-
-    def _batched_command(self) -> str | None:
-        """Return the running command with --batched, and with the revision that a time selected."""
-        if self.arguments.source is None:
-            return self._command(self.target, fits=False)
-        words = list(self.arguments.argv)
-        if not self.arguments.batched:
-            words.insert(words.index("--") if "--" in words else len(words), "--batched")
-        return shell_line(["kvorum", *words])
 
     def print_result(self, revision: int | None) -> None:
         plan = self.plan
@@ -197,10 +207,10 @@ class _Rollback(NamedTuple):
         scope = plan.scope
         counts = change_counts(plan.changes, self.reconciler.revisions)
         state = f"revision {self.target}" + ("" if arguments.source is None else " of the backup")
-        undo = None
+        undo = self.reconciler.undo
         if revision is not None:
-            undo = self._undo(fits=self.reconciler.undo_fits or not scope.is_prefix)
-            text = f"rolled back {scope} to {state}: {counts}\nTo undo it: {undo}"
+            done = f"rolled back {scope} to {state}: {counts}"
+            text = "\n".join([done, *undo_lines(undo, self.run.invocation)])
         elif plan.changes:
             text = f"would roll back {scope} to {state}: {counts}"
         elif plan.leased:
@@ -213,7 +223,7 @@ class _Rollback(NamedTuple):
             "toRevision": self.target,
             "revision": revision,
             "dryRun": arguments.dry_run,
-            "undo": undo,
+            **undo_fields(undo, self.run.invocation),
             "warnings": self.warnings,
         }
         raw = str(revision or "")

@@ -473,6 +473,7 @@ _MOUNTS = Path("/proc/self/mounts")
 
 @reports_errors
 def run_check(arguments: Namespace, console: Console) -> int:
+    console = console.outliving_reader()
     as_json = arguments.output == "json"
     if arguments.seconds > _SECONDS_MAX:
         raise InvalidOption(f"--seconds must be at most {_SECONDS_MAX}")

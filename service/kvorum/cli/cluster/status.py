@@ -476,7 +476,8 @@ def run_status(client: ToolClient, arguments: Namespace, console: Console) -> in
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         return _show_live(client, timeout_s, arguments, console)
     overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
-    console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
+    text = json_block(fields(overview)) if arguments.output == "json" else plain(overview)
+    console.outliving_reader().say(text)
     return exit_of(overview)
 
 

@@ -1,4 +1,4 @@
-"""The `get`, `put`, `del`, `cas`, `ls`, `watch` and `compact` commands."""
+"""The `get`, `put`, `cas`, `increment`, `ls`, `watch` and `compact` commands."""
 
 import shutil
 import sys
@@ -11,7 +11,7 @@ from operator import itemgetter
 import msgspec
 from msgspec import Raw, Struct
 
-from kvorum.cli.errors import CommandFailed, partial_failure, report
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.values import (
     from_word,
     given,
@@ -25,7 +25,6 @@ from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import (
     as_fields,
     columns,
-    counted,
     json_block,
     json_line,
     printable,
@@ -35,12 +34,11 @@ from kvorum.cli.output import (
 )
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.stdio import Console, Exit, Unprintable
+from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import key_warning, prefix_warning, warn_of_wildcard, warning_if_empty
 from kvorum.client.errors import (
     ClientError,
     NotFound,
-    OutcomeUnknown,
     PermissionDenied,
     ValueMismatch,
 )
@@ -52,10 +50,7 @@ from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option_text
 from kvorum.util.text import prefix_end
 
-# --- put, cas and del ------------------------------------------------------------------------
-
-DELETED_AT_ONCE = 10_000
-"""The largest number of keys that a node deletes in one request."""
+# --- put, cas and increment ------------------------------------------------------------------
 
 
 def key_not_found_error(key: str, *, hint: str = "") -> CommandFailed:
@@ -83,7 +78,7 @@ def run_put(client: ToolClient, arguments: Namespace, console: Console) -> None:
         previous=arguments.previous,
         request_id=arguments.request_id,
     )
-    _show_written("put", arguments.key, written, arguments, console)
+    show_written("put", arguments.key, written, arguments, console)
     show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
@@ -107,7 +102,7 @@ def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
     except ValueMismatch as error:
         text = f"{printable(arguments.key)} does not have the expected value"
         raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
-    _show_written("put", arguments.key, written, arguments, console)
+    show_written("put", arguments.key, written, arguments, console)
     show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
@@ -121,7 +116,7 @@ def run_increment(client: ToolClient, arguments: Namespace, console: Console) ->
     show_verdicts(client, arguments, console, keys=[arguments.key])
 
 
-def _show_written(
+def show_written(
     verb: str, key: str, written: Written, arguments: Namespace, console: Console
 ) -> None:
     warn_of_replay(written, arguments, console)
@@ -147,123 +142,6 @@ def _show_written(
 
 def _before(item: KeyValue | None) -> str:
     return printable(value_text(item)) if item else "no such key"
-
-
-@with_client
-def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
-    is_range = (arguments.prefix, arguments.start, arguments.end) != (None, None, None)
-    if (bool(arguments.keys) + is_range + arguments.all) != 1:
-        raise InvalidOption(
-            "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
-        )
-    if arguments.prefix == "":
-        raise InvalidOption(
-            "an empty --prefix would delete every key; use --all if you intend that"
-        )
-    if arguments.if_revision is not None and len(arguments.keys) > 1:
-        raise InvalidOption("--if-revision requires a single KEY")
-    if arguments.request_id and len(arguments.keys) > 1:
-        raise InvalidOption(
-            "--request-id requires a single KEY, because each key is a separate request"
-        )
-    if arguments.keys:
-        return _delete_each(client, arguments, console)
-    if arguments.if_revision is not None or arguments.previous:
-        raise InvalidOption("--if-revision and --previous cannot be used with a range")
-    return _delete_range(client, arguments, console)
-
-
-def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> int:
-    """Delete keys one by one, continuing after a missing key or an output error."""
-    code: int = Exit.DONE
-    deleted: list[str] = []
-    revision = 0
-    unprintable: Unprintable | None = None
-    for key in arguments.keys:
-        try:
-            written = client.delete(
-                key,
-                if_revision=arguments.if_revision,
-                previous=arguments.previous,
-                request_id=arguments.request_id,
-            )
-        except NotFound as error:
-            warn_of_replay(error, arguments, console)
-            missing = key_not_found_error(key, hint=prefix_hint(key))
-            code = report(missing, console, as_json=arguments.output == "json")
-        except ClientError as error:
-            is_unknown = isinstance(error, OutcomeUnknown)
-            if len(arguments.keys) == 1 or not (deleted or is_unknown):
-                raise
-            done = f"deleted {counted(len(deleted), 'key')} before {printable(key)}"
-            hint = _retry_hint(key, error)
-            raise partial_failure(error, done, hint=hint, key=key, deleted=len(deleted)) from error
-        else:
-            deleted.append(key)
-            revision = written.revision
-            try:
-                _show_written("deleted", key, written, arguments, console)
-            except BrokenPipeError:
-                continue
-            except Unprintable as error:
-                unprintable = error
-    if unprintable:
-        raise unprintable
-    show_verdicts(client, arguments, console, keys=deleted, revision=revision)
-    return code
-
-
-def _retry_hint(key: str, error: ClientError) -> str:
-    if isinstance(error, OutcomeUnknown):
-        again = f"Retry {printable(key)} alone with {option_text('--request-id', error.request_id)}"
-        return f"{again}, then delete the keys after it."
-    return f"Retry with {printable(key)} and the keys after it."
-
-
-def _delete_range(client: ToolClient, arguments: Namespace, console: Console) -> int:
-    range_ = {
-        "prefix": arguments.prefix,
-        "start": arguments.start,
-        "end": arguments.end,
-        "everything": arguments.all,
-        "limit": DELETED_AT_ONCE,
-    }
-    done = client.delete_range(**range_, request_id=arguments.request_id)
-    if not done.more:  # otherwise the loop below does change something
-        warn_of_replay(done, arguments, console)
-    first, deleted = done.revision, done.deleted
-    while done.more:
-        try:
-            done = client.delete_range(**range_)
-        except ClientError as error:
-            again = "Run the same command again"
-            if isinstance(error, OutcomeUnknown):
-                again += f" with {option_text('--request-id', error.request_id)}"
-            message, hint = _deleted(deleted, first, done.revision), f"{again} to delete the rest."
-            fields = {"deleted": deleted, "firstRevision": first, "revision": done.revision}
-            raise partial_failure(error, message, hint=hint, **fields) from error
-        except KeyboardInterrupt:
-            message = _deleted(deleted, first, done.revision)
-            console.warn(f"kvorum: stopped; {message}, and possibly up to {DELETED_AT_ONCE:,} more")
-            raise
-        deleted += done.deleted
-    console.print_result(
-        arguments.output,
-        json=json_block({"deleted": deleted, "firstRevision": first, "revision": done.revision}),
-        raw=str(deleted),
-        text=_deleted(deleted, first, done.revision),
-    )
-    if deleted:
-        prefix = arguments.prefix or ""
-        show_verdicts(client, arguments, console, prefix=prefix, revision=done.revision)
-    else:
-        warn_of_wildcard(arguments.prefix, console)
-    return Exit.DONE
-
-
-def _deleted(count: int, first: int, last: int) -> str:
-    at = f"revision {last}" if first == last else f"revisions {first} to {last}"
-    return f"deleted {counted(count, 'key')} at {at}"
 
 
 # --- ls --folders ----------------------------------------------------------------------------

@@ -402,7 +402,8 @@ class LockRun:
     def _forward(self, number: int) -> None:
         assert self._child is not None, "signals are forwarded only after the child has started"
         self._is_stopping |= number in (*signals.ENDING, *signals.FROM_TERMINAL)
-        if not any(signals.reaches_children(number, stream) for stream in self._console):
+        streams = self._console.stdin, self._console.stdout, self._console.stderr
+        if not any(signals.reaches_children(number, stream) for stream in streams):
             signals.send(self._child, number)
 
     def lose(self) -> None:

@@ -317,7 +317,7 @@ def run_txn(client: ToolClient, arguments: Namespace, console: Console) -> int:
     done = client.txn(when=when, then=then, otherwise=otherwise, request_id=arguments.request_id)
     warn_of_replay(done, arguments, console)
     branch = then if done.succeeded else otherwise
-    _show(done, branch, arguments, console)
+    _show(done, branch, arguments, console.outliving_reader())
     writes = [operation.fields for operation in branch if isinstance(operation, Write)]
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}

@@ -291,7 +291,7 @@ Import keys from a file, in batches. The format is detected from the file name, 
 
 Invalid lines and rejected keys are reported with their line numbers, and the rest is imported.
 To resume an interrupted import, run the same command again: its position is saved in
-FILE.kvorum-import. If the most recently imported keys have since been deleted, it starts over.
+FILE.kvorum-import. If the imported keys have changed since, it starts over.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
 others, also those with a lease, are deleted. This is one transaction if at most 511 keys differ,

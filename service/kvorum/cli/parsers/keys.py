@@ -39,12 +39,14 @@ examples:
 
 DELETE = """\
 Delete keys. Each KEY is deleted in its own revision. A range is deleted in one revision per
-10,000 keys.
+10,000 keys. The command then prints the `kvorum rollback` that brings the range back, except for
+keys with a lease.
 
 examples:
   kvorum del greeting
   kvorum del a b c
   kvorum del greeting --if-revision 17      # only if last modified at revision 17
+  kvorum del --prefix tmp/ --dry-run        # only list the keys
   kvorum del --prefix tmp/
   kvorum del --start a --end b              # from a up to, but not including, b
   kvorum del --all                          # everything in the store
@@ -211,12 +213,13 @@ def _add_put(commands: Commands) -> None:
 
 
 def _add_del(commands: Commands) -> None:
-    delete = commands.client("del", "delete keys", DELETE, ".keys.keys:run_del")
+    delete = commands.client("del", "delete keys", DELETE, ".keys.deleting:run_del")
     delete.add("KEY", dest="keys", nargs="*")
     _add_range(delete, bound=non_empty)
     delete.flag("--all", "delete all keys")
     _add_if_revision(delete)
     delete.flag("--previous", "also print the previous values")
+    delete.flag("--dry-run", "only list the keys that would be deleted")
     add_request_id(delete)
 
 

@@ -53,7 +53,8 @@ class TestRequestId:
         words = line.format(own=own, file=file, id=name).split()
         first, again = (kvorum(*words, "--request-id", name) for _ in range(2))
         assert again.out == first.out
-        assert first.err == ""
+        assert "already used" not in first.err
+        assert bool(first.err) is (words[:2] == ["del", "--prefix"])  # its undo
         warning = f"kvorum: request ID {name} was already used: this is the result of the earlier"
         assert again.err.startswith(warning) is (words[0] != "lease")
 

@@ -79,7 +79,8 @@ class TestImport:
         path = tmp_path / f"{'a' * 250}.env"  # too long to append a suffix
         path.write_text("A=1\nA=2\n")
         ran = kvorum("import", str(path), "--prefix", own)
-        assert ran.err == "kvorum: line 2: A replaces the value in line 1\n"
+        assert ran.err.endswith("\nkvorum: line 2: A replaces the value in line 1\n")
+        assert "position of the import" not in ran.err
 
     def test_the_format_can_be_named(self, kvorum: CommandLine, own: str) -> None:
         kvorum("import", "-", "--format", "env", "--prefix", own, stdin=b"A=1\n")
@@ -200,12 +201,14 @@ class TestImport:
         ran = kvorum("import", "-", "--prefix", own, stdin=text.encode(), code=1)
         assert keys(kvorum, own) == {"a": 1, "b": 2, "c": 3}
         assert ran.out == "imported 3 keys from -; 3 failed\n"
-        reported = {line.split()[2]: line for line in ran.err.splitlines()}
+        failures = [line for line in ran.err.splitlines() if line.startswith("kvorum: line ")]
+        reported = {line.split()[2]: line for line in failures}
         assert sorted(reported) == ["2:", "3:", "5:"]
         assert max(map(len, ran.err.splitlines())) < 300
         as_json = kvorum("import", "-", "--prefix", own, "-o", "json", stdin=text.encode(), code=1)
         assert sorted(failure["line"] for failure in as_json.json["failures"]) == [2, 3, 5]
-        assert all(json.loads(line)["error"] for line in as_json.err.splitlines())
+        printed = [json.loads(line) for line in as_json.err.splitlines()]
+        assert sorted(line["line"] for line in printed if "undo" not in line) == [2, 3, 5]
 
     @pytest.mark.parametrize(
         "key", ["_locks/a/b", "_elections/a/b", ""], ids=["lock", "election", "empty"]
@@ -289,9 +292,8 @@ class TestInterruptedImport:
             process.send_signal(signal.SIGINT)
             code, out, err = ended(process)
         assert (code, out) == (130, "")
-        reported = err.splitlines()[-1]
-        assert reported.startswith("kvorum: stopped; the same command continues after the first ")
-        return int(reported.split()[-2])
+        assert "interrupted" in err
+        return int(json.loads(path.with_name(path.name + SUFFIX).read_text())["done"])
 
     def test_resumes_at_the_saved_position(self, kvorum: CommandLine, own: str, path: Path) -> None:
         done = self.interrupted(kvorum, own, path)
@@ -310,30 +312,39 @@ class TestInterruptedImport:
         done = self.interrupted(kvorum, own, path)
         kvorum("del", "--prefix", own)
         ran = kvorum("import", str(path), "--prefix", own, code=1)
-        assert ran.err.splitlines()[0] == (
-            f"kvorum: the last keys of the first {done} entries have been deleted since; "
-            "starting over"
-        )
+        reason = ran.err.splitlines()[0]
+        assert reason.startswith(f"kvorum: keys of the first {done} entries, such as {own}00000, ")
+        assert reason.endswith("; starting over")
         assert ran.out == f"imported 5000 keys from {path}; 1 failed\n"
         assert kvorum("ls", own, "--count").out == "5000\n"
 
-    @pytest.mark.parametrize("left", ["a", "b", ""])
-    def test_resumes_if_some_of_the_last_keys_still_exist(
-        self, kvorum: CommandLine, own: str, tmp_path: Path, left: str
+    @pytest.mark.parametrize("has_revision", [True, False], ids=["0.13", "0.12"])
+    @pytest.mark.parametrize("since", ["", "put @other 1", "put @a 0", "del @b", "put @gone 1"])
+    def test_resumes_only_if_the_skipped_keys_are_unchanged(
+        self, kvorum: CommandLine, own: str, tmp_path: Path, since: str, has_revision: bool
     ) -> None:
-        """The resume check ignores keys that were rejected or skipped for having a lease."""
+        """The check ignores entries that were rejected, skipped, or replaced by a later one."""
         path, long = tmp_path / "a.jsonl", "k" * 5000
-        lines: list[dict[str, object]] = [{"key": name, "value": 1} for name in ("a", "b", long)]
-        lines += [{"key": "leased", "value": 1, "lease": "x"}, {"key": "c", "value": 1}]
-        path.write_text("\n".join(map(json.dumps, lines)))
+        lines: list[dict[str, object]] = [{"key": "a", "value": "replaced"}]
+        lines += [{"key": name, "value": 1} for name in ("a", "b", long)]
+        lines += [{"key": "leased", "value": 1, "lease": "x"}, {"key": "gone", "delete": True}]
+        path.write_text("\n".join(map(json.dumps, [*lines, {"key": "c", "value": 1}])))
         cluster_id = kvorum("member", "list", "-o", "json").json["clusterId"]
         job = job_of(path, prefix=own, form="jsonl", cluster_id=cluster_id)
-        state = ImportState(job, 4, imported=2, failed=1, failures=[Failure(3, "no", own + long)])
-        save_state(path.with_name(path.name + SUFFIX), state)
-        kvorum("put", own + (left or "leased"), "0")
-        kvorum("import", str(path), "--prefix", own, code=1)
-        expected = {left: 0, "c": 1} if left else {"a": 1, "b": 1, "c": 1, "leased": 0}
-        assert keys(kvorum, own) == expected
+        kvorum("put", own + "a", "1")
+        revision = int(kvorum("put", own + "b", "1", "-o", "raw").out)
+        failures = [Failure(4, "no", own + long)]
+        state_file = path.with_name(path.name + SUFFIX)
+        save_state(state_file, ImportState(job, 6, 3, 1, failures, 1, revision))
+        if not has_revision:
+            state_file.write_text(state_file.read_text().replace(f',"revision":{revision}', ""))
+        if since:
+            kvorum(*since.replace("@", own).split())
+        ran = kvorum("import", str(path), "--prefix", own, code=1)
+        resumes = since in ("", "put @other 1")
+        assert ("continuing after" in ran.err, "starting over" in ran.err) == (resumes, not resumes)
+        other = {"other": 1} if "other" in since else {}
+        assert keys(kvorum, own) == {"a": 1, "b": 1, "c": 1, **other}
 
     def test_a_saved_position_of_another_import_is_rejected(
         self, kvorum: CommandLine, own: str, path: Path

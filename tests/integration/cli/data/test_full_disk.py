@@ -107,7 +107,7 @@ def test_an_import_continues_without_its_state_file(
         "No space left on device\n"
     )
     assert left.err.count(complaint) == 1
-    assert left.err.endswith(" keys were imported; the same command starts over\n")
+    assert f"To finish it: kvorum import many --prefix {own} " in left.err
     assert sorted(left.files) == ["many", "zeros"]
 
 

@@ -181,7 +181,7 @@ def test_batches_report_another_writer(
         assert "Nothing was rolled back" in error
         assert client.value(f"{own}00000") == 2
     else:
-        follow(kvorum, error[: error.index("To undo it")])
+        follow(kvorum, error[: error.rindex("To undo it")])
         assert [item.value for item in client.range(prefix=own)] == [1] * 600
         follow(kvorum, error)
         assert client.value(f"{own}00000") == 2

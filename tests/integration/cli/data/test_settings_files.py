@@ -6,11 +6,13 @@ from typing import Any
 
 import pytest
 
+from kvorum.bulk.journal import Journal
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry
 from kvorum.bulk.reconciling import Reconciler
 from kvorum.bulk.replacing import replace
 from kvorum.client import Client
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
@@ -20,7 +22,7 @@ Load = Callable[..., Any]
 
 @pytest.fixture
 def client(node: NodeProcess) -> Iterator[Client]:
-    with Client(f"http://{node.environ['REST_ADDRESS']}") as connected:
+    with ToolClient(endpoints=[node.url]) as connected:
         yield connected
 
 
@@ -114,7 +116,7 @@ class TestReplace:
         load("gone: 1")
         wanted = {f"k{number}": number for number in range(600)}
         assert (
-            load(json.dumps(wanted), "--replace").lines[-2].endswith("1 deleted, in 2 transactions")
+            load(json.dumps(wanted), "--replace").lines[-3].endswith("1 deleted, in 2 transactions")
         )
         assert stored(client, own) == wanted
 
@@ -157,7 +159,9 @@ class TestReplace:
 
         monkeypatch.setattr(client, "txn", interfere)
         entries = [Entry(1, own + name, b"1") for name in ("same", "new")]
-        reconciler = Reconciler(client, Scope(own, is_prefix=True), entries, keeps_leased=False)
+        reconciler = Reconciler(
+            client, Scope(own, is_prefix=True), entries, Journal(), keeps_leased=False
+        )
         if interference == "put forever":
             with pytest.raises(ToolError, match="another client keeps changing"):
                 replace(reconciler, lambda _: None)

@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 from collections.abc import Iterator
 from functools import partial
 
@@ -10,7 +11,7 @@ import pytest
 
 from kvorum.cli import session
 from kvorum.cli.arguments import parse
-from kvorum.cli.keys.keys import run_del
+from kvorum.cli.keys.deleting import run_del
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine
@@ -21,8 +22,15 @@ UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")
 
 
 def run_of(monkeypatch: pytest.MonkeyPatch, handler: Handler) -> CommandLine:
+    """Let ``handler`` respond to the writes. Reads find 30,000 keys at revision 5."""
+
+    def node(request: httpx.Request) -> httpx.Response:
+        if request.method == "GET" and request.url.path == "/keys":
+            return ok(items=[], more=False, count=30_000, revision=5)
+        return handler(request)
+
     monkeypatch.setattr(
-        session, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(handler))
+        session, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(node))
     )
     return CommandLine("http://a:1")
 
@@ -41,9 +49,9 @@ def part(revision: int, *, more: bool = True) -> httpx.Response:
 def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int) -> None:
     run = run_of(monkeypatch, answers(part(6), part(7), last=end))
     err = run("del", "--prefix", "a/", "--timeout", "1s", code=code).err
-    assert err.startswith("kvorum: deleted 20000 keys at revisions 6 to 7, then: ")
+    assert "\nkvorum: deleted 20000 keys at revisions 6 to 7, then: " in err
     assert "othing was applied" not in err
-    assert "Run the same command again" in err
+    assert "To finish it: kvorum del --prefix a/ --timeout 1s" in err
     assert ("--request-id" in err) is (code == Exit.UNKNOWN)
 
 
@@ -51,7 +59,9 @@ def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int
 def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(part(6), last=NOBODY))
     err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
-    result = json.loads(err)
+    announcement, result = map(json.loads, err.splitlines())
+    assert announcement["undo"] == result["undo"] == "kvorum rollback --prefix '' --to 5 --batched"
+    assert result["kind"] == "failed"
     assert (result["deleted"], result["firstRevision"], result["revision"]) == (10_000, 6, 6)
 
 
@@ -86,22 +96,21 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
     err = io.StringIO()
     with pytest.raises(KeyboardInterrupt):
         run_del(arguments, Console(io.StringIO(), io.StringIO(), err))
-    message = "stopped; deleted 10000 keys at revision 6, and possibly up to 10,000 more"
-    assert err.getvalue() == f"kvorum: {message}\n"
+    message = "deleted 10000 keys at revision 6, then: interrupted\n  1 more write may have been"
+    assert f"kvorum: {message}" in err.getvalue()
 
 
 @pytest.mark.usefixtures("virtual_clock")
 def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(written(6), last=UNKNOWN))
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
-    assert err.startswith("kvorum: deleted 1 key before b b, then: ")
-    assert ("\n  Retry b b alone with --request-id ") in err
-    assert err.endswith(", then delete the keys after it.\n")
-    assert "kvorum del" not in err, "pasted, it would go to the default endpoint"
+    assert "\nkvorum: deleted 1 key before b b, then: " in err
+    assert re.search(r"To finish it: kvorum del 'b b' --request-id \w+; kvorum del c\n", err)
+    assert err.endswith("To undo it: kvorum rollback a --to 5; kvorum rollback 'b b' --to 5\n")
 
     run = run_of(monkeypatch, answers(written(6), last=NOBODY))
     err = run("del", "a", "b", "c", "--timeout", "1s", code=Exit.FAILED).err
-    assert "Retry with b and the keys after it." in err
+    assert "To finish it: kvorum del b c\n" in err
 
     run = run_of(monkeypatch, answers(last=NOBODY))
     run("del", "a", "b", "--timeout", "1s", code=Exit.UNAVAILABLE)

@@ -1,0 +1,364 @@
+"""The `del` command."""
+
+from argparse import Namespace
+from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
+from typing import NamedTuple
+
+from kvorum.bulk.journal import Undo, covering_prefix, current_revision
+from kvorum.cli.errors import CommandFailed, report
+from kvorum.cli.keys.change_set import LISTED_MAX
+from kvorum.cli.keys.keys import key_not_found_error, prefix_hint, show_written
+from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
+from kvorum.cli.output import counted, json_block, json_block_with_list, printable
+from kvorum.cli.session import warn_of_replay, with_client
+from kvorum.cli.shell_commands import Invocation, option
+from kvorum.cli.stdio import Console, Exit, Unprintable
+from kvorum.cli.wildcards import warn_of_wildcard
+from kvorum.client.errors import NotFound, PermissionDenied
+from kvorum.client.model import RangeDeleted, Written
+from kvorum.client.request import write_id
+from kvorum.client.tool_client import ToolClient
+from kvorum.util.reporting import InvalidOption
+from kvorum.util.shell import positionals
+from kvorum.util.text import ELLIPSIS
+
+DELETED_AT_ONCE = 10_000
+"""The largest number of keys that a node deletes in one request."""
+UNDONE_SINGLY_MAX = 10
+"""The most keys whose undo names each of them. That of more keys names their folder."""
+
+
+class _Range(NamedTuple):
+    """The selected range. It has no bounds with --all."""
+
+    prefix: str | None
+    start: str | None
+    end: str | None
+
+    @property
+    def is_everything(self) -> bool:
+        return self == (None, None, None)
+
+    @property
+    def undo_prefix(self) -> str:
+        """A prefix that contains the range. `rollback` takes no other bounds."""
+        return self.prefix or covering_prefix([self.start or "", self.end or ""])
+
+
+class _Options(NamedTuple):
+    keys: Sequence[str]
+    selected: _Range
+    everything: bool
+    if_revision: int | None
+    previous: bool
+    request_id: str
+
+    def check(self) -> None:
+        if (bool(self.keys) + (not self.selected.is_everything) + self.everything) != 1:
+            raise InvalidOption(
+                "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or "
+                "--all"
+            )
+        if self.selected.prefix == "":
+            raise InvalidOption(
+                "an empty --prefix would delete every key; use --all if you intend that"
+            )
+        if self.if_revision is not None and len(self.keys) > 1:
+            raise InvalidOption("--if-revision requires a single KEY")
+        if self.request_id and len(self.keys) > 1:
+            raise InvalidOption(
+                "--request-id requires a single KEY, because each key is a separate request"
+            )
+        if not self.keys and (self.if_revision is not None or self.previous):
+            raise InvalidOption("--if-revision and --previous cannot be used with a range")
+
+
+@with_client
+def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
+    console = console.outliving_reader()
+    selected = _Range(arguments.prefix, arguments.start, arguments.end)
+    keys: list[str] = arguments.keys
+    _Options(
+        keys,
+        selected,
+        everything=arguments.all,
+        if_revision=arguments.if_revision,
+        previous=arguments.previous,
+        request_id=arguments.request_id,
+    ).check()
+    as_json = arguments.output == "json"
+
+    if arguments.dry_run and keys:
+        return _preview_keys(client, keys, arguments.if_revision, arguments.output, console)
+    if arguments.dry_run:
+        return _preview_range(client, selected, arguments.output, console)
+
+    def show(key: str, written: Written) -> None:
+        show_written("deleted", key, written, arguments, console)
+
+    if len(keys) == 1:
+        try:
+            written = client.delete(
+                keys[0],
+                if_revision=arguments.if_revision,
+                previous=arguments.previous,
+                request_id=arguments.request_id,
+            )
+        except NotFound as error:
+            warn_of_replay(error, arguments, console)
+            return _report_missing(keys[0], console, as_json=as_json)
+        show(keys[0], written)
+        show_verdicts(client, arguments, console, keys=keys, revision=written.revision)
+        return Exit.DONE
+    if keys:
+        each = _KeysDeletion(keys, Invocation.of(arguments), console, as_json=as_json)
+        with each.running():
+            code = each.delete(client, show, previous=arguments.previous)
+            revision = each.journal.last_revision
+            show_verdicts(client, arguments, console, keys=each.deleted, revision=revision)
+        return code
+    deletion = _RangeDeletion(selected, Invocation.of(arguments), console, as_json=as_json)
+    with deletion.running():
+        first = deletion.delete(client, arguments.request_id)
+        if not first.more:  # Otherwise a later request has changed something.
+            warn_of_replay(first, arguments, console)
+        deletion.print_result(arguments.output)
+        if deletion.journal.changes:
+            prefix = selected.prefix or ""
+            revision = deletion.journal.last_revision
+            show_verdicts(client, arguments, console, prefix=prefix, revision=revision)
+        else:
+            warn_of_wildcard(selected.prefix, console)
+    return Exit.DONE
+
+
+def _report_missing(key: str, console: Console, *, as_json: bool) -> int:
+    return report(key_not_found_error(key, hint=prefix_hint(key)), console, as_json=as_json)
+
+
+# --- Several keys ----------------------------------------------------------------------------
+
+
+class _KeysDeletion(MultiWrite):
+    """Deletes keys one by one, and continues after a missing key or an output error."""
+
+    def __init__(
+        self, keys: Sequence[str], invocation: Invocation, console: Console, *, as_json: bool
+    ) -> None:
+        super().__init__(invocation, console, as_json=as_json)
+        self.deleted: list[str] = []
+        self._keys = keys
+        self._position = 0  # of the key that is being deleted
+        self._request_id = ""  # of that key's request
+
+    def delete(
+        self, client: ToolClient, show: Callable[[str, Written], None], *, previous: bool
+    ) -> int:
+        """Return the exit code."""
+        journal = self.journal
+        journal.begin(_undo_of(self._keys, current_revision(client, self._keys[0])))
+        # In JSON, the error for a missing key is alone on stderr, and each result has a revision.
+        if not self.as_json:
+            journal.announce()
+        code: int = Exit.DONE
+        unprintable: Unprintable | None = None
+        for position, key in enumerate(self._keys):
+            self._position = position
+            self._request_id = write_id(None)
+            try:
+                with journal.sending():
+                    written = client.delete(key, previous=previous, request_id=self._request_id)
+                    journal.record(1, written.revision)
+                    self.deleted.append(key)
+                    self._position += 1
+            except NotFound:
+                code = _report_missing(key, self.console, as_json=self.as_json)
+                continue
+            try:
+                show(key, written)
+                self.console.flush()
+            except Unprintable as error:
+                unprintable = error
+        journal.is_complete = True
+        if unprintable:
+            raise unprintable
+        return code
+
+    @property
+    def _remaining(self) -> Sequence[str]:
+        return self._keys[self._position :]
+
+    def applied(self) -> str:
+        before = "".join(f" before {printable(key)}" for key in self._remaining[:1])
+        return f"deleted {counted(len(self.deleted), 'key')}{before}"
+
+    def finish_command(self) -> str | None:
+        keys = self._remaining
+        commands = []
+        if keys and self.journal.unconfirmed:  # By its ID, the request is applied only once.
+            words = positionals(keys[0], options=option("--request-id", self._request_id))
+            commands.append(self.invocation.command("del", *words))
+            keys = keys[1:]
+        if keys:
+            commands.append(self.invocation.command("del", *positionals(*keys)))
+        return "; ".join(commands) or None
+
+    def details(self) -> dict[str, object]:
+        fields: dict[str, object] = {"deleted": len(self.deleted)}
+        return fields | {"key": self._remaining[0]} if self._remaining else fields
+
+    def undo(self) -> Undo | None:
+        undo = self.journal.undo
+        keys = [*self.deleted, *self._remaining[: self.journal.unconfirmed]]
+        return undo and _undo_of(keys, undo.revision)
+
+    def is_summarized(self) -> bool:
+        return self.journal.may_have_changed
+
+
+def _undo_of(keys: Sequence[str], revision: int) -> Undo:
+    if len(keys) > UNDONE_SINGLY_MAX:
+        return Undo(revision, prefix=covering_prefix(keys))
+    return Undo(revision, keys=keys)
+
+
+# --- A range ---------------------------------------------------------------------------------
+
+
+class _RangeDeletion(MultiWrite):
+    verb = "deleted"
+
+    def __init__(
+        self, selected: _Range, invocation: Invocation, console: Console, *, as_json: bool
+    ) -> None:
+        super().__init__(invocation, console, as_json=as_json)
+        self._selected = selected
+        self._request_id = ""  # of the last request
+
+    def delete(self, client: ToolClient, request_id: str) -> RangeDeleted:
+        """Return the result of the first request, which has the ID ``request_id``."""
+        selected = self._selected
+        journal = self.journal
+        revision = current_revision(client, selected.prefix or selected.start or "")
+        journal.begin(Undo(revision, selected.undo_prefix))
+        if self._is_large(client):
+            journal.announce()
+        first = last = self._delete_part(client, request_id)
+        if first.deleted and (first.replayed or not journal.is_announced):
+            journal.undo = Undo(first.revision - 1, selected.undo_prefix)
+        while last.more:
+            journal.announce()
+            last = self._delete_part(client, "")
+        journal.is_complete = True
+        return first
+
+    def _is_large(self, client: ToolClient) -> bool:
+        prefix, start, end = self._selected
+        try:
+            return client.count(prefix=prefix, start=start, end=end) > DELETED_AT_ONCE
+        except PermissionDenied:  # A user who may only write learns it from the first result.
+            return False
+
+    def _delete_part(self, client: ToolClient, request_id: str) -> RangeDeleted:
+        prefix, start, end = self._selected
+        self._request_id = request_id or write_id(None)
+        with self.journal.sending():
+            done = client.delete_range(
+                prefix=prefix,
+                start=start,
+                end=end,
+                everything=self._selected.is_everything,
+                limit=DELETED_AT_ONCE,
+                request_id=self._request_id,
+            )
+            self.journal.record(done.deleted, done.revision)
+        return done
+
+    def finish_command(self) -> str:
+        if not self.journal.may_have_changed:
+            return self.invocation.repeated()
+        same_id = option("--request-id", self._request_id) if self.journal.unconfirmed else []
+        return self.invocation.without_option("--request-id").repeated(*same_id)
+
+    def details(self) -> dict[str, object]:
+        journal = self.journal
+        if not journal.writes:
+            return {}
+        revisions = {"firstRevision": journal.first_revision, "revision": journal.last_revision}
+        return {"deleted": journal.changes, **revisions}
+
+    def is_summarized(self) -> bool:
+        return bool(self.journal.writes)
+
+    def print_result(self, output: str | None) -> None:
+        deleted = self.journal.changes
+        undo = self.journal.undo if deleted else None
+        fields = self.details() | undo_fields(undo, self.invocation)
+        self.console.print_result(
+            output, json=json_block(fields), raw=str(deleted), text=self.applied()
+        )
+        if not self.as_json:
+            for line in undo_lines(undo, self.invocation):
+                self.console.warn(line)
+
+
+# --- --dry-run -------------------------------------------------------------------------------
+
+
+def _preview_keys(
+    client: ToolClient,
+    keys: Sequence[str],
+    if_revision: int | None,
+    output: str | None,
+    console: Console,
+) -> int:
+    """Print the keys that exist, and return the exit code that deleting them would have."""
+    code: int = Exit.DONE
+    found: dict[str, None] = {}
+    for key in keys:
+        try:
+            revision = 0 if key in found else client.get(key).mod_revision
+        except NotFound:
+            revision = 0
+        if if_revision not in (None, revision):
+            state = f"was last modified at revision {revision}" if revision else "does not exist"
+            text = f"condition not met: the key {state}"
+            raise CommandFailed(
+                Exit.CONFLICT, text, kind="precondition-failed", modRevision=revision
+            )
+        if revision:
+            found[key] = None
+        else:
+            code = _report_missing(key, console, as_json=output == "json")
+    _print_preview(found, len(found), output, console)
+    return code
+
+
+def _preview_range(
+    client: ToolClient, selected: _Range, output: str | None, console: Console
+) -> int:
+    prefix, start, end = selected
+    revision = current_revision(client, prefix or start or "")
+    count = client.count(prefix=prefix, start=start, end=end, revision=revision)
+    items = client.range(prefix=prefix, start=start, end=end, revision=revision, keys_only=True)
+    _print_preview((item.key for item in items), count, output, console)
+    if not count:
+        warn_of_wildcard(prefix, console)
+    return Exit.DONE
+
+
+def _print_preview(keys: Iterable[str], count: int, output: str | None, console: Console) -> None:
+    if output == "json":
+        changes = ({"key": key, "change": "deleted"} for key in keys)
+        for line in json_block_with_list({"deleted": count, "dryRun": True}, "changes", changes):
+            console.say(line)
+    elif output == "raw":
+        console.say(str(count))
+    else:
+        for key in islice(keys, LISTED_MAX):
+            console.say(f"- {printable(key)}")
+        if count > LISTED_MAX:
+            console.say(f"- {ELLIPSIS} {count - LISTED_MAX} more; -o json lists all")
+        console.say(f"would delete {counted(count, 'key')}")

@@ -1,0 +1,263 @@
+"""Bulk changes lose no data: previews, failed exports, a nearly full store and closed pipes."""
+
+import json
+import os
+import subprocess
+import sys
+from base64 import b64encode
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from kvorum.bulk.change_set import KeyChange
+from kvorum.bulk.import_batches import SUFFIX, ImportState, job_of, save_state
+from kvorum.bulk.readers import INCOMPLETE, Entry
+from kvorum.bulk.space import growth_bytes
+from kvorum.cli.stdio import Exit
+from kvorum.client import Client
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
+from tests.support.processes.nodes import NodeProcess
+
+
+def lines(values: dict[str, object]) -> bytes:
+    entries = (json.dumps({"key": key, "value": value}) for key, value in values.items())
+    return "\n".join(entries).encode()
+
+
+def stored(kvorum: CommandLine, prefix: str) -> dict[str, object]:
+    return {item["key"]: item["value"] for item in kvorum("ls", prefix, "-o", "json").json_lines}
+
+
+def undo(kvorum: CommandLine, printed: str) -> None:
+    kvorum(*pasted(printed.rpartition("To undo it: ")[2].splitlines()[0]))
+
+
+class TestDel:
+    @pytest.fixture
+    def values(self, kvorum: CommandLine, own: str) -> dict[str, object]:
+        values: dict[str, object] = {f"{own}{number:02}": number for number in range(25)}
+        kvorum("import", "-", stdin=lines(values))
+        return values
+
+    @pytest.mark.parametrize("selection", ["--prefix @", "--start @05 --end @12"])
+    def test_a_range_ends_with_its_undo(
+        self, kvorum: CommandLine, own: str, values: dict[str, object], selection: str
+    ) -> None:
+        words = ("del", *selection.replace("@", own).split())
+        warning, command = kvorum(*words).err.splitlines()
+        assert f"returns {own} to the start of this run" in warning
+        assert "other clients' later writes" in warning
+        assert kvorum(*words).err == "", "there is nothing to undo"
+        undo(kvorum, command)
+        assert stored(kvorum, own) == values
+        ran = kvorum(*words, "-o", "json")
+        assert ran.err == ""
+        kvorum(*pasted(ran.json["undo"]))
+        assert stored(kvorum, own) == values
+
+    def test_a_dry_run_deletes_nothing(
+        self, kvorum: CommandLine, own: str, values: dict[str, object]
+    ) -> None:
+        words = ("del", "--dry-run", "--prefix", own)
+        first, *_, more, last = kvorum(*words).lines
+        assert (first, last) == (f"- {own}00", "would delete 25 keys")
+        assert more.endswith(" 5 more; -o json lists all")
+        assert [change["key"] for change in kvorum(*words, "-o", "json").json["changes"]] == [
+            *values
+        ]
+        assert kvorum(*words, "-o", "raw").out == "25\n"
+        named = kvorum("del", "--dry-run", f"{own}01", f"{own}none", code=Exit.NOT_FOUND)
+        assert named.lines == [f"- {own}01", "would delete 1 key"]
+        kvorum("del", "--dry-run", f"{own}01", "--if-revision", "99999999", code=Exit.CONFLICT)
+        assert f"- {own}00" in kvorum("del", "--dry-run", "--start", own).out
+        assert kvorum("del", "--dry-run", "--all", "-o", "json").json["deleted"] >= len(values)
+        assert stored(kvorum, own) == values
+
+    def test_a_program_can_run_it_in_a_thread(
+        self, kvorum: CommandLine, own: str, values: dict[str, object]
+    ) -> None:
+        with ThreadPoolExecutor() as pool:
+            ran = pool.submit(kvorum, "del", "--prefix", own, "-o", "raw").result()
+        assert int(ran.out) == len(values)
+
+
+class TestFailedExport:
+    @pytest.mark.parametrize("form", ["jsonl", "json", "env"])
+    @pytest.mark.parametrize("written", ["nothing", "whole lines", "a cut line"])
+    def test_is_rejected_by_an_import(
+        self, kvorum: CommandLine, own: str, form: str, written: str
+    ) -> None:
+        values = {f"{own}A": "one two", f"{own}B": "three"}
+        kvorum("import", "-", stdin=lines(dict(values)))
+        export = ("export", "--prefix", own, "--strip", "--format", form)
+        whole = kvorum(*export).raw
+        ending = kvorum(*export, "--revision", "99999999", code=Exit.FAILED).raw
+        assert ending.decode().splitlines()[-1] == INCOMPLETE
+        size = {"nothing": 0, "whole lines": whole.index(b"\n", 3), "a cut line": 8}[written]
+        load = ("import", "-", "--prefix", own, "--format", form, "--replace")
+        kvorum(*load, stdin=whole[:size] + ending, code=Exit.FAILED)
+        assert stored(kvorum, own) == values
+        kvorum(*load, stdin=whole)
+        assert stored(kvorum, own) == values
+
+    def test_marks_a_named_pipe(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
+        kvorum("put", f"{own}A", "1")
+        kvorum("put", f"{own}no variable", "1")
+        pipe = tmp_path / "pipe"
+        os.mkfifo(pipe)
+        with ThreadPoolExecutor() as pool:
+            read = pool.submit(pipe.read_text)
+            kvorum("export", str(pipe), "--prefix", own, "--strip", "--format", "env", code=1)
+        assert read.result().splitlines() == ["A=1", "", INCOMPLETE]
+
+
+class TestNearlyFullStore:
+    """600 keys take 58 % of the quota."""
+
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+        with closing(NodeProcess(tmp_path_factory.mktemp("small"))) as node:
+            node.start(QUOTA_BYTES="1MiB")
+            yield node
+
+    @pytest.fixture
+    def old(self, kvorum: CommandLine) -> dict[str, object]:
+        kvorum("del", "--all")
+        kvorum("import", "-", stdin=lines(self.values("old", 600)))
+        return self.values("old", 600)
+
+    def values(self, folder: str, count: int) -> dict[str, object]:
+        return {f"cfg/{folder}/{number:04}": "v" * 740 for number in range(count)}
+
+    REPLACE = ("import", "-", "--only", "cfg/", "--replace")
+
+    def test_a_replacement_and_its_undo_delete_first(
+        self, kvorum: CommandLine, old: dict[str, object]
+    ) -> None:
+        ran = kvorum(*self.REPLACE, stdin=lines(self.values("new", 600)))
+        assert "the deletes come first" in ran.err
+        assert stored(kvorum, "cfg/") == self.values("new", 600)
+        undo(kvorum, ran.out)
+        assert stored(kvorum, "cfg/") == old
+
+    def test_with_enough_room_the_puts_come_first(
+        self, kvorum: CommandLine, old: dict[str, object]
+    ) -> None:
+        revision = kvorum(*self.REPLACE, "-o", "json", stdin=lines(self.values("new", 400))).json[
+            "revision"
+        ]
+        first = ("ls", "cfg/new/", "--count", "--revision", str(revision - 1))
+        assert int(kvorum(*first).out) == 400 < len(old)
+
+    def test_a_result_that_does_not_fit_changes_nothing(
+        self, kvorum: CommandLine, old: dict[str, object]
+    ) -> None:
+        file = lines(self.values("new", 1100))
+        assert "does not fit" in kvorum(*self.REPLACE, "--dry-run", stdin=file).err
+        error = json.loads(kvorum(*self.REPLACE, "-o", "json", stdin=file, code=Exit.FAILED).err)
+        assert error["kind"] == "full"
+        assert stored(kvorum, "cfg/") == old
+        kvorum("put", "other", "1")
+
+    def test_nothing_is_deleted_for_a_key_that_is_rejected(
+        self, kvorum: CommandLine, old: dict[str, object]
+    ) -> None:
+        file = lines(self.values("new", 600) | {"cfg/" + "k" * 5000: 1})
+        assert "nothing was changed" in kvorum(*self.REPLACE, stdin=file, code=Exit.FAILED).err
+        assert stored(kvorum, "cfg/") == old
+
+    @pytest.mark.parametrize("content_type", ["application/json", "text/plain"])
+    @pytest.mark.usefixtures("old")
+    def test_the_estimate_is_the_nodes_own(self, node: NodeProcess, content_type: str) -> None:
+        with ToolClient(endpoints=[node.url]) as client:
+
+            def used_bytes() -> int:
+                return int(client.executor.run(calls.node_status()).store["sizeBytes"])
+
+            before = used_bytes()
+            client.put("é", b"12", content_type=content_type)
+            added = KeyChange("é", None, Entry(0, "é", b"12", content_type))
+            assert used_bytes() - before == growth_bytes(added)
+            client.put("é", b"12", content_type=content_type, ttl_s=600)
+            assert before - used_bytes() == growth_bytes(KeyChange("é", client.get("é"), None))
+
+
+def test_a_user_who_may_only_write_gets_the_undo_and_can_resume(tmp_path: Path) -> None:
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start()
+        with Client(node.url, timeout_s=TIMEOUT_S) as client:
+            client.users.add("root", "the password of root", roles=["root"])
+            client.users.roles.add("writer")
+            client.users.roles.grant("writer", "write", prefix="app/")
+            client.users.add("ci", None, roles=["writer"])
+            token = tmp_path / "token"
+            token.write_text(client.users.tokens.create("ci", user="ci").text)
+            start = client.put("other", 1).revision
+            cluster_id = client.cluster.members().cluster_id
+            client.users.set_mode("on", root_password="the password of root")
+        kvorum = partial(CommandLine(node.url), "--token-file", str(token))
+        file = tmp_path / "keys.jsonl"
+        file.write_bytes(lines({"app/a": 1, "app/b": 1}))
+        assert f" --to {start} " in kvorum("import", str(file), "--batch", "1").err
+        job = job_of(file, prefix="", form="jsonl", cluster_id=cluster_id)
+        for text in ("continuing after", "starting over"):
+            save_state(Path(f"{file}{SUFFIX}"), ImportState(job, 1, 1, revision=start + 2))
+            assert text in kvorum("import", str(file)).err  # This raises the revision.
+        assert "To undo it: " in kvorum("del", "--prefix", "app/").err
+
+
+def test_a_dry_run_lists_its_failures(kvorum: CommandLine, own: str) -> None:
+    words, file = ("import", "-", "--prefix", own, "-o", "json"), lines({"a": 1}) + b"\nno JSON"
+    preview = kvorum(*words, "--dry-run", stdin=file, code=Exit.FAILED).json["failures"]
+    assert [failure["line"] for failure in preview] == [2]
+    assert preview == kvorum(*words, stdin=file, code=Exit.FAILED).json["failures"]
+
+
+@pytest.mark.parametrize(
+    ("values", "warns"),
+    [
+        ([b64encode(b"Hello").decode(), None, ""], True),
+        ([b64encode(b"Hello").decode(), "plain text"], False),
+        (["true", "prod"], False),
+        ([1], False),
+    ],
+)
+def test_a_file_for_consul_without_flags_causes_a_warning(
+    kvorum: CommandLine, own: str, values: list[object], warns: bool
+) -> None:
+    entries = [{"key": f"{own}{number}", "value": value} for number, value in enumerate(values)]
+    assert ("Base64" in kvorum("import", "-", stdin=json.dumps(entries).encode()).err) is warns
+    assert list(stored(kvorum, own).values()) == values
+
+
+@pytest.mark.parametrize(
+    ("line", "stdin", "code"),
+    [
+        ("txn -o json", "if @a missing\nput @a 1\nelse\nget @a", Exit.CONFLICT),
+        ("import - --dry-run --values -o json", '{"key": "@a", "value": 1}\nno JSON', Exit.FAILED),
+    ],
+)
+def test_a_closed_pipe_keeps_the_exit_code(
+    node: NodeProcess, own: str, line: str, stdin: str, code: int
+) -> None:
+    with Client(node.url) as client:
+        client.put(f"{own}a", "more than a buffer " * 10_000)
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer) as closed:
+        done = subprocess.run(
+            [sys.executable, "-m", "kvorum.cli.main", *line.split(), "--endpoint", node.url],
+            input=stdin.replace("@", own).encode(),
+            stdout=closed,
+            stderr=subprocess.PIPE,
+            timeout=TIMEOUT_S,
+            check=False,
+        )
+    assert done.returncode == code, done.stderr
