@@ -2,7 +2,8 @@
 
 A new or restored cluster starts at the highest level that its connected members and the previous
 minor release support. The leader appends that entry before the first write, and the handshake tells
-an older node that comes later to upgrade. With AUTH_SETUP_DIR, a new cluster waits for all members.
+an older node that comes later to upgrade. A cluster that must create its initial users
+(AUTH_SETUP_DIR) waits for all members.
 """
 
 import logging
@@ -93,7 +94,8 @@ def common_level(context: NodeContext, *, is_new_cluster: bool) -> int:
     cluster assumes ``NEW_CLUSTER_LEVEL`` for it, unless its initial users need all members.
     """
     options = context.options
-    assumed = NEW_CLUSTER_LEVEL if is_new_cluster and not options.begins_with_users else 0
+    creates_users = options.begins_with_users and context.machine.users.is_untouched
+    assumed = NEW_CLUSTER_LEVEL if is_new_cluster and not creates_users else 0
     levels = [level or assumed for level in context.levels_of_peers().values()]
     return min([options.level_max, *levels])
 
