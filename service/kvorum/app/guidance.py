@@ -39,6 +39,8 @@ async def log_missing_majority(member: Member) -> None:
 def _missing_majority(member: Member) -> str:
     """Describe the missing majority, or return "" if starting more nodes is not the remedy."""
     context, leadership = member.context, member.leadership
+    if leadership.stalemate:
+        return leadership.stalemate
     has_other_reason = (
         leadership.rejection
         or member.restrictions.reason

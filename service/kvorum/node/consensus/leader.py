@@ -181,6 +181,8 @@ class KnownLeader:
         self._contact_term: Term | None = None
         self._rejection = ""
         self._rejected_s = 0.0
+        self.stalemate = ""
+        """Why the running voters cannot elect a leader and which members to start, or ""."""
 
     def on_rejected(self, why: str) -> None:
         """Record why a peer rejected this node's connection, which may explain a missing leader."""
@@ -248,13 +250,18 @@ class KnownLeader:
         is_fresh = self._clock.monotonic_s() - self._rejected_s < _REJECTION_S
         return self._rejection if is_fresh else ""
 
+    @property
+    def why_leaderless(self) -> str:
+        """The known reason for having no leader, or ""."""
+        return self.stalemate or self.rejection
+
     def no_leader_message(self) -> str:
         """Return the error message for a request that no leader accepted.
 
         Released clients match the text after the semicolon, so it must not change.
         """
-        if self.leader is None and self.rejection:
-            why = f"no leader: {self.rejection}"
+        if self.leader is None and self.why_leaderless:
+            why = f"no leader: {self.why_leaderless}"
         elif self.leader is None:
             why = "no leader: fewer than a majority of the nodes can reach each other"
         else:

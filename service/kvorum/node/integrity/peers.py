@@ -139,6 +139,11 @@ class SuspectPeers:
         conditions = (heard.condition for heard in self._conditions.values())
         return next((condition.name for condition in conditions if not condition.is_empty), "")
 
+    def was_empty(self, member: NodeId) -> bool:
+        """Return whether a member's node was empty when it was last heard, however long ago."""
+        heard = self._conditions.get(address_of(member))
+        return heard is not None and heard.condition.is_empty
+
     def holders_of_lost_writes(self) -> list[str]:
         conditions = self.conditions().values()
         return [condition.name for condition in conditions if Cause.LOST_WRITES in condition.causes]

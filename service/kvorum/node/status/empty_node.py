@@ -14,6 +14,8 @@ def explain_empty_node(context: NodeContext, integrity: Integrity) -> str:
         return ""
     if not holder:
         return context.restrictions.explanation_of(Cause.FORMATION_HELD)
+    if context.leadership.stalemate:
+        return context.leadership.stalemate
     own = {address_of(context.raft.node): integrity.quarantine.condition()}
     conditions = integrity.suspects.conditions() | own
     voters = [address_of(voter) for voter in context.raft.membership.voters]

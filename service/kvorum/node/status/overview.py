@@ -27,6 +27,7 @@ from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.declarations import describe_tables
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
+from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
 from kvorum.node.status.repairs import (
     check_recovery,
@@ -259,11 +260,17 @@ class Reports:
     """Exchanges status reports with the peers, and keeps the latest from each."""
 
     def __init__(
-        self, context: NodeContext, own: OwnReport, load: LoadExchange, links: Links
+        self,
+        context: NodeContext,
+        own: OwnReport,
+        load: LoadExchange,
+        links: Links,
+        joining: Joining,
     ) -> None:
         self.own = own
         self.load = load
         self.links = links
+        self.joining = joining
         self._raft = context.raft
         self._peers = context.peers
         self._clock = context.clock
@@ -391,6 +398,9 @@ class Overviews:
         condition, heard = integrity.quarantine.condition(), integrity.suspects.conditions()
         rows, margin = self._rows(membership, own, heard)
         members = tuple(status for status, _ in rows)
+        stalemate = self._reports.joining.stalemate
+        if stalemate is not None:
+            members = tuple(map(stalemate.mark, members))
         reports = [(status, report) for status, report in rows if report is not None]
         declared = self._reports.own.retention()
         retention = tuple(
@@ -402,6 +412,8 @@ class Overviews:
             *_check_old_peers(condition, heard),
             *check_retention(declared, retention),
         ]
+        if stalemate is not None:
+            issues = list(stalemate.explain(issues))
         unknown = _kinds_unknown_to(condition, heard)
         findings = worst_first([issue for issue in issues if issue.kind not in unknown])
         notices = (*self._notices(members, reports), *health_issues.check_budgets(own.store))

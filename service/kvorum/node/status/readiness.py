@@ -173,7 +173,7 @@ class Readiness:
         if problem:
             return False, problem
         if self._leadership.leader is None:
-            why = self._leadership.rejection or self._bootstrap.first_users.reason()
+            why = self._leadership.why_leaderless or self._bootstrap.first_users.reason()
             return False, f"no leader is known: {why}" if why else "no leader is known"
         if self._leadership.is_leader_unreachable() or (
             not self._has_caught_up and self._leadership.leader_unreachable_s()

@@ -8,6 +8,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.ports import HostSample
+from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
@@ -30,6 +31,7 @@ class Status:
         self.readiness = readiness = Readiness(context, bootstrap, driver.stall)
         self.availability, self.drain = readiness.availability, readiness.drain
         self._roles = RoleHistory(context.raft, context.clock)
+        self._joining = Joining(context, integrity.suspects)
         own_report = OwnReport(
             context,
             self._roles,
@@ -42,7 +44,7 @@ class Status:
         self.allows_backup = integrity.quarantine.allows_backup
         self.accounts = Accounts(context, kv.hub.watches)
         self.reports = Reports(
-            context, own_report, LoadExchange(context, self.accounts), driver.links
+            context, own_report, LoadExchange(context, self.accounts), driver.links, self._joining
         )
 
     def on_role_changed(self) -> None:
@@ -50,4 +52,5 @@ class Status:
 
     def tick(self) -> None:
         self.availability.tick()
+        self._joining.tick()
         self._roles.update()
