@@ -70,6 +70,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         stale_rights_s_max=settings.stale_rights_s_max,
         user_requests_per_s_max=settings.user_requests_per_s_max,
         user_watches_max=settings.user_watches_max,
+        waits_for_all_nodes=settings.wait_for_all_nodes,
         begins_with_users=settings.auth_setup_dir is not None,
         has_open_peers=has_open_peers,
         has_peer_tls=settings.peer_tls_mode != "off",

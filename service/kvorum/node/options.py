@@ -77,6 +77,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     stale_rights_s_max: int = 60  # the most lag at which users are served; 0 means unlimited
     user_requests_per_s_max: int = 0  # per user; 0 means unlimited
     user_watches_max: int = 0  # open watches per user; 0 means unlimited
+    waits_for_all_nodes: bool = False  # then no voter is late (kvorum.raft.late_voters)
     begins_with_users: bool = False  # a new cluster rejects requests until it has users
     has_client_ca: bool = False
     has_peer_tls: bool = False

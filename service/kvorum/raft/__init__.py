@@ -30,6 +30,7 @@ Start reading at ``core``. The rules of the algorithm are functions over one ``S
     election         Pre-Vote and RequestVote (§3.4, §9.6)
     replication      AppendEntries, the commit rule, installing a snapshot (§3.5, §3.6, §5.1)
     early_commit     committing on a follower, one round trip before the leader's notice
+    late_voters      the votes and acknowledgements of initial voters that start late
     reconfiguration  membership changes on the leader (§4)
     compaction       discarding entries, and sending snapshots to followers (§5)
     read_only        linearizable reads with ReadIndex (§6.4)

@@ -11,7 +11,15 @@ import sys
 from collections.abc import Sequence
 from typing import Final, assert_never, cast, get_args
 
-from kvorum.raft import compaction, early_commit, election, read_only, replication, transfer
+from kvorum.raft import (
+    compaction,
+    early_commit,
+    election,
+    late_voters,
+    read_only,
+    replication,
+    transfer,
+)
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
@@ -49,10 +57,12 @@ from kvorum.raft.types import (
     NodeId,
     RandomTicks,
     ReadRequest,
+    RegisteredAt,
     Role,
     Term,
     Ticket,
     always_introduced,
+    always_registered,
 )
 
 COMMITTED_MAX = 512
@@ -81,13 +91,15 @@ class Core:
         base: EntryId = ORIGIN,
         *,
         is_introduced: IsIntroduced = always_introduced,
+        registered_at: RegisteredAt = always_registered,
     ) -> None:
         """Restore a member from its persistent state. A new member has an empty state and log.
 
         ``base`` is the last entry of the snapshot on disk, ``membership`` is the membership at that
         entry, and ``entries`` must directly follow it. If there is a snapshot, the caller must then
         pass it to ``offer``, because followers may need it. Only learners for which
-        ``is_introduced`` returns True can be promoted.
+        ``is_introduced`` returns True can be promoted, and ``registered_at`` shows which initial
+        voters have yet to join.
 
         Raises ``ValueError`` if this release cannot read an entry.
         """
@@ -99,6 +111,7 @@ class Core:
             random_ticks,
             base=base,
             is_introduced=is_introduced,
+            registered_at=registered_at,
         )
         self.log_bytes_max = sys.maxsize
         """The memory limit for ``compaction.trim``. The driver may change it at any time."""
@@ -375,7 +388,7 @@ def _on_response(
         return
     elif isinstance(response, VoteResponse):
         election.on_vote(state, response)
-    elif state.role is not Role.LEADER:
+    elif state.role is not Role.LEADER or late_voters.must_wait(state, response.sender):
         return
     elif isinstance(response, AppendResponse):
         replication.on_append_response(state, response)
@@ -394,7 +407,7 @@ def _on_request_vote(state: State, request: RequestVote) -> None:
         reason = "its term is old"
     elif request.term > state.term and election.has_live_leader(state) and not request.transfer:
         reason = f"{state.leader} is alive"
-    elif election.has_no_term_or_entry(state) and request.last != ORIGIN:
+    elif election.has_no_term_or_entry(state) and not election.may_vote_when_empty(state, request):
         reason = "this node has no log yet"
     else:
         if not request.pre:

@@ -16,7 +16,9 @@ arrive. A slow election takes two syncs, or four after a split vote. A restarted
 pre-votes after about one heartbeat, then two, and so on, in case all nodes restarted together.
 """
 
-from kvorum.raft import replication
+from collections.abc import Mapping
+
+from kvorum.raft import late_voters, replication
 from kvorum.raft.membership import VoteResult, election_result
 from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.state import State
@@ -117,14 +119,16 @@ def _count_late_vote(state: State, response: VoteResponse) -> None:
     voter chose, and a majority of such votes elects it (§3.4).
     """
     state.earlier_votes[response.sender] = response.granted
-    if election_result(state.membership, state.earlier_votes) is VoteResult.WON:
+    if _result(state, state.earlier_votes) is VoteResult.WON:
         replication.become_leader(state)
+    elif response.granted:
+        _ask_new_voters(state, state.earlier_votes, pre=False)
 
 
 def _count_vote(state: State, voter: NodeId, *, granted: bool) -> None:
     """Tally one vote, and start the real election or become leader if a majority is reached."""
     state.votes[voter] = granted
-    result = election_result(state.membership, state.votes)
+    result = _result(state, state.votes)
     if result is VoteResult.LOST:
         state.become_follower(state.term, None, "lost")
     elif result is VoteResult.WON and state.role is Role.PRE_CANDIDATE:
@@ -133,6 +137,29 @@ def _count_vote(state: State, voter: NodeId, *, granted: bool) -> None:
         replication.become_leader(state)
     elif state.role is Role.CANDIDATE and _is_split(state):
         state.shorten_election_timeout()
+    if result is VoteResult.PENDING and granted:
+        _ask_new_voters(state, state.votes, pre=state.role is Role.PRE_CANDIDATE)
+
+
+def _result(state: State, votes: Mapping[NodeId, bool]) -> VoteResult:
+    return election_result(state.membership, late_voters.countable_votes(state, votes))
+
+
+def _ask_new_voters(state: State, votes: Mapping[NodeId, bool], *, pre: bool) -> None:
+    """Repeat the request to the voters that are confirmed as new, in case they are empty."""
+    term = Term(state.term + 1) if pre else state.term
+    for peer in late_voters.confirmed_as_new(state, votes):
+        if peer not in votes:
+            state.send_after_sync(
+                RequestVote(
+                    to=peer,
+                    sender=state.node,
+                    term=term,
+                    last=state.log.last,
+                    pre=pre,
+                    is_new_voter=True,
+                )
+            )
 
 
 def _is_split(state: State) -> bool:
@@ -158,17 +185,19 @@ def has_no_term_or_entry(state: State) -> bool:
     """Return whether this node has neither a term nor a log entry.
 
     Such a node is either new, or has lost its disk and with it entries that it acknowledged and a
-    candidate may lack (§3.8). It therefore does not vote for a candidate with a non-empty log, and
-    waits for a leader instead. That is safe for liveness: a non-empty log means that a majority
-    once elected a leader, and that majority can do so again without this node. In case one of them
-    is gone permanently, the node votes normally once it has learned a term from a response to its
-    own pre-vote.
+    candidate may lack (§3.8). It cannot tell which, so it votes only if :func:`may_vote_when_empty`
+    allows that. Otherwise it waits for a leader.
 
     The main protection against a lost disk is the handshake in ``kvorum.transport``, which checks
-    the data directory that the log records for each member. This rule only covers a candidate that
-    calls before either node has contacted any other.
+    the data directory that the log records for each member. This rule covers a candidate whose log
+    lacks that record.
     """
     return not state.term and state.log.last == ORIGIN
+
+
+def may_vote_when_empty(state: State, request: RequestVote) -> bool:
+    """Return whether the candidate is empty too, or has confirmed that this node is new."""
+    return request.last == ORIGIN or (request.is_new_voter and state.options.votes_when_new)
 
 
 def check_vote(state: State, request: RequestVote) -> str:

@@ -44,11 +44,15 @@ class RequestVote(_Envelope, frozen=True, kw_only=True):
 
     ``transfer`` means that the leader asked for this election, so voters must not reject it on the
     grounds that they have a live leader (§4.2.3).
+
+    ``is_new_voter`` means that a majority of the registered voters has confirmed that no data
+    directory is registered for the receiver (:mod:`kvorum.raft.late_voters`).
     """
 
     last: EntryId  # the candidate's last log entry
     pre: bool = False
     transfer: bool = False
+    is_new_voter: bool = False
 
 
 class VoteResponse(_Envelope, frozen=True, kw_only=True):

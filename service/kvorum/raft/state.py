@@ -40,6 +40,7 @@ from kvorum.raft.types import (
     NodeId,
     RandomTicks,
     ReadRequest,
+    RegisteredAt,
     Role,
     Term,
     Transfer,
@@ -109,10 +110,12 @@ class State:
         *,
         base: EntryId,
         is_introduced: IsIntroduced,
+        registered_at: RegisteredAt,
     ) -> None:
         self.options = options
         self.node = options.node
         self.is_introduced = is_introduced
+        self.registered_at = registered_at
         self.log = RaftLog(entries, hard_state.commit, base)
         self.snapshot: Snapshot | None = None  # the latest one that can be sent to followers
         self.has_lost_snapshot = False  # it was withdrawn and has not been replaced

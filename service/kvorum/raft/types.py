@@ -104,6 +104,18 @@ def always_introduced(_member: NodeId) -> bool:
     return True
 
 
+RegisteredAt = Callable[[NodeId], Index | None]
+"""Returns the index of the entry that registers a member's data directory, committed or not.
+
+It may return 0 for an applied entry, and returns None if the log has no such entry.
+"""
+
+
+def always_registered(_member: NodeId) -> Index:
+    """Treat every member as registered, so that no voter is late (:mod:`.late_voters`)."""
+    return Index(0)
+
+
 class Delays(Struct, frozen=True, kw_only=True):
     """Ticks that are added to the configured timeouts while the cluster is slow.
 
@@ -128,6 +140,7 @@ class CoreOptions(Struct, frozen=True, kw_only=True):
     election_ticks_min: int
     election_ticks_max: int
     has_run: bool = False  # the node has a term from an earlier run
+    votes_when_new: bool = True  # while it is empty, if a candidate confirms that it is new
     append_bytes_max: int = APPEND_BYTES_MAX  # size of the entries in one AppendEntries
     inflight_appends_max: int = INFLIGHT_APPENDS_MAX  # unacknowledged AppendEntries per follower
     inflight_bytes_max: int = 8 << 20  # total size of the entries in those messages

@@ -146,7 +146,8 @@ class Settings(BaseSettings):
     all nodes if clients should accept the cluster after it was created again. Empty: random."""
     wait_for_all_nodes: bool = Field(False, examples=["true"])
     """Form a new cluster only when all of OTHER_NODES are running, not just a majority. Nodes that
-    are added to the list later then cannot form a second cluster."""
+    are added to the list later then cannot form a second cluster, and an empty node does not vote
+    for a node that has data. Set it alike on all nodes."""
     read_replica: bool = Field(False, examples=["true"])
     """Join the running cluster of OTHER_NODES automatically, to serve reads and watches without
     voting. The other nodes must not list this one in OTHER_NODES."""

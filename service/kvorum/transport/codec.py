@@ -145,6 +145,7 @@ def encode_vote_request(message: RequestVote) -> pb.RequestForVoteRequest:
         lastLogTerm=message.last.term,
         preVote=message.pre,
         transfer=message.transfer,
+        newVoter=message.is_new_voter,
     )
 
 
@@ -407,7 +408,13 @@ def _decode_vote_request(wire: pb.RequestForVoteRequest, sender: NodeId, to: Nod
     _same_sender(wire.candidateId, sender)
     term, last = _term(wire.term), _position(wire.lastLogTerm, wire.lastLogIndex)
     return RequestVote(
-        to=to, sender=sender, term=term, last=last, pre=wire.preVote, transfer=wire.transfer
+        to=to,
+        sender=sender,
+        term=term,
+        last=last,
+        pre=wire.preVote,
+        transfer=wire.transfer,
+        is_new_voter=wire.newVoter,
     )
 
 

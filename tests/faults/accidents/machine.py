@@ -231,7 +231,9 @@ class Machine(SimulatedMachine):
             self._formation.add_done_callback(lambda task: task.cancelled() or task.result())
 
     def _assemble(self, options, origin, ports):
-        options = replace(options, node_id=name_of(options.member))
+        options = replace(
+            options, node_id=name_of(options.member), waits_for_all_nodes=self._waits_for_all_nodes
+        )
         return super()._assemble(options, origin, replace(ports, name_of=name_of))
 
     def new_transport(self, options, process, assigned):

@@ -8,6 +8,7 @@ from tests.faults.mutants.copies import COPIES
 from tests.faults.mutants.corruption import CORRUPTION
 from tests.faults.mutants.disks import DISKS
 from tests.faults.mutants.early_commit import EARLY_COMMIT
+from tests.faults.mutants.late_voters import LATE_VOTERS
 from tests.faults.mutants.reconfiguration import RECONFIGURATION
 from tests.faults.mutants.records import RECORDS
 from tests.faults.mutants.requests import REQUESTS
@@ -21,6 +22,7 @@ _ALL = (
     *BACKUPS,
     *CONSENSUS,
     *EARLY_COMMIT,
+    *LATE_VOTERS,
     *RECONFIGURATION,
     *REQUESTS,
     *RETENTION,

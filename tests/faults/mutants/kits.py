@@ -24,7 +24,7 @@ from tests.faults.mutants.soak_kit import abandon, find_leak
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
-from tests.faults.simulation import correlated_faults
+from tests.faults.simulation import correlated_faults, late_voter_scenarios
 from tests.faults.simulation.copy_scenarios import play_one
 from tests.faults.simulation.workloads.late_attempts import LateAttempts
 from tests.support.raft.chaos import Chaos, long_schedule
@@ -133,6 +133,8 @@ KITS: Mapping[str, Kit] = {
     **TIMING_KITS,
     "soak": find_leak,
     "copies": play_one,
+    "late voters": late_voter_scenarios.play_one,
+    "late voter steps": late_voter_scenarios.play_random_steps,
     "accidents": sample.play_one,
     "correlated": correlated_faults.play,
     "abandoned": abandon,

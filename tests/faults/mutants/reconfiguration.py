@@ -77,7 +77,7 @@ RECONFIGURATION = (
             Edit(
                 election,
                 "_count_vote",
-                "result = election_result(state.membership, state.votes)",
+                "result = _result(state, state.votes)",
                 "needed = len(state.membership.voters) // 2 + 1\n"
                 "    result = VoteResult.WON if sum(state.votes.values()) >= needed "
                 "else VoteResult.PENDING",

@@ -12,6 +12,7 @@ from tests.unit.node import test_health
 from tests.unit.node.consensus import test_linearizable
 from tests.unit.raft.paper import (
     test_disruption,
+    test_late_voters,
     test_lost_disk,
     test_membership,
     test_reads,
@@ -41,6 +42,8 @@ RULES = (
     test_transfer.test_nothing_is_proposed_meanwhile,
     test_health.test_a_replica_that_differs_from_the_majority_stops_serving,
     test_watches.test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions,
+    test_late_voters.test_a_voter_with_a_registration_is_never_called_new,
+    test_late_voters.test_uncommitted_registrations_confirm_nothing,
 )
 EARLY_RULES = tuple(
     test

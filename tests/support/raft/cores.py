@@ -35,9 +35,11 @@ from kvorum.raft.types import (
     IsIntroduced,
     NodeId,
     RandomTicks,
+    RegisteredAt,
     Role,
     Term,
     always_introduced,
+    always_registered,
 )
 
 M = TypeVar("M", bound=Message)
@@ -93,6 +95,7 @@ def make_core(
     random_ticks: RandomTicks = latest,
     core_options: CoreOptions | None = None,
     is_introduced: IsIntroduced = always_introduced,
+    registered_at: RegisteredAt = always_registered,
     **limits: int,
 ) -> Core:
     """Return a newly started follower with this state on disk. ``log`` follows ``base``."""
@@ -104,6 +107,7 @@ def make_core(
         log,
         base,
         is_introduced=is_introduced,
+        registered_at=registered_at,
     )
 
 

@@ -155,6 +155,7 @@ messages: st.SearchStrategy[Message] = st.one_of(
         last=entry_ids,
         pre=st.booleans(),
         transfer=st.booleans(),
+        is_new_voter=st.booleans(),
         **ends,
     ),
     st.builds(VoteResponse, term=terms, granted=st.booleans(), pre=st.booleans(), **ends),

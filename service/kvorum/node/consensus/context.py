@@ -6,13 +6,14 @@ from dataclasses import dataclass, field
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.leader import KnownLeader
+from kvorum.node.consensus.registrations import registration_index
 from kvorum.node.consensus.timeline import Timeline
 from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, MemoryUse, Origin, Peers, SnapshotStore
 from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
-from kvorum.raft.types import CoreOptions, EntryKind, Index, NodeId, RandomTicks
+from kvorum.raft.types import CoreOptions, EntryKind, Index, NodeId, RandomTicks, always_registered
 from kvorum.raft.view import RaftView
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -78,7 +79,11 @@ class NodeContext:
 def new_core(options: NodeOptions, origin: Origin, random_ticks: RandomTicks) -> Core:
     """Create the Raft core from the state that was recovered from disk."""
     machine = origin.machine
-    return Core(
+
+    def registered_at(member: NodeId) -> Index | None:
+        return registration_index(member, machine, core.state.log)
+
+    core = Core(
         core_options(options, has_run=origin.hard_state.term > 0),
         origin.membership,
         random_ticks,
@@ -86,7 +91,9 @@ def new_core(options: NodeOptions, origin: Origin, random_ticks: RandomTicks) ->
         origin.entries,
         origin.base,
         is_introduced=lambda member: member in machine.members,
+        registered_at=always_registered if options.waits_for_all_nodes else registered_at,
     )
+    return core
 
 
 def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
@@ -97,6 +104,7 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
         election_ticks_min=options.election_ticks_min,
         election_ticks_max=options.election_ticks_max,
         has_run=has_run,
+        votes_when_new=not options.waits_for_all_nodes,
         append_bytes_max=options.append_bytes_max,
         inflight_appends_max=options.inflight_appends_max,
         save_bytes_max=options.save_bytes_max,

@@ -198,7 +198,7 @@ class LatencyMonitor:
     def sent(self, messages: Sequence[Message]) -> None:
         """Record the send time of the vote requests in ``messages``, while no leader is known."""
         for message in messages:
-            if not isinstance(message, RequestVote):
+            if not isinstance(message, RequestVote) or message.is_new_voter:  # That is a repeat.
                 continue
             if not message.pre:
                 self._vote_sent = (message.term, self._clock.monotonic_s())

@@ -10,21 +10,21 @@ node may be older than its records.
 """
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from math import inf
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from kvorum.mvcc.commands import Command, RecordProgress, decode_batch
+from kvorum.mvcc.commands import Command, RecordProgress
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
+from kvorum.node.consensus.registrations import commands_about
 from kvorum.node.integrity.divergence import OwnHistory, describe_lost
 from kvorum.raft.membership import added_at_index
-from kvorum.raft.types import EntryKind, Index, NodeId, Role
+from kvorum.raft.types import Index, NodeId, Role
 
 Records = tuple[MemberProgress, ...]
 
@@ -121,11 +121,9 @@ class ProgressTracker:
 
     def unapplied_about(self, member: NodeId) -> Iterator[Command]:
         """Yield the commands of the unapplied entries that mention a member, newest entry first."""
-        log, sought = self._state.log, member.encode()
+        log = self._state.log
         for entry in reversed(log.page(Index(self._machine.applied_index + 1), log.last_index)):
-            if entry.kind is EntryKind.COMMANDS and sought in entry.data:
-                with suppress(ValueError):  # The applier handles an unreadable committed entry.
-                    yield from decode_batch(entry.data)[1]
+            yield from commands_about(member, entry)
 
     def _position(self) -> Position:
         return Position(self._state.term, self._state.log.last_index)

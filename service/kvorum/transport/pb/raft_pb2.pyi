@@ -79,6 +79,7 @@ class RequestForVoteRequest(_message.Message):
     LASTLOGTERM_FIELD_NUMBER: _builtins.int
     PREVOTE_FIELD_NUMBER: _builtins.int
     TRANSFER_FIELD_NUMBER: _builtins.int
+    NEWVOTER_FIELD_NUMBER: _builtins.int
     term: _builtins.int
     """the candidate's term; in a pre-vote, the term it would start"""
     candidateId: _builtins.str
@@ -90,6 +91,10 @@ class RequestForVoteRequest(_message.Message):
     """only asks whether a vote would be granted (§9.6)"""
     transfer: _builtins.bool
     """the leader asked for this election (§4.2.3)"""
+    newVoter: _builtins.bool
+    """A majority of the registered voters has voted for the candidate, whose log registers no data
+    directory for the receiver. The receiver may therefore vote although it is empty.
+    """
     def __init__(
         self,
         *,
@@ -99,10 +104,11 @@ class RequestForVoteRequest(_message.Message):
         lastLogTerm: _builtins.int = ...,
         preVote: _builtins.bool = ...,
         transfer: _builtins.bool = ...,
+        newVoter: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["candidateId", b"candidateId", "lastLogIndex", b"lastLogIndex", "lastLogTerm", b"lastLogTerm", "preVote", b"preVote", "term", b"term", "transfer", b"transfer"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["candidateId", b"candidateId", "lastLogIndex", b"lastLogIndex", "lastLogTerm", b"lastLogTerm", "newVoter", b"newVoter", "preVote", b"preVote", "term", b"term", "transfer", b"transfer"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

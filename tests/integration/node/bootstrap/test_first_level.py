@@ -4,11 +4,12 @@ Time is virtual, so sleeps only order events.
 """
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 
 import pytest
 
+from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import NEW_CLUSTER_LEVEL
 from kvorum.raft.messages import AppendEntries, Message
 from kvorum.raft.types import EntryKind, NodeId, Role
@@ -122,28 +123,51 @@ async def test_an_older_node_that_comes_later_is_told_to_upgrade(has_restarted: 
         await assert_same_state(cluster)
 
 
+async def restore(cluster: NodeCluster, nodes: Sequence[NodeId]) -> None:
+    """Stop the cluster, and restore its backup on ``nodes``."""
+    files = MemoryFileSystem()
+    files.replace(DATA, await read_backup(cluster[await cluster.leader()].service))
+    cluster.crash(*cluster.running)
+    restore_id = new_restore_id(1_800_000_000_000_000, 1)
+    for node in nodes:
+        cluster.machines[node].wipe(node)
+        restore_backup(
+            cluster.disks[node].fs,
+            load_backup(files, DATA, lambda _done, _total: None),
+            DATA,
+            node_id=node,
+            address=node,
+            members=cluster.ids,
+            uid=node,
+            bump_revision=0,
+            restore_id=restore_id,
+            with_users=True,
+            segment_bytes=SEGMENT_BYTES,
+        )
+
+
+@pytest.mark.parametrize("has_users", [False, True], ids=["without users", "with AUTH_SETUP_DIR"])
 @in_virtual_time
-async def test_a_restored_cluster_is_new_too() -> None:
+async def test_a_restored_cluster_is_new_too(has_users: bool) -> None:
     async with three_of_five() as cluster:
         await assert_writes_have_a_time(cluster, "first")
-        files = MemoryFileSystem()
-        files.replace(DATA, await read_backup(cluster[await cluster.leader()].service))
-        cluster.crash(*cluster.ids[:3])
-        restore_id = new_restore_id(1_800_000_000_000_000, 1)
-        for node in cluster.ids[:3]:
-            cluster.machines[node].wipe(node)
-            restore_backup(
-                cluster.disks[node].fs,
-                load_backup(files, DATA, lambda _done, _total: None),
-                DATA,
-                node_id=node,
-                address=node,
-                members=cluster.ids,
-                uid=node,
-                bump_revision=0,
-                restore_id=restore_id,
-                with_users=True,
-                segment_bytes=SEGMENT_BYTES,
-            )
-        await cluster.start(*cluster.ids[:3])
+        if has_users:
+            await cluster[await cluster.leader()].service.users.change(AddUser("ann"))
+        await restore(cluster, cluster.ids[:3])
+        await cluster.start(*cluster.ids[:3], begins_with_users=has_users)
         await assert_writes_have_a_time(cluster, "restored")
+
+
+@in_virtual_time
+async def test_restored_nodes_that_start_late_are_a_majority_with_one_earlier_node() -> None:
+    """They have the restored data, so the rules for empty voters do not apply to them."""
+    async with three_of_five() as cluster:
+        await assert_writes_have_a_time(cluster, "first")
+        await restore(cluster, cluster.ids)
+        await cluster.start(*cluster.ids[:3], restore_origin="origin")  # as in identity.json
+        await assert_writes_have_a_time(cluster, "restored")
+        await asyncio.sleep(LONG_S)
+        cluster.crash(*cluster.ids[:2])
+        await asyncio.sleep(LONG_S)
+        await cluster.start(*cluster.ids[3:], restore_origin="origin")
+        await assert_writes_have_a_time(cluster, "late")

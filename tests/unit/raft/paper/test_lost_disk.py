@@ -86,7 +86,7 @@ def test_a_node_with_empty_state_rejects_candidates_that_have_a_log() -> None:
 
 
 def test_an_empty_node_can_vote_after_learning_a_term_from_its_pre_vote() -> None:
-    """Its vote may be needed if a voter of the first election is permanently gone."""
+    """It campaigns only while the handshake has shown it no node with data."""
     core = make_core(voters=3)
     own, other = core.state.node, node_id(2)
     feed(core, VoteResponse(to=own, sender=other, term=Term(5), granted=False, pre=True))

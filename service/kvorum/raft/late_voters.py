@@ -1,0 +1,90 @@
+"""Initial voters that start for the first time after their cluster has formed.
+
+An empty node cannot tell whether it is new, or has lost its disk and with it entries that it had
+acknowledged (§3.8). The log can: each member *registers* its data directory there. Once a majority
+of the voters has registered, the others are *late* until their own registrations are committed.
+Two rules extend the thesis, and "Late voters" in docs/internals/design.md shows why they are safe:
+
+- **An empty node votes only if it is confirmed as new:** the candidate's log has no registration
+  for it, and a majority of the registered voters has already voted for that candidate.
+- **Late voters join one at a time.** A candidate counts the vote of only one, and the leader
+  ignores all others while one has acknowledged an uncommitted entry. Each committed entry is thus
+  stored by enough registered voters that every majority of them includes one.
+
+To Raft, an ignored vote or acknowledgement is a lost message, so its own guarantees still hold.
+"""
+
+from collections.abc import Mapping, Sequence
+
+from kvorum.raft.membership import majority
+from kvorum.raft.state import State
+from kvorum.raft.types import Index, NodeId
+
+
+def _registrations(state: State, voters: Sequence[NodeId]) -> dict[NodeId, Index]:
+    """Return the log index of each voter's registration, for those that have one."""
+    found = {voter: state.registered_at(voter) for voter in voters}
+    return {voter: index for voter, index in found.items() if index is not None}
+
+
+def _count_committed(state: State, registrations: Mapping[NodeId, Index]) -> int:
+    return sum(index <= state.log.commit for index in registrations.values())
+
+
+def late_voters(state: State) -> set[NodeId]:
+    """Return the voters that have yet to join. There are none before a majority has registered.
+
+    The first majority to register is never late, because it must commit its own registrations.
+    """
+    late: set[NodeId] = set()
+    for voters in state.membership.majorities:
+        registrations, needed = _registrations(state, voters), majority(len(voters))
+        if len(registrations) >= needed:
+            in_log_order = sorted(registrations, key=lambda voter: registrations[voter])
+            joined = in_log_order[: max(needed, _count_committed(state, registrations))]
+            late.update(voter for voter in voters if voter not in joined)
+    return late
+
+
+def confirmed_as_new(state: State, votes: Mapping[NodeId, bool]) -> list[NodeId]:
+    """Return the voters that may vote for this candidate although they are empty.
+
+    ``votes`` are the responses so far. A voter grants its vote only to a log that is at least as
+    up-to-date as its own (§3.6.1), so it thereby confirms that the candidate lacks no registration.
+    """
+    if state.membership.is_joint:
+        return []
+    voters = state.membership.voters
+    registrations = _registrations(state, voters)
+    if _count_committed(state, registrations) < majority(len(voters)):
+        return []  # Other voters may have formed the cluster, without this candidate.
+    confirmations = sum(votes.get(voter, False) for voter in registrations)
+    if confirmations < majority(len(registrations)):
+        return []
+    return [voter for voter in state.voting_peers if voter not in registrations]
+
+
+def countable_votes(state: State, votes: Mapping[NodeId, bool]) -> dict[NodeId, bool]:
+    """Return ``votes`` without those that late voters have granted, except for one.
+
+    A leader that needs two of them could not commit anything.
+    """
+    late = late_voters(state)
+    surplus = [voter for voter, granted in votes.items() if granted and voter in late][1:]
+    return {voter: granted for voter, granted in votes.items() if voter not in surplus}
+
+
+def must_wait(state: State, follower: NodeId) -> bool:
+    """Return whether the leader must ignore ``follower``, because another late voter is joining.
+
+    The follower still receives heartbeats, so it can propose its registration meanwhile.
+    """
+    if state.is_introduced(follower):  # This is the usual case, and needs no search of the log.
+        return False
+    late = late_voters(state)
+    if follower not in late:
+        return False
+    return any(
+        other == state.node or state.progress[other].match > state.log.commit
+        for other in late - {follower}
+    )

@@ -1,0 +1,97 @@
+"""Initial voters that start late restore a majority where that is safe, and lose no write."""
+
+from itertools import combinations
+
+import pytest
+
+from kvorum.errors import NoLeader
+from kvorum.testing.sim_faults import FaultOptions
+from kvorum.testing.simulation import Focus, run_seed
+from tests.faults.simulation.late_voter_scenarios import SCENARIOS, play, play_random_steps
+from tests.faults.simulation.workloads.late_starts import LateStarts
+from tests.support.sampling import sampled
+
+LONG = pytest.mark.long
+FAULTS = FaultOptions(
+    kinds=(
+        "late start",
+        "lost disk",
+        "partition",
+        "one-way partition",
+        "isolate the leader",
+        "kill the leader",
+        "power cut",
+        "remove",
+        "transfer",
+    ),
+    pause_s=0.6,
+)
+
+
+@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
+def test_scenario(scenario):
+    play(scenario, seed=1)
+
+
+@pytest.mark.parametrize("seed", sampled(range(1, 41), (1,), others=LONG))
+def test_random_starts_partitions_and_lost_disks(seed):
+    play_random_steps(seed)
+
+
+@pytest.mark.parametrize("seed", sampled(range(1, 11), (2,), others=LONG))
+def test_clients_beside_late_starts_and_other_faults(seed):
+    report = run_seed(seed, seconds=12, focus=Focus(workloads=[LateStarts], faults=FAULTS))
+    assert report.operations
+
+
+async def require_advice(harness, waiting, to_start):
+    """Require that each running node names the voters that have not joined, and those to start."""
+    await harness.require_no_leader("empty voters need a confirmation")
+    for node in harness.cluster.running:
+        with pytest.raises(NoLeader, match="not joined the cluster yet") as raised:
+            await node.service.put("rejected", b"key", b"1")
+        before, _, after = str(raised.value).partition(";")[0].partition(": start ")
+        assert all(machine.name in before for machine in waiting)
+        assert {machine.name for machine in to_start} <= set(after.split(", "))
+        overview = await node.service.overviews.collect()
+        assert {member.id for member in overview.members if member.refusal} == {
+            machine.member for machine in waiting
+        }
+        assert overview.findings[0].text.endswith(f": start {after}")
+        assert not any("one more failure" in issue.text for issue in overview.findings)
+
+
+TRIPLES = ["".join(triple) for triple in combinations("Lab45", 3) if triple != ("L", "a", "b")]
+"""The nodes that run in the end: the first leader, its followers, and the two late voters."""
+
+
+@pytest.mark.parametrize("triple", TRIPLES)
+def test_any_three_nodes_serve_or_name_the_members_to_start(triple):
+    async def scenario(harness):
+        followers = [machine for machine in harness.early if machine is not harness.leader]
+        by_name = dict(zip("Lab45", (harness.leader, *followers, *harness.late), strict=True))
+        running = [by_name[name] for name in triple]
+        stopped = [machine for machine in harness.early if machine not in running]
+        harness.run_only(*followers)
+        await harness.rest(1)
+        harness.run_only(*running)
+        if len(stopped) == 2:
+            await require_advice(harness, harness.late, stopped)
+            running.append(stopped[0])
+            harness.switch_on(stopped[0])
+        await harness.until(lambda: harness.have_joined(*running), "the nodes serve")
+        await harness.write()
+
+    play(scenario, seed=1)
+
+
+def test_a_late_voter_does_not_vote_if_nodes_wait_for_all():
+    async def scenario(harness):
+        one, two, three = harness.early
+        harness.run_only(two, three)
+        await harness.rest(1)
+        harness.switch_on(harness.late[0])
+        await require_advice(harness, harness.late[:1], [one])
+        await harness.recover()
+
+    play(scenario, seed=1, waits_for_all_nodes=True)
