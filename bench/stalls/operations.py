@@ -39,7 +39,8 @@ class Operation(NamedTuple):
 
     ``errors`` are the HTTP or gRPC statuses that are expected besides success. ``waiting`` is
     another operation and a number of its requests, which stay open while this one is measured.
-    Opening and abandoning them is measured too.
+    Opening and abandoning them is measured too. With ``is_collected``, a full garbage collection
+    is forced afterwards, and measured separately.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Operation(NamedTuple):
     errors: tuple[str, ...] = ()
     is_endless: bool = False
     waiting: "tuple[Operation, int] | None" = None
+    is_collected: bool = False
 
     @property
     def id(self) -> str:
@@ -155,6 +157,10 @@ def _leases(sizes: Sizes) -> Iterator[Operation]:
     def path(n: int) -> str:
         return f"/leases/{lease_id(new(n))}"
 
+    def puts_with_ttl(n: int) -> Rest:
+        puts = ({"key": f"ttl/{n}/{at}", "value": 1, "ttlSeconds": 86_400} for at in range(400))
+        return Rest("POST", "/batch", {"operations": [{"put": put} for put in puts]})
+
     yield Operation(
         "grantLease",
         lambda n: Rest("POST", "/leases", {"ttlSeconds": 3600, "id": lease_id(new(n))}),
@@ -170,6 +176,8 @@ def _leases(sizes: Sizes) -> Iterator[Operation]:
     yield Operation("LeaseKeepAlive", lambda n: {"ID": new(n)}, is_endless=True)
     yield _fixed("LeaseLeases", {}, 1)
     yield Operation("LeaseRevoke", lambda n: {"ID": new(n)})
+    # Each key has a lease. Those that a node has loaded at its start are exempt from collections.
+    yield Operation("batch (keys with a TTL)", puts_with_ttl, is_collected=True)
 
 
 def _rest_queues(sizes: Sizes, kind: str) -> Iterator[Operation]:

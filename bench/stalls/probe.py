@@ -26,6 +26,8 @@ from kvorum.cli.main import main as kvorum_main
 RECORDED_S = 0.005
 INTERVAL_S = 0.002
 """Short iterations between two readings add up, so a result can be this much too high."""
+COLLECT_SIGNAL = signal.SIGUSR1
+"""Makes the node run a full garbage collection."""
 _SAMPLE_S = 0.004
 _PACKAGE = f"{Path(kvorum.version.__file__).parent}/"
 
@@ -41,6 +43,7 @@ class Probe:
     def start(self) -> None:
         signal.signal(signal.SIGVTALRM, self._sample)
         signal.setitimer(signal.ITIMER_VIRTUAL, _SAMPLE_S, _SAMPLE_S)
+        signal.signal(COLLECT_SIGNAL, lambda _number, _frame: gc.collect())
         gc.callbacks.append(self._on_collection)
         self._tick()
 

@@ -19,12 +19,15 @@ import grpc
 
 from bench.clusters.processes import processor_s
 from bench.stalls.operations import Fields, Operation, Rest, operations
+from bench.stalls.probe import COLLECT_SIGNAL
 from bench.stalls.state import ROOT_TOKEN_ID, Sizes, key, token, write_backup
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.restore.load import new_restore_id
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
+
+FULL_COLLECTION = "full garbage collection"
 
 _METADATA = (("token", token(ROOT_TOKEN_ID)),)
 _SEND_S = 0.0005
@@ -77,6 +80,8 @@ async def measure(sizes: Sizes, only: Collection[str] = ()) -> AsyncIterator[Sta
                 burst_max = sizes.burst if operation.burst_max is None else operation.burst_max
                 if count := min(burst_max, sizes.burst):
                     yield await sender.measure(operation, range(1, count + 1))
+                if operation.is_collected:
+                    yield await sender.measure_collection()
             watches.cancel()
 
 
@@ -158,6 +163,13 @@ class _Sender:
                     raise RuntimeError(f"{operation.name} failed: {error}")
         await self._wait_until_idle()
         return Stall(*self._longest_stall(), operation.name, len(numbers))
+
+    async def measure_collection(self) -> Stall:
+        """Force a full garbage collection, which a node starts too rarely to wait for."""
+        for pid in self._pids:
+            os.kill(pid, COLLECT_SIGNAL)
+        await self._wait_until_idle()
+        return Stall(*self._longest_stall(), FULL_COLLECTION, 1)
 
     def _longest_stall(self) -> tuple[float, str]:
         """Return the longest stall of any node since the last call, and where it was spent."""

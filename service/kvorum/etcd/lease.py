@@ -12,8 +12,7 @@ from kvorum.etcd.api import Headers, Messages, Reply, async_unary, service, stre
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.leases import Lease
-from kvorum.mvcc.types import Outcome
+from kvorum.mvcc.types import Lease, Outcome
 from kvorum.net.http2.calls import Handlers, UnaryCall
 from kvorum.node.api import TTL_MS_MAX, KvService, LeaseView
 

@@ -48,7 +48,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
-from kvorum.mvcc.leases import Lease, Leases
+from kvorum.mvcc.leases import Leases, attach_key
 from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.retention import Retention
@@ -72,6 +72,7 @@ from kvorum.mvcc.types import (
     Incremented,
     Introduction,
     KeyRange,
+    Lease,
     Outcome,
     Record,
     Renewed,
@@ -293,7 +294,7 @@ class Writes:
         if former_id == lease_id:
             return
         if lease is not None:
-            lease.attach(key)
+            attach_key(lease, key)
         if former_id:
             self._detach(former_id, key)
 

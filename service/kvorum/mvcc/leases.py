@@ -15,77 +15,46 @@ from zlib import crc32
 
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
-from kvorum.mvcc.types import KeyRange, is_implicit
+from kvorum.mvcc.types import Lease, is_implicit
 
-_FEW_KEYS: Final = 512
-"""Up to this many keys, a plain list is smaller than ``OrderedKeys`` and no slower."""
+_FEW_KEYS: Final = 64
+"""Up to this many keys, a plain tuple is smaller than ``OrderedKeys`` and no slower."""
 
 
-class Lease:
-    """A lease and its attached keys. It is a live object that readers must not modify.
+def attach_key(lease: Lease, key: bytes) -> None:
+    """Attach a key that is not attached yet."""
+    keys = lease.attached
+    if isinstance(keys, OrderedKeys):
+        keys.add(key)
+    elif len(keys) < _FEW_KEYS:
+        longer = list(keys)
+        insort(longer, key)
+        lease.attached = tuple(longer)
+    else:
+        lease.attached = OrderedKeys((*keys, key))
 
-    It expires when log time reaches ``deadline_ms``: the time of its grant or last renewal plus
-    ``ttl_ms``.
-    """
 
-    __slots__ = ("_keys", "deadline_ms", "id", "ttl_ms")
+def _detach_key(lease: Lease, key: bytes) -> None:
+    """Detach a key, which must be attached."""
+    keys = lease.attached
+    if isinstance(keys, OrderedKeys):
+        keys.remove(key)
+    else:
+        index = bisect_left(keys, key)
+        assert keys[index] == key, "the key must be attached"
+        lease.attached = keys[:index] + keys[index + 1 :]
 
-    def __init__(self, lease_id: str, ttl_ms: int, deadline_ms: int) -> None:
-        self.id = lease_id
-        self.ttl_ms = ttl_ms
-        self.deadline_ms = deadline_ms
-        self._keys: list[bytes] | OrderedKeys[bytes] = []
 
-    @property
-    def key_count(self) -> int:
-        return len(self._keys)
-
-    def keys(self, limit: int) -> tuple[bytes, ...]:
-        """Return the first ``limit`` attached keys, in order."""
-        return tuple(islice(self._keys, limit))
-
-    def __iter__(self) -> Iterator[bytes]:
-        """Iterate over the attached keys in order. They must not change meanwhile."""
-        return iter(self._keys)
-
-    @property
-    def span(self) -> KeyRange:
-        """The smallest range that contains all attached keys. There must be at least one."""
-        keys = self._keys
-        if isinstance(keys, OrderedKeys):
-            return KeyRange(keys.first(), keys.last() + b"\0")
-        return KeyRange(keys[0], keys[-1] + b"\0")
-
-    def attach(self, key: bytes) -> None:
-        """Attach a key that is not attached yet."""
-        keys = self._keys
-        if isinstance(keys, OrderedKeys):
-            keys.add(key)
-        elif len(keys) < _FEW_KEYS:
-            insort(keys, key)
-        else:
-            self._keys = OrderedKeys((*keys, key))
-
-    def detach(self, key: bytes) -> None:
-        """Detach a key, which must be attached."""
-        keys = self._keys
-        if isinstance(keys, OrderedKeys):
-            keys.remove(key)
-        else:
-            index = bisect_left(keys, key)
-            assert keys[index] == key, "the key must be attached"
-            del keys[index]
-
-    def detach_all(self, keys: Sequence[bytes]) -> None:
-        """Detach sorted keys, which must be attached."""
-        attached = self._keys
-        if isinstance(attached, OrderedKeys):
-            attached.remove_all(keys)
-        elif len(keys) == len(attached):
-            attached.clear()
-        else:
-            for key in keys:
-                self.detach(key)
+def _detach_keys(lease: Lease, keys: Sequence[bytes]) -> None:
+    """Detach sorted keys, which must be attached."""
+    attached = lease.attached
+    if isinstance(attached, OrderedKeys):
+        attached.remove_all(keys)
+    elif len(keys) == len(attached):
+        lease.attached = ()
+    else:
+        for key in keys:
+            _detach_key(lease, key)
 
 
 _TTL: Final = 0x1F83D9AB  # a multiplier like those in kvorum.mvcc.hashing
@@ -233,18 +202,18 @@ class Leases:
         lease = self.find(lease_id)
         if lease is None:
             raise ValueError(f"a key is in lease {lease_id!r}, which does not exist")
-        lease.attach(key)
+        attach_key(lease, key)
 
     def detach(self, lease_id: str, key: bytes) -> Lease:
         """Detach a key from a lease, and return the lease."""
         lease = self._at(lease_id)
-        lease.detach(key)
+        _detach_key(lease, key)
         return lease
 
     def detach_all(self, lease_id: str, keys: Sequence[bytes]) -> Lease:
         """Detach sorted keys from a lease, and return the lease."""
         lease = self._at(lease_id)
-        lease.detach_all(keys)
+        _detach_keys(lease, keys)
         return lease
 
     def add(self, lease: Lease) -> None:

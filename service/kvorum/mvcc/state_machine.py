@@ -34,7 +34,7 @@ from kvorum.mvcc.format_level import (
 )
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.history_sources import HistorySource, choose_source
-from kvorum.mvcc.leases import Lease, LeaseRow, Leases
+from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.member_records import declaration_entries, declarations_in, restore_records_in
 from kvorum.mvcc.members import Introductions
@@ -51,6 +51,7 @@ from kvorum.mvcc.types import (
     Declaration,
     Introduction,
     KeyRange,
+    Lease,
     Outcome,
     Repeated,
     Status,

@@ -1,4 +1,4 @@
-"""Value types of the state machine: records, events, key ranges and command outcomes.
+"""Value types of the state machine: records, events, key ranges, leases and command outcomes.
 
 They are in a module of their own because mypyc cannot compile msgspec Structs.
 """
@@ -7,12 +7,13 @@ import re
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from hashlib import sha256
+from itertools import islice
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from kvorum.mvcc.keys import FrozenMap
+from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 
 
 class Row(Struct, frozen=True, gc=False, array_like=True, forbid_unknown_fields=True):
@@ -335,7 +336,41 @@ class Start(Row, frozen=True):
     reason: StartReason
 
 
-# --- History, implicit leases and views ---------------------------------------------------
+# --- History, leases and views ------------------------------------------------------------
+
+
+class Lease(Struct, gc=False, eq=False):
+    """A lease and its attached keys. Only :mod:`kvorum.mvcc.leases` may modify it.
+
+    It expires when log time reaches ``deadline_ms``: the time of its grant or last renewal plus
+    ``ttl_ms``. The garbage collector tracks neither a lease nor its tuple of sorted keys, so a
+    full collection takes no longer with a million of them.
+    """
+
+    id: str
+    ttl_ms: int
+    deadline_ms: int
+    attached: tuple[bytes, ...] | OrderedKeys[bytes] = ()
+
+    @property
+    def key_count(self) -> int:
+        return len(self.attached)
+
+    def keys(self, limit: int) -> tuple[bytes, ...]:
+        """Return the first ``limit`` attached keys, in order."""
+        return tuple(islice(self.attached, limit))
+
+    def __iter__(self) -> Iterator[bytes]:
+        """Iterate over the attached keys in order. They must not change meanwhile."""
+        return iter(self.attached)
+
+    @property
+    def span(self) -> KeyRange:
+        """The smallest range that contains all attached keys. There must be at least one."""
+        keys = self.attached
+        if isinstance(keys, OrderedKeys):
+            return KeyRange(keys.first(), keys.last() + b"\0")
+        return KeyRange(keys[0], keys[-1] + b"\0")
 
 
 class Change(Struct, frozen=True, gc=False):

@@ -43,9 +43,8 @@ from kvorum.mvcc.commands import (
     WriteOp,
     parts_of,
 )
-from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, Lease, prefix_range, single_key
 from kvorum.net.shared_limits import Holder, current_holder
 from kvorum.node.types import Action
 

@@ -11,7 +11,7 @@ import pytest
 
 from bench.stalls.operations import Rest, operations
 from bench.stalls.probe import Probe
-from bench.stalls.runner import measure
+from bench.stalls.runner import FULL_COLLECTION, measure
 from bench.stalls.state import sizes_at
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.gateway import ROUTES as GATEWAY_ROUTES
@@ -72,4 +72,4 @@ async def test_a_few_operations_are_measured_on_real_nodes() -> None:
 @pytest.mark.timeout(600)
 async def test_every_operation_gets_the_expected_responses() -> None:
     measured = {stall.operation async for stall in measure(SMALL)}
-    assert measured == {operation.name for operation in OPERATIONS}
+    assert measured == {FULL_COLLECTION, *(operation.name for operation in OPERATIONS)}

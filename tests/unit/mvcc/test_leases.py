@@ -1,5 +1,6 @@
 """Leases: validation, expiry and size accounting."""
 
+import gc
 from collections.abc import Callable
 
 import pytest
@@ -366,3 +367,19 @@ def test_a_counter_restarts_if_its_deletion_is_overdue(machine: StateMachine, at
     for _ in range(3):
         at(3_999)
     assert machine.get(b"n").value == b"1"
+
+
+def test_a_garbage_collection_does_not_grow_with_the_leases() -> None:
+    def tracked_objects() -> int:
+        gc.collect()
+        gc.collect()  # A tuple of tuples is untracked only after its items.
+        return len(gc.get_objects())
+
+    leases, before = Leases(), tracked_objects()
+    for number in range(5000):
+        lease = leases.grant(f"l{number}", 1000, now_ms=number)
+        leases.attach(lease.id, b"a%d" % number)
+        leases.attach(lease.id, b"b%d" % number)
+        leases.detach(lease.id, b"a%d" % number)
+    assert tracked_objects() - before < 500
+    assert list(leases.first()) == [b"b0"]

@@ -43,9 +43,8 @@ from kvorum.mvcc.commands import (
     Txn,
     parts_of,
 )
-from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, Lease, Record, prefix_range, single_key
 from kvorum.node.access import Need, Permissions, needs_of, retention_action
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity

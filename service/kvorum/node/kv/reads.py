@@ -11,12 +11,12 @@ from msgspec.structs import replace
 from kvorum.errors import Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.history_sources import EXAMINED_MAX
-from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
 from kvorum.mvcc.types import (
     EVERYTHING,
     INTERNAL_KEY_MESSAGE,
     KeyRange,
+    Lease,
     Outcome,
     RangePage,
     prefix_range,

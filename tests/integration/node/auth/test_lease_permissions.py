@@ -6,8 +6,7 @@ import pytest
 
 from kvorum.errors import PermissionDenied
 from kvorum.mvcc.commands import Access, GrantPermission, Permission
-from kvorum.mvcc.leases import Lease
-from kvorum.mvcc.types import single_key
+from kvorum.mvcc.types import Lease, single_key
 from tests.integration.node.users_bench import ANN, ROOT, bench_of
 from tests.support.virtual_time import in_virtual_time
 
