@@ -101,6 +101,16 @@ def test_many_are_removed_at_once(keys: list[str], start: str, end: str, spared:
     assert list(copy) == model
 
 
+@given(SEQUENCES, KEYS, KEYS, st.lists(KEYS))
+def test_many_are_discarded_at_once(keys: list[str], start: str, end: str, more: list[str]) -> None:
+    """``more`` has keys that are absent or repeated."""
+    ours, model = toggled(keys)
+    unwanted = sorted([*(key for key in model if start <= key < end), *more])
+    ours.discard_all(unwanted)
+    assert_sound(ours)
+    assert list(ours) == [key for key in model if key not in unwanted]
+
+
 @given(st.lists(KEYS, min_size=1, unique=True), st.lists(KEYS, min_size=1))
 def test_parts_out_of_order_are_rejected(first: list[str], second: list[str]) -> None:
     ours = OrderedKeys(first)

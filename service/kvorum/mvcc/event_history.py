@@ -27,6 +27,7 @@ FEW_EVENTS: Final = 16
 Entry = Event | list[Event]
 """The events of one revision: a single event, or a list if there are several or none."""
 _key_of: Final = attrgetter("key")
+_tombstone_of: Final = attrgetter("key", "revision")
 _value_of: Final = attrgetter("value")
 _first: Final = itemgetter(0)
 
@@ -178,10 +179,14 @@ class Tombstones:
             self._pairs.remove((key, revision))
         return revision
 
-    def forget(self, key: bytes, revision: int) -> None:
-        """Remove the tombstone of ``key`` only if it is for this revision."""
-        if (key, revision) in self._pairs:
-            self._pairs.remove((key, revision))
+    def forget(self, deletes: Sequence[Event]) -> None:
+        """Remove the tombstones of these events, but not those of later deletes of their keys."""
+        pairs = list(map(_tombstone_of, deletes))
+        if pairs and deletes[0].revision == deletes[-1].revision:  # Probably adjacent keys.
+            self._pairs.discard_all(sorted(pairs))
+        else:
+            for pair in pairs:
+                self._pairs.discard(pair)
 
     def drain(self) -> Iterator[None]:
         """Discard all tombstones in small steps, yielding after each to avoid a long pause."""
@@ -500,10 +505,11 @@ class EventHistory:
                 del self._starts[0]
                 self._unswept = segment.deleted
                 budget -= segment.event_count - len(segment.deleted)
-            for _ in range(min(len(self._unswept), max(budget, SWEEP_EVENTS // 4))):
-                event = self._unswept.pop()
-                self.tombstones.forget(event.key, event.revision)
-                budget -= 1
+            start = max(0, len(self._unswept) - max(budget, SWEEP_EVENTS // 4))
+            deletes = self._unswept[start:]
+            del self._unswept[start:]
+            self.tombstones.forget(deletes)
+            budget -= len(deletes)
 
     def drain(self) -> Iterator[None]:
         """Discard all events and tombstones in small steps, yielding to avoid a long pause."""

@@ -135,6 +135,25 @@ class OrderedKeys(Generic[K]):
                     self._merge(number)
             start = end
 
+    def discard(self, key: K) -> None:
+        """Remove a key if it is present."""
+        if key in self:
+            self.remove(key)
+
+    def discard_all(self, keys: Sequence[K]) -> None:
+        """Remove those of the sorted keys that are present. Adjacent keys are removed together."""
+        firsts, start = self._firsts, 0
+        while firsts and start < len(keys):
+            number = max(0, bisect_right(firsts, keys[start]) - 1)
+            is_last = number + 1 == len(firsts)
+            end = len(keys) if is_last else bisect_left(keys, firsts[number + 1], start)
+            if end > start + 1:
+                unwanted = set(keys[start:end])
+                self.remove_all(list(filter(unwanted.__contains__, self._chunks[number])))
+            else:
+                self.discard(keys[start])
+            start = end
+
     def copy(self) -> "OrderedKeys[K]":
         """Return a copy that shares the immutable chunks, in time linear in their number."""
         copy: OrderedKeys[K] = OrderedKeys()
