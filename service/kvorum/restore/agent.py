@@ -44,7 +44,7 @@ from kvorum.errors import DataDirectoryError, KvorumError
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.raft.types import ORIGIN
-from kvorum.restore.calls import WARNINGS_HEADER, authenticator_for
+from kvorum.restore.agent_protocol import WARNINGS_HEADER, authenticator_for
 from kvorum.restore.chart_files import ChartFiles, read_chart_files, restore_port
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot

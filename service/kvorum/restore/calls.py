@@ -1,7 +1,5 @@
-"""Calls to the restore :mod:`~kvorum.restore.agent` of a node, and the credentials for them."""
+"""Calls to the restore :mod:`~kvorum.restore.agent` of a node."""
 
-import hashlib
-import hmac
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from http import HTTPStatus
@@ -10,38 +8,19 @@ from typing import BinaryIO
 import httpx
 
 from kvorum.errors import KvorumError
-from kvorum.mvcc.auth import ROOT
+from kvorum.restore.agent_protocol import authenticator_for
 from kvorum.restore.chart_files import restore_port
 from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.request import RestoreRequest
 from kvorum.settings import Settings
-from kvorum.settings.credentials import peer_access, read_users
-from kvorum.transport.hello import PeerAuthenticator
+from kvorum.settings.credentials import peer_access
 from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ToolError
-
-WARNINGS_HEADER = "kvorum-warnings"
-"""What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
 
 _CALL_S = 5.0
 _TRANSFER_S = 900.0
 """How long a node may be silent while it replays its log, or syncs the staged data."""
 _TRANSFERS = ("/backup", "/copies", "/staged")
-
-
-def authenticator_for(
-    request: RestoreRequest, peers: PeerAuthenticator, settings: Settings
-) -> PeerAuthenticator:
-    """Return how the calls for a request are authenticated. Raises StartError.
-
-    Any caller can bring a command. So if the peer port is open but clients must log in, the caller
-    proves that it can read the root password, as the pods of the release can.
-    """
-    if not (request.is_command and peers.is_open and settings.auth_setup_dir):
-        return peers
-    root = next(user for user in read_users(settings.auth_setup_dir) if user.name == ROOT)
-    proof = hmac.new(root.password.encode(), request.text.encode(), hashlib.sha256)
-    return PeerAuthenticator((proof.hexdigest(),))
 
 
 @contextmanager

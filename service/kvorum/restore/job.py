@@ -22,7 +22,8 @@ from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.types import Introduction
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
-from kvorum.restore.calls import WARNINGS_HEADER, call_agent
+from kvorum.restore.agent_protocol import WARNINGS_HEADER
+from kvorum.restore.calls import call_agent
 from kvorum.restore.coordinator import Coordinator
 from kvorum.restore.declarations import describe_declarations
 from kvorum.restore.lineage import Replacement, RestoreHistory, first_history, parse_history
