@@ -6,8 +6,6 @@ its own, so it must not import other kvorum modules.
 
 import os
 import re
-import subprocess
-from importlib.metadata import distributions
 from pathlib import Path
 from typing import Final
 
@@ -23,6 +21,8 @@ def full_version() -> str:
         return VERSION
     if _is_checkout():
         return VERSION + _suffix(_head())
+    from importlib.metadata import distributions  # noqa: PLC0415 # slow, and releases need none
+
     for name in ("kvorum", "kvorum-client"):
         for installed in distributions(name=name):
             return VERSION + "".join(installed.version.partition("+")[1:])
@@ -45,6 +45,8 @@ def _is_checkout() -> bool:
 
 def _head() -> str:
     """Return the checkout's commit, or "" if Git is missing or cannot read the repository."""
+    import subprocess  # noqa: PLC0415 # slow, and only a checkout needs it
+
     command = ("git", "-C", str(_SOURCE), "rev-parse", "HEAD")
     try:
         return subprocess.run(command, capture_output=True, text=True, check=False).stdout  # noqa: S603 # fixed arguments

@@ -60,6 +60,8 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
 
         install_early_sighup_handler()
     try:
+        if list(words) in (["--version"], ["version"]):  # These need no parser.
+            return run_version(None, console)
         # A caller that passes arguments is a program of its own, whose collector is left alone.
         with _exempt_from_gc() if argv is None else nullcontext():
             from kvorum.cli.arguments import parse, run_with_warnings
@@ -98,7 +100,7 @@ def _exempt_from_gc() -> Iterator[None]:
             gc.enable()
 
 
-def run_version(_arguments: "Namespace", console: "Console") -> int:
+def run_version(_arguments: "Namespace | None", console: "Console") -> int:
     from kvorum.cli.stdio import Exit
     from kvorum.version import full_version
 

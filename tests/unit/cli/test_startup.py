@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from kvorum.cli.arguments import TOPICS, make_parser, parse
+from kvorum.version import full_version
 
 GET = """
 import gc, sys
@@ -18,6 +19,11 @@ code = main()
 slow = {"asyncio", "certifi", "ctypes", "fractions", "getpass", "httpx", "ssl", "subprocess"}
 slow |= {"kvorum.cli.parsers.node", "kvorum.cli.progress", "kvorum.util.env_files"}
 print(code, *sorted(slow & sys.modules.keys()))
+"""
+VERSION = """
+import sys
+from kvorum.cli.main import main
+print(main(), "argparse" in sys.modules)
 """
 
 
@@ -38,3 +44,11 @@ def test_get_loads_only_what_it_needs_and_runs_with_the_garbage_collector() -> N
         [sys.executable, "-c", GET, "get", "a"], check=True, capture_output=True, text=True
     )
     assert done.stdout == "True True\n0\n"
+
+
+@pytest.mark.parametrize("word", ["--version", "version"])
+def test_the_version_is_shown_without_the_parser(word: str) -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", VERSION, word], check=True, capture_output=True, text=True
+    )
+    assert done.stdout == f"kvorum {full_version()}\n0 False\n"
