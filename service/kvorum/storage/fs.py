@@ -301,6 +301,9 @@ class File(Protocol):
     def allocate(self, size_bytes: int) -> None:
         """Extend the file with zeros to at least this size, and reserve the disk space."""
 
+    def truncate(self, size_bytes: int) -> None:
+        """Shorten the file to this size. That is durable only after ``sync``."""
+
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
         """Write the buffers contiguously at ``offset`` and wait until they are durable.
 
@@ -416,6 +419,10 @@ class OsFile:
                 os.posix_fallocate(self._descriptor, 0, size_bytes)
             else:  # macOS, where nodes run only in tests
                 os.ftruncate(self._descriptor, max(size_bytes, os.fstat(self._descriptor).st_size))
+
+    def truncate(self, size_bytes: int) -> None:
+        with _naming(self._path):
+            os.ftruncate(self._descriptor, size_bytes)
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
         try:
@@ -842,6 +849,9 @@ class DryRunFile:
         pass
 
     def allocate(self, size_bytes: int) -> None:
+        pass
+
+    def truncate(self, size_bytes: int) -> None:
         pass
 
     def sync(self) -> None:

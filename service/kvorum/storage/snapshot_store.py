@@ -4,14 +4,17 @@
 ``SnapshotStore`` port on top of it. It runs every operation as a job on one worker, so operations
 never overlap and the event loop never waits for the disk. A failure affects only that snapshot, not
 the log.
+
+A backup is a snapshot file without a name. After its last download, it is freed in steps: on a file
+system that is mounted with ``discard``, the log's next sync waits for all that was freed at once.
 """
 
 import asyncio
 import errno
 from asyncio import Future
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
@@ -23,6 +26,7 @@ from kvorum.raft.types import EntryId
 from kvorum.storage.cgroup import available_bytes
 from kvorum.storage.fs import (
     TEMPORARY_SUFFIX,
+    File,
     FileSystem,
     Reader,
     SequentialFile,
@@ -192,6 +196,8 @@ def _named(name: str) -> tuple[EntryId, int] | None:
 
 AHEAD_BYTES = 1 << 20
 """Bytes read per worker job. A job per block would make the two threads wait for each other."""
+FREE_STEP_BYTES = 8 << 20
+"""The bytes of a backup's file that one worker job frees."""
 
 OnInstall = Callable[[EntryId], None]
 """Runs on the worker with a received snapshot's last entry, before a restart can find that file."""
@@ -296,7 +302,20 @@ class Snapshots:
         return self._worker.submit(partial(self._readers.read, snapshot, offset, size_bytes))
 
     def release_snapshot(self, snapshot: Snapshot) -> None:
-        _ = self._worker.submit(partial(self._readers.leave, snapshot))
+        self._submit_and_free(partial(self._readers.leave, snapshot))
+
+    def _submit_and_free(self, job: Callable[[], bool]) -> None:
+        """Run a job that returns whether backups are left to free, and then free those.
+
+        Each step is a job of its own, so other jobs wait for at most one. A step frees more than
+        a job writes, so the next snapshot or backup needs no additional space.
+        """
+
+        def on_done(done: "Future[bool]") -> None:
+            if not done.cancelled() and done.result():
+                self._submit_and_free(self._readers.free_step)
+
+        self._worker.submit(job).add_done_callback(on_done)
 
     def received(self, snapshot: Snapshot) -> "Future[int]":
         return self._worker.submit(partial(self._inbound.size_bytes, snapshot))
@@ -437,12 +456,20 @@ class _Sink:
         """Finish the file, and unlink it before it is read, so that a crash leaves nothing."""
         files, path = self._files, self._path
         snapshot = self._open().finish()
-        try:
-            verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
-            self._readers.add_open(snapshot, files.fs.open_to_read(path))
-        finally:
-            files.fs.remove(path)
-            self._close()
+        with ExitStack() as on_failure:
+            try:
+                verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
+                reader = on_failure.enter_context(closing(files.fs.open_to_read(path)))
+                space = None
+                if snapshot.size_bytes > FREE_STEP_BYTES:
+                    file = on_failure.enter_context(closing(files.fs.open(path)))
+                    space = _BackupSpace(file, snapshot.size_bytes)
+            finally:
+                # A file that keeps its name must never be truncated: a snapshot may reuse it.
+                files.fs.remove(path)
+                self._close()
+            on_failure.pop_all()
+        self._readers.add_open(snapshot, reader, space)
         return snapshot
 
     def _abort(self) -> None:
@@ -479,6 +506,26 @@ class _MemorySink:
         return snapshot
 
 
+class _BackupSpace:
+    """The disk space of an unlinked backup, which is held by a writable file."""
+
+    def __init__(self, file: File, size_bytes: int) -> None:
+        self._file = file
+        self._size_bytes = size_bytes
+
+    def free_step(self) -> bool:
+        """Free the end of the file. Return False if only ``close`` is left to do."""
+        self._size_bytes -= FREE_STEP_BYTES
+        with suppress(OSError):  # Closing frees the rest, and nothing needs the content.
+            self._file.truncate(self._size_bytes)
+            self._file.sync()  # A journal would otherwise discard many steps in one commit.
+            return self._size_bytes > FREE_STEP_BYTES
+        return False
+
+    def close(self) -> None:
+        self._file.close()
+
+
 class _Readers:
     """Reference-counted open files of snapshots that are being sent. Used only on the worker."""
 
@@ -487,18 +534,24 @@ class _Readers:
         self._open: dict[str, Reader] = {}
         self._in_memory: dict[str, MemoryFile] = {}
         self._count: Counter[str] = Counter()  # readers per snapshot
+        self._in_use: dict[str, _BackupSpace] = {}  # of the large backups in ``_open``
+        self._unused: deque[_BackupSpace] = deque()
 
     def join(self, snapshot: Snapshot) -> None:
         self.open(snapshot)
         self._count[snapshot_name(snapshot)] += 1
 
-    def add_open(self, snapshot: Snapshot, reader: Reader) -> None:
-        """Take ownership of a snapshot's open ``reader``, and increment its reference count."""
+    def add_open(self, snapshot: Snapshot, reader: Reader, space: _BackupSpace | None) -> None:
+        """Take ownership of a backup's open file, and increment its reference count."""
         name = snapshot_name(snapshot)
         if name in self._open:
             reader.close()  # The file that is already open has the same content.
+            if space is not None:
+                self._unused.append(space)
         else:
             self._open[name] = reader
+            if space is not None:
+                self._in_use[name] = space
         self._count[name] += 1
 
     def add_in_memory(self, snapshot: Snapshot, file: MemoryFile) -> None:
@@ -507,11 +560,19 @@ class _Readers:
         self._in_memory.setdefault(name, file)
         self._count[name] += 1
 
-    def leave(self, snapshot: Snapshot) -> None:
+    def leave(self, snapshot: Snapshot) -> bool:
+        """Decrement a snapshot's reference count. Return whether ``free_step`` has work to do."""
         name = snapshot_name(snapshot)
         self._count[name] -= 1
         if self._count[name] <= 0:
             self.close(snapshot)
+        return bool(self._unused)
+
+    def free_step(self) -> bool:
+        """Free a part of a backup that is no longer read. Return whether more is left."""
+        if self._unused and not self._unused[0].free_step():
+            self._unused.popleft().close()
+        return bool(self._unused)
 
     def open(self, snapshot: Snapshot) -> Reader:
         name = snapshot_name(snapshot)
@@ -530,17 +591,29 @@ class _Readers:
         reader = self._open.pop(snapshot_name(snapshot), None)
         if reader is not None:
             reader.close()
+        space = self._in_use.pop(snapshot_name(snapshot), None)
+        if space is not None:
+            self._unused.append(space)
 
     def close_removed(self) -> None:
         """Close deleted snapshot files to free their disk space. Further reads of them fail."""
+        self._give_up_steps()
         self._files.restore_directory()
         names = self._files.fs.names(self._files.directory)
         for name in [name for name in self._open if name + SUFFIX not in names]:
             self._open.pop(name).close()
 
     def close_all(self) -> None:
+        self._give_up_steps()
         while self._open:
             self._open.popitem()[1].close()
+
+    def _give_up_steps(self) -> None:
+        """Free the unused backups at once, and each other one as soon as its reader is closed."""
+        for space in (*self._in_use.values(), *self._unused):
+            space.close()
+        self._in_use.clear()
+        self._unused.clear()
 
 
 class _Inbound:

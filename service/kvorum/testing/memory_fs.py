@@ -23,9 +23,9 @@ from kvorum.storage.segment import SECTOR_BYTES
 Fault = Callable[[str, Path], None]
 """A hook ``f(operation, path)`` that runs before each operation and may raise to fail it.
 
-The operations are allocate, write, read, sync, create, open, lock, rename, remove, mkdir, rmdir and
-sync_directory. A durable write calls the hook twice, with "write" and "sync". "read" applies only
-to reads through a ``Reader``, not to whole-file reads.
+The operations are allocate, truncate, write, read, sync, create, open, lock, rename, remove, mkdir,
+rmdir and sync_directory. A durable write calls the hook twice, with "write" and "sync". "read"
+applies only to reads through a ``Reader``, not to whole-file reads.
 """
 
 DISK_BYTES = 1 << 40
@@ -74,11 +74,13 @@ class _Content:
     def grow(self, size_bytes: int) -> None:
         self.data.extend(bytes(max(0, size_bytes - len(self.data))))
 
-    def truncate(self) -> None:
-        self.data.clear()
-        self._written.clear()
-        self.unreadable.clear()
-        self._dirty = set(_sectors(0, len(self.durable)))
+    def truncate(self, size_bytes: int = 0) -> None:
+        del self.data[size_bytes:]
+        remaining = _sectors(0, size_bytes)
+        self._written.intersection_update(remaining)
+        self.unreadable.intersection_update(remaining)
+        self._dirty.intersection_update(remaining)
+        self._dirty.update(_sectors(size_bytes, len(self.durable)))
 
     def write_back(self, offset: int, end: int) -> None:
         """Make the range from ``offset`` to ``end`` durable, extending the file if necessary."""
@@ -152,6 +154,10 @@ class MemoryFile:
     def allocate(self, size_bytes: int) -> None:
         self._fs.fault("allocate", self._content.path)
         self._content.grow(size_bytes)
+
+    def truncate(self, size_bytes: int) -> None:
+        self._fs.fault("truncate", self._content.path)
+        self._content.truncate(size_bytes)
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
         self._fs.fault("write", self._content.path)

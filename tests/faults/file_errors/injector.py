@@ -24,7 +24,7 @@ _CALLS = {
     os: (
         *("access", "listdir", "lstat", "mkdir", "open", "rename", "replace", "rmdir", "scandir"),
         *("stat", "statvfs", "unlink", "close", "fdatasync", "fstat", "fsync", "posix_fadvise"),
-        *("posix_fallocate", "pread", "preadv", "pwritev"),
+        *("ftruncate", "posix_fallocate", "pread", "preadv", "pwritev"),
     ),
     fcntl: ("fcntl", "flock"),
     io: ("open",),
