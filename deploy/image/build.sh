@@ -15,6 +15,9 @@ if git rev-parse --git-dir >/dev/null 2>&1; then
   epoch=${epoch:-$(git log -1 --format=%ct)}
 fi
 epoch=${epoch:-0}
+# Podman 5.6 and Buildah 1.41 reject --timestamp together with SOURCE_DATE_EPOCH, whether that is a
+# variable or a build argument. Older versions have only --timestamp, so each engine gets just one.
+unset SOURCE_DATE_EPOCH
 
 engine=${ENGINE:-}
 for candidate in docker podman buildah; do
@@ -24,13 +27,18 @@ done
 options=(
   --file Dockerfile
   --tag "$image"
-  --build-arg "SOURCE_DATE_EPOCH=$epoch"
   --build-arg "VERSION=$version"
   --build-arg "REVISION=$revision"
   --build-arg "SOURCE=${SOURCE:-}"
 )
 case ${engine##*/} in
-  docker) command=(docker build) ;;
+  docker)
+    # The Dockerfile needs BuildKit. Its default attestation records the time of the build, so with
+    # the containerd image store, even a cached build would get a new ID. Unlike --provenance=false,
+    # the variable is harmless in versions without attestations.
+    export DOCKER_BUILDKIT=1 BUILDX_NO_DEFAULT_ATTESTATIONS=1
+    command=(docker build --build-arg "SOURCE_DATE_EPOCH=$epoch")
+    ;;
   # Use Docker's format, because OCI has no health check. Give all files the same timestamp.
   podman) command=(podman build --format docker --timestamp "$epoch") ;;
   buildah) command=(buildah build --layers --format docker --timestamp "$epoch") ;;

@@ -26,8 +26,13 @@ def path(tmp_path: Path) -> Path:
 
 def engine(path: Path, name: str, code: int = 0) -> None:
     program = path / name
-    program.write_text(f'#!/bin/sh\necho "{name}" "$@"\nexit {code}\n')
+    program.write_text(f'#!/bin/sh\necho "{name}" "$@"\nenv >"$PATH/environ"\nexit {code}\n')
     program.chmod(0o755)
+
+
+def engine_environment(path: Path) -> dict[str, str]:
+    """Return the variables that the engine was started with."""
+    return dict(line.split("=", 1) for line in (path / "environ").read_text().splitlines())
 
 
 def build(path: Path, *arguments: str, **environ: str) -> subprocess.CompletedProcess[str]:
@@ -40,7 +45,7 @@ def build(path: Path, *arguments: str, **environ: str) -> subprocess.CompletedPr
 @pytest.mark.parametrize(
     ("name", "starts"),
     [
-        ("docker", "docker build --file"),
+        ("docker", "docker build --build-arg SOURCE_DATE_EPOCH=1 --file"),
         ("podman", "podman build --format docker --timestamp 1 --file"),
         ("buildah", "buildah build --layers --format docker --timestamp 1 --file"),
     ],
@@ -51,13 +56,30 @@ def test_every_engine_gets_the_same_build(path: Path, name: str, starts: str) ->
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith(starts)
     assert done.stdout.endswith("--no-cache .\n")
-    for part in (
-        " --tag here:1 ",
-        " SOURCE_DATE_EPOCH=1 ",
-        f" VERSION={VERSION} ",
-        " REVISION=unknown ",
-    ):
+    for part in (" --tag here:1 ", f" VERSION={VERSION} ", " REVISION=unknown "):
         assert part in done.stdout
+
+
+@pytest.mark.parametrize("name", ["podman", "buildah"])
+@pytest.mark.parametrize("environ", [{}, {"SOURCE_DATE_EPOCH": ""}, {"SOURCE_DATE_EPOCH": "0"}])
+def test_timestamp_is_never_combined_with_source_date_epoch(
+    path: Path, name: str, environ: dict[str, str]
+) -> None:
+    """Podman 5.6 and Buildah 1.41 reject that, for both the variable and the build argument."""
+    engine(path, name)
+    done = build(path, **environ)
+    assert " --timestamp 0 " in done.stdout
+    assert "SOURCE_DATE_EPOCH" not in done.stdout
+    assert "SOURCE_DATE_EPOCH" not in engine_environment(path)
+
+
+def test_docker_uses_buildkit_without_an_attestation(path: Path) -> None:
+    """An attestation would change the image's ID in each build, and restart the pods on kind."""
+    engine(path, "docker")
+    build(path)
+    environment = engine_environment(path)
+    assert environment["DOCKER_BUILDKIT"] == "1"
+    assert environment["BUILDX_NO_DEFAULT_ATTESTATIONS"] == "1"
 
 
 def test_docker_is_preferred_unless_engine_is_set(path: Path) -> None:

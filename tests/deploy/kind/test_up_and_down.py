@@ -25,7 +25,10 @@ EXPECTED_CALLS = (
     r"docker info",
     r"kind get clusters",
     rf"kind create cluster --name kvorum --config {KIND}/cluster\.yaml --wait 5m",
-    r"docker build --file Dockerfile --tag localhost/kvorum:kind .*",
+    (
+        r"docker build --build-arg SOURCE_DATE_EPOCH=0 --file Dockerfile "
+        r"--tag localhost/kvorum:kind .*"
+    ),
     r"docker image inspect --format \{\{\.Id\}\} localhost/kvorum:kind",
     rf"docker tag localhost/kvorum:kind localhost/kvorum:{TAG}",
     rf"docker save --output \S+ localhost/kvorum:{TAG}",
