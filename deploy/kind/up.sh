@@ -26,6 +26,14 @@ trap on_exit EXIT
 kubectl_here() { kubectl --context "kind-$cluster" "$@"; }
 helm_here() { helm --kube-context "kind-$cluster" --namespace kvorum "$@"; }
 
+# Run a command that waits for pods. If it fails, show the pods: its own error rarely has the cause.
+awaiting_pods() {
+  local code=0
+  "$@" || code=$?
+  [ "$code" -eq 0 ] || "$here/show-unready-pods.sh" >&2 || echo "  The pods could not be listed." >&2
+  return "$code"
+}
+
 check_programs() {
   local missing=0
   need() {
@@ -109,7 +117,7 @@ load_image() {
 }
 
 install_chart() {
-  helm_here upgrade --install kvorum "$chart" --values "$here/values.yaml" \
+  awaiting_pods helm_here upgrade --install kvorum "$chart" --values "$here/values.yaml" \
     --set-string "image.tag=$tag" --wait --timeout "$wait"
 }
 
@@ -136,7 +144,8 @@ install_monitoring() {
 
 wait_for_monitoring() {
   for name in prometheus grafana; do
-    kubectl_here --namespace monitoring rollout status "deployment/$name" --timeout "$wait"
+    awaiting_pods kubectl_here --namespace monitoring rollout status "deployment/$name" \
+      --timeout "$wait"
   done
 }
 
@@ -160,7 +169,7 @@ step "7/8 installing Prometheus and Grafana (at most $wait each)"
 install_monitoring
 wait_for_monitoring
 step "8/8 testing put, get, compare-and-set, watch, delete through the Service (helm test)"
-helm_here test kvorum --logs --timeout "$wait"
+awaiting_pods helm_here test kvorum --logs --timeout "$wait"
 
 cat <<END
 

@@ -12,7 +12,7 @@ KIND = ROOT / "deploy" / "kind"
 IMAGE_ID = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 # The real programs that the scripts need. All others are hidden, including Git, which is only
 # useful in a clone.
-REAL = ("bash", "basename", "cat", "cksum", "dirname", "env", "grep", "mktemp", "rm", "sed")
+REAL = ("bash", "basename", "cat", "cksum", "dirname", "env", "grep", "mktemp", "rm", "sed", "tail")
 SCRIPT = f"""#!/usr/bin/env bash
 call="$(basename "$0") $*"
 echo "$call" >>"$CALLS"
@@ -25,6 +25,12 @@ case $call in
   *" image inspect "*) echo "sha256:{IMAGE_ID}" ;;
   *" apply "*"--filename -") cat >>"$APPLIED"; echo "---" >>"$APPLIED" ;;
   *" create configmap "*) echo "configmap: $call" ;;
+  *" get pods "*) echo "${{PODS:-}}" ;;
+  *" get pod "*) echo "status of ${{call##* }}" ;;
+  *" get events "*)
+    [[ $call =~ type=Warning,([^ ]+) ]] && echo "${{EVENTS:-warning for ${{BASH_REMATCH[1]}}}}" ;;
+  *" logs "*" --previous") echo "${{PREVIOUS_LOG:-}}" ;;
+  *" logs "*) echo "${{LOG:-}}" ;;
 esac
 [[ $call != "kind "* ]] || echo "$KIND_EXPERIMENTAL_PROVIDER" >"$CALLS.provider"
 """

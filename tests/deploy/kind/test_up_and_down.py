@@ -20,6 +20,7 @@ APPLY = "kubectl --context kind-kvorum apply --server-side --force-conflicts --f
 CONFIGMAP = "kubectl --context kind-kvorum --namespace monitoring create configmap"
 HELM = "helm --kube-context kind-kvorum --namespace kvorum"
 STATUS = "kubectl --context kind-kvorum --namespace monitoring rollout status"
+REPORT = "kubectl --context kind-kvorum --request-timeout 20s get "
 # A regular expression for each call, in order.
 EXPECTED_CALLS = (
     r"docker info",
@@ -74,7 +75,7 @@ def machine(tmp_path: Path) -> StandIns:
     return StandIns(tmp_path, *PROGRAMS)
 
 
-@pytest.mark.parametrize("script", ["up.sh", "down.sh"])
+@pytest.mark.parametrize("script", ["up.sh", "down.sh", "show-unready-pods.sh"])
 def test_shellcheck_finds_nothing(script: str) -> None:
     done = subprocess.run(
         ["shellcheck", KIND / script], capture_output=True, text=True, check=False
@@ -171,7 +172,8 @@ def test_a_failed_step_aborts_and_is_named(
     assert f"kind: FAILED: {step} " in done.stderr
     assert "stand-in: refused" in done.stderr
     assert "To connect" not in done.stdout
-    assert re.search(refused, sorted_pairs(machine.calls)[-1]) or step == "7/8"
+    calls = [call for call in sorted_pairs(machine.calls) if not call.startswith(REPORT)]
+    assert re.search(refused, calls[-1]) or step == "7/8"
     assert re.findall(r"kind: (\d/8) ", done.stderr)[-1] == step, "a later step ran"
     assert not list(tmp_path.glob("tmp.*")), "the archive of the image stayed behind"
 
