@@ -35,8 +35,10 @@ class Invocation(NamedTuple):
         if "\0" in name:
             return None
         options = ["--to", str(revision)] if fits else ["--to", str(revision), "--batched"]
-        words = [*option("--prefix", name), *options] if is_prefix else positional(name, options)
-        return self.command("rollback", *words)
+        if not is_prefix:
+            return self.command("rollback", *positional(name, options))
+        selection = option("--prefix", name) if name else ["--all"]
+        return self.command("rollback", *selection, *options)
 
     def repeated(self, *added: str) -> str:
         """Quote the running command, with further options."""

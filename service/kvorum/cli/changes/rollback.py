@@ -60,7 +60,9 @@ class _RollbackRun(MultiWrite):
 @with_client
 def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> None:
     console = console.outliving_reader()
-    scope = scope_of(arguments)
+    if arguments.all and (arguments.key, arguments.prefix) != (None, None):
+        raise InvalidOption("give only one of KEY, --prefix PREFIX and --all")
+    scope = Scope("", is_prefix=True) if arguments.all else scope_of(arguments)
     as_json = arguments.output == "json"
     invocation = Invocation.of(arguments)
     run = _RollbackRun(invocation, console, as_json=as_json, is_batched=arguments.batched)

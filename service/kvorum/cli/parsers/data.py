@@ -228,6 +228,7 @@ def _add_rollback(commands: Commands) -> None:
     rollback = commands.client("rollback", summary, ROLLBACK, ".changes.rollback:run_rollback")
     rollback.add("[KEY]", type=non_empty)
     rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
+    rollback.flag("--all", "select all keys")
     summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
     rollback.add("--to POINT", summary, type=_point)
     rollback.flag("--dry-run", "only show the changes")

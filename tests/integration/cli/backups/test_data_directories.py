@@ -1,5 +1,6 @@
 """The data directories of real nodes as backups, and the keys that differ from a cluster's."""
 
+import os
 import shlex
 import shutil
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ from threading import Event
 
 import pytest
 
+from kvorum.bulk.readers import INCOMPLETE
 from kvorum.client import Client
 from kvorum.errors import DataDirectoryError
 from kvorum.node.ports import OutdatedMark
@@ -167,6 +169,16 @@ def test_a_running_node_is_read_while_it_replaces_its_files(node: NodeProcess) -
 
 
 # --- Damage ----------------------------------------------------------------------------------
+
+
+def test_an_export_of_damaged_data_to_a_pipe_is_marked(data: Path, tmp_path: Path) -> None:
+    damage(data, "value 25")
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    with ThreadPoolExecutor() as pool:
+        read = pool.submit(pipe.read_text)
+        offline("export", str(pipe), "--from", str(data), code=1)
+    assert read.result().splitlines()[25:] == ["", INCOMPLETE]
 
 
 def test_damage_is_reported_and_the_keys_before_it_are_read(data: Path, node: NodeProcess) -> None:

@@ -147,6 +147,15 @@ class TestNearlyFullStore:
         undo(kvorum, ran.out)
         assert stored(kvorum, "cfg/") == old
 
+    def test_the_deletion_of_all_keys_is_undone(
+        self, kvorum: CommandLine, old: dict[str, object]
+    ) -> None:
+        printed = kvorum("del", "--all").err
+        assert "returns the whole store to" in printed
+        undo(kvorum, printed)
+        assert stored(kvorum, "cfg/") == old
+        kvorum("rollback", "--all", "--prefix", "cfg/", "--to", "1", code=Exit.USAGE)
+
     def test_with_enough_room_the_puts_come_first(
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:

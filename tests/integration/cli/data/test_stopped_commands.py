@@ -273,8 +273,8 @@ def is_possible(command: str, stop: str, stage: str) -> bool:
 ROWS = [", ".join(row) for row in product(COMMANDS, STOPS, STAGES) if is_possible(*row)]
 IN_CI = (
     "import, full store, between",
-    "import -, SIGTERM, between",
-    "import --replace, SIGKILL, between",
+    "import -, SIGKILL, between",
+    "import --replace, SIGTERM, between",
     "rollback --batched, SIGINT, after",
     "del KEYS, SIGTERM, before",
     "auth apply, closed pipe, before",

@@ -60,7 +60,7 @@ def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPa
     run = run_of(monkeypatch, answers(part(6), last=NOBODY))
     err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
     announcement, result = map(json.loads, err.splitlines())
-    assert announcement["undo"] == result["undo"] == "kvorum rollback --prefix '' --to 5 --batched"
+    assert announcement["undo"] == result["undo"] == "kvorum rollback --all --to 5 --batched"
     assert result["kind"] == "failed"
     assert (result["deleted"], result["firstRevision"], result["revision"]) == (10_000, 6, 6)
 
