@@ -75,7 +75,7 @@ def report_failure(error: ToolError, console: Console, *, as_json: bool, warning
         payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
         if warning:
             payload["warning"] = warning
-        console.warn(msgspec.json.encode(payload | error.fields).decode())
+        console.end_json_report(msgspec.json.encode(payload | error.fields).decode())
     else:
         console.warn(f"kvorum: {error}")
         if error.hint:

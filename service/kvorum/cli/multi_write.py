@@ -10,7 +10,7 @@ applied, and gives the commands that finish it and that undo it::
       To undo it: kvorum rollback --prefix app/ --to 7 --batched
 
 SIGKILL leaves no time for a report, so the undo of several transactions is also printed before the
-first one. With ``-o json``, each of these is one line, and the error is the last.
+first one. With ``-o json``, both are parts of one object.
 """
 
 import re
@@ -104,8 +104,8 @@ class MultiWrite:
     def _announce(self) -> None:
         undo = self.journal.undo
         if self.as_json:
-            warning = {"warning": "this takes several transactions"}
-            self.console.warn(json_line(warning | undo_fields(undo, self.invocation)))
+            notice = {"beforeWrites": undo_fields(undo, self.invocation)}
+            self.console.start_json_report(json_line(notice))
         else:
             lines = ["kvorum: this takes several transactions", *undo_lines(undo, self.invocation)]
             self.console.warn("\n  ".join(lines))

@@ -9,9 +9,10 @@ import sys
 from codecs import lookup_error, register_error
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from copy import copy
 from enum import IntEnum
 from io import RawIOBase, TextIOWrapper
-from typing import NamedTuple, TextIO
+from typing import Self, TextIO
 
 
 class Exit(IntEnum):
@@ -51,24 +52,64 @@ class Unprintable(Exception):
     """Standard output cannot be written, for example because the disk is full."""
 
 
-class Console(NamedTuple):
+class _ErrorStream:
+    """Standard error, on which a JSON object can be started now and completed later."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self._is_object_open = False
+
+    def write_line(self, text: str) -> None:
+        self.close_object()
+        self._write(f"{text}\n")
+
+    def open_object(self, json_object: str) -> None:
+        self.close_object()
+        self._write(json_object.removesuffix("}"))
+        self._is_object_open = True
+
+    def complete_object(self, json_object: str) -> None:
+        """Write the fields of an object, as part of the open one if there is one."""
+        start = "," if self._is_object_open else "{"
+        self._is_object_open = False
+        self._write(f"{start}{json_object.removeprefix('{')}\n")
+
+    def close_object(self) -> None:
+        if self._is_object_open:
+            self._is_object_open = False
+            self._write("}\n")
+
+    def _write(self, text: str) -> None:
+        """Ignore write errors, because there is nowhere to report them."""
+        try:
+            self._stream.write(text)
+            self._stream.flush()
+        except OSError:
+            _discard(self._stream)
+
+
+class Console:
     """The standard streams. Results go to ``stdout``, prompts and errors to ``stderr``.
 
     Methods that write to ``stdout`` raise BrokenPipeError if the reader has exited, which ends a
     listing with exit code 0, and :class:`Unprintable` for other write errors.
     """
 
-    stdin: TextIO
-    stdout: TextIO
-    stderr: TextIO
-    outlives_reader: bool = False
+    def __init__(self, stdin: TextIO, stdout: TextIO, stderr: TextIO) -> None:
+        self.stdin = stdin
+        self.stdout = stdout
+        self.stderr = stderr
+        self._errors = _ErrorStream(stderr)
+        self.outlives_reader = False
 
-    def outliving_reader(self) -> "Console":
+    def outliving_reader(self) -> Self:
         """Return a console that discards its output once the reader has exited.
 
         A command needs it if work or an exit code other than 0 can follow its output.
         """
-        return self._replace(outlives_reader=True)
+        console = copy(self)
+        console.outlives_reader = True
+        return console
 
     @contextmanager
     def _printing(self) -> Iterator[None]:
@@ -125,11 +166,23 @@ class Console(NamedTuple):
             self.warn(f"kvorum: cannot write to standard output: {error}; continuing")
 
     def warn(self, text: str) -> None:
-        """Print to stderr. Write errors are ignored, because there is nowhere to report them."""
-        try:
-            print(text, file=self.stderr, flush=True)
-        except OSError:
-            _discard(self.stderr)
+        """Print a line to stderr. Write errors are ignored."""
+        self._errors.write_line(text)
+
+    def start_json_report(self, json_object: str) -> None:
+        """Print fields to stderr now, in the JSON object that will also hold any error.
+
+        Programs parse stderr as one JSON value, so an error cannot follow as a second one. The
+        object lacks its closing brace until :meth:`end_json_report` or :meth:`settle`.
+        """
+        if self.stderr.isatty():  # A progress bar would overwrite an incomplete line.
+            self.warn(json_object)
+        else:
+            self._errors.open_object(json_object)
+
+    def end_json_report(self, json_object: str) -> None:
+        """Print an error's JSON object to stderr, as part of the report if one was started."""
+        self._errors.complete_object(json_object)
 
     def ask(self, question: str) -> str:
         """Prompt on stderr and return the reply, or "" at the end of input."""
@@ -142,6 +195,7 @@ class Console(NamedTuple):
 
     def settle(self) -> None:
         """Flush both streams, so that the interpreter does not report a write error at exit."""
+        self._errors.close_object()
         for stream in (self.stdout, self.stderr):
             try:
                 stream.flush()

@@ -65,9 +65,9 @@ class CommandLine:
         streams = [io.TextIOWrapper(io.BytesIO(raw), "utf-8") for raw in (stdin, b"", b"")]
         streams[0] = streams[0] if typed is None else Terminal(typed)
         arguments = parse(words, self.environ)
-        ended = load(arguments.run)(arguments, Console(*streams))
-        for stream in streams[1:]:
-            stream.flush()
+        console = Console(*streams)
+        ended = load(arguments.run)(arguments, console)
+        console.settle()
         raw, err = (_written(stream) for stream in streams[1:])
         assert code is None or ended == code, f"{words} ended with {ended}: {raw!r} {err!r}"
         return Ran(ended, raw, err.decode())

@@ -159,9 +159,7 @@ class _KeysDeletion(MultiWrite):
         """Return the exit code."""
         journal = self.journal
         journal.begin(_undo_of(self._keys, current_revision(client, self._keys[0])))
-        # In JSON, the error for a missing key is alone on stderr, and each result has a revision.
-        if not self.as_json:
-            journal.announce()
+        journal.announce()
         code: int = Exit.DONE
         unprintable: Unprintable | None = None
         for position, key in enumerate(self._keys):

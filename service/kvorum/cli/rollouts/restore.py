@@ -156,7 +156,7 @@ def _rewording(console: Console, request: RestoreRequest) -> Console:
         def warn(self, text: str) -> None:
             super().warn(_reworded(text, request))
 
-    return Rewording(*console)
+    return Rewording(console.stdin, console.stdout, console.stderr)
 
 
 def _reworded(text: str, request: RestoreRequest) -> str:

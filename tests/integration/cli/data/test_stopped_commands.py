@@ -333,8 +333,11 @@ def stopped(
 def printed_command(stderr: str, purpose: str, *, as_json: bool) -> str | None:
     """Return the last command that was printed to "finish" or to "undo" the change."""
     if as_json:
+        if stderr and not stderr.endswith("\n"):  # SIGKILL leaves the object open.
+            stderr += "}"
         lines = [json.loads(line) for line in stderr.splitlines() if line.startswith("{")]
-        commands = [line[purpose] for line in lines if line.get(purpose)]
+        reports = [report for line in lines for report in (line.get("beforeWrites", {}), line)]
+        commands = [report[purpose] for report in reports if report.get(purpose)]
     else:
         commands = re.findall(rf"To {purpose} it[^:]*: (kvorum .*)", stderr)
     return commands[-1] if commands else None
@@ -384,12 +387,10 @@ def test_a_stopped_command_can_be_undone_and_finished(
     if left != before:
         assert not re.search("othing was (applied|changed)", stderr), stderr
     if as_json and code > 0:
-        assert json.loads(stderr.splitlines()[-1])["exitCode"] == code
+        assert json.loads(stderr)["exitCode"] == code
 
     kvorum = CommandLine(ours.node.url)
-    # With -o json, `del KEYS` prints each key's revision instead of an undo in advance.
-    is_announced = not (command == "del KEYS" and as_json)
-    if case.has_undo and left != before and (is_announced or code > 0):
+    if case.has_undo and left != before:
         undo = printed_command(stderr, "undo", as_json=as_json)
         assert undo, stderr
         revision = str(ours.client.txn(when=key("app/").exists).revision)

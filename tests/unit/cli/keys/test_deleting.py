@@ -59,7 +59,9 @@ def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int
 def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(part(6), last=NOBODY))
     err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
-    announcement, result = map(json.loads, err.splitlines())
+    result = json.loads(err)  # Programs parse all of it, or its only line.
+    assert err.count("\n") == 1
+    announcement = result["beforeWrites"]
     assert announcement["undo"] == result["undo"] == "kvorum rollback --all --to 5 --batched"
     assert result["kind"] == "failed"
     assert (result["deleted"], result["firstRevision"], result["revision"]) == (10_000, 6, 6)
