@@ -66,6 +66,16 @@ examples:
   kvorum help lease grant
 """
 
+COMPLETION = """\
+Print a shell completion script.
+
+examples:
+  source <(kvorum completion bash)                            # this shell
+  kvorum completion bash > ~/.local/share/bash-completion/completions/kvorum
+  kvorum completion zsh > ~/.zfunc/_kvorum                    # a directory in fpath
+  kvorum completion tcsh > ~/.kvorum.tcsh                     # and source it in ~/.tcshrc
+"""
+
 VERSION = """\
 Show the kvorum version. Same as `kvorum --version`.
 
@@ -97,15 +107,22 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
     from kvorum.cli.parsers import (  # noqa: PLC0415  # key commands skip these
+        auth,
+        backups,
+        changes,
         cluster,
-        data,
+        leases,
         node,
         retention,
+        rollouts,
     )
 
     parser, commands = _top_level_parser(kind)
-    for topic in (keys, data, retention, cluster, node):
+    for topic in (keys, leases, changes, retention, auth, cluster, rollouts, backups, node):
         topic.add_commands(commands)
+    summary = "print a shell completion script"
+    completion = commands.local("completion", summary, COMPLETION, ".arguments:run_completion")
+    completion.parser.add_argument("shell", choices=("bash", "zsh", "tcsh"))
     shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
     shown.add("COMMAND", dest="words", nargs="*")
     commands.local("version", "show the version", VERSION, RUN_VERSION)

@@ -12,7 +12,7 @@ from msgspec import Struct
 from kvorum.backup.files import files_of
 from kvorum.backup.source import open_target
 from kvorum.backup.timelines import timelines_of
-from kvorum.cli.parsers.node import backup_source
+from kvorum.cli.parsers.backups import backup_source
 from tests.support.cli.command_line import CommandLine
 from tests.support.wait import eventually
 

@@ -8,7 +8,7 @@ from kvorum.bulk.change_set import is_same
 from kvorum.bulk.lost_writes import select
 from kvorum.bulk.merging import RESTORE_GAP
 from kvorum.cli.changes.lost_writes import merge_notes
-from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.parsers.backups import BUMP
 from tests.support.mvcc.forks import ModelStore, merged, names
 
 KEYS = [f"{folder}{number}" for folder in "ab" for number in range(6)]

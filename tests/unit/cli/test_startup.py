@@ -17,7 +17,7 @@ del arguments.make_parser
 keys.run_get = lambda _arguments, _console: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
 code = main()
 slow = {"asyncio", "certifi", "ctypes", "fractions", "getpass", "httpx", "ssl", "subprocess"}
-slow |= {"kvorum.cli.parsers.node", "kvorum.cli.progress", "kvorum.util.env_files"}
+slow |= {"kvorum.cli.parsers.backups", "kvorum.cli.progress", "kvorum.util.env_files"}
 print(code, *sorted(slow & sys.modules.keys()))
 """
 VERSION = """

@@ -21,7 +21,7 @@ from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
 from kvorum.cli.credentials import password_file_of, use_admin_socket
 from kvorum.cli.output import json_block, json_line
-from kvorum.cli.parsers.node import FULL_EVERY_S, MAX_LAG_S
+from kvorum.cli.parsers.backups import FULL_EVERY_S, MAX_LAG_S
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors, with_client
 from kvorum.cli.signals import ENDING, Interrupted, graceful_termination, handling

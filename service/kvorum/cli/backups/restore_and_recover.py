@@ -14,7 +14,7 @@ from kvorum.backup.archive import Users
 from kvorum.cli.backups.point_in_time import Loaded, load
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, printable
-from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.parsers.backups import BUMP
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit

@@ -28,8 +28,8 @@ from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_note
 from kvorum.cli.keys.change_set import change_counts, shows_values
 from kvorum.cli.keys.keys import own_ranges
 from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.parsers.changes import Everything
 from kvorum.cli.parsers.common import load
-from kvorum.cli.parsers.data import Everything
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination

@@ -13,7 +13,7 @@ from kvorum.backup.files import time_text
 from kvorum.cli.backups.point_in_time import load
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.node_setup import node_settings
-from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.parsers.backups import BUMP
 from kvorum.cli.rollouts.before_and_after import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.cli.signals import ENDING, handling

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.parsers.cluster import AUTH
+from kvorum.cli.parsers.auth import AUTH
 from kvorum.client import Client, PermissionDenied
 from tests.support.cli.command_line import CommandLine, ended, line_of, pasted
 from tests.support.net.certificates import Authority

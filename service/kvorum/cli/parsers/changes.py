@@ -1,173 +1,22 @@
-"""Arguments and help of the commands for leases, locks, elections, history, import and export."""
+"""Arguments and help of the commands for history, rollback, import and export."""
 
 import time
 from argparse import ArgumentTypeError
 from typing import NamedTuple
 
-from kvorum.cli.parsers.common import (
-    Arguments,
-    Commands,
-    add_request_id,
-    non_empty,
-    number,
-)
-from kvorum.cli.parsers.keys import COUNT, REVISION, add_text_options, add_values
-from kvorum.cli.parsers.node import add_point_options, backup_source
+from kvorum.cli.parsers.backups import add_point_options, backup_source
+from kvorum.cli.parsers.common import Arguments, Commands, non_empty, number
+from kvorum.cli.parsers.keys import COUNT, REVISION, add_values
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
 
 
 def add_commands(commands: Commands) -> None:
-    _add_lease(commands)
-    _add_lock(commands)
-    _add_elect(commands)
     _add_history(commands)
     _add_rollback(commands)
     _add_import(commands)
     _add_export(commands)
-    summary = "print a shell completion script"
-    completion = commands.local("completion", summary, COMPLETION, ".arguments:run_completion")
-    completion.parser.add_argument("shell", choices=("bash", "zsh", "tcsh"))
-
-
-# --- Leases, locks and elections -------------------------------------------------------------
-
-LEASE = """\
-Manage leases. A lease expires after its time to live (TTL) unless it is renewed. Keys attached to
-it are deleted when it expires or is revoked.
-
-examples:
-  id=$(kvorum lease grant 30s -o raw)
-  kvorum put services/web/1 '"10.0.0.7:80"' --lease "$id"
-  kvorum lease keepalive "$id" --forever
-"""
-
-GRANT = """\
-Create a lease and print its ID.
-
-examples:
-  kvorum lease grant 30s
-  kvorum lease grant 5m --id worker-7
-  kvorum lease grant 30s -o raw             # print only the ID
-"""
-
-KEEPALIVE = """\
-Renew a lease, which restarts its TTL. With --forever, keep renewing it until Ctrl-C; it then
-expires after its TTL, or is revoked immediately with --revoke. -o json prints one line per renewal.
-
-examples:
-  kvorum lease keepalive worker-7
-  kvorum lease keepalive worker-7 --forever --revoke
-"""
-
-REVOKE = """\
-Revoke a lease and delete its keys.
-
-examples:
-  kvorum lease revoke worker-7
-"""
-
-LEASES = """\
-List leases with their remaining time.
-
-examples:
-  kvorum lease list
-  kvorum lease list -o json | jq -r .id
-"""
-
-SHOW = """\
-Show a lease and its keys.
-
-examples:
-  kvorum lease show worker-7
-"""
-
-LOCK = """\
-Run COMMAND while holding a lock, and exit with its exit code. Waiters get the lock in order of
-arrival. COMMAND inherits open file descriptors, and signals are forwarded to it. Without COMMAND,
-print the fencing token and hold the lock until Ctrl-C.
-
-COMMAND gets KVORUM_LOCK_TOKEN (the fencing token), KVORUM_LOCK_NAME and KVORUM_LOCK_LEASE in its
-environment. Pass the token to the protected resource, which should reject tokens lower than the
-highest it has seen: a suspended machine can lose the lock and still write before it notices.
-
-The lock is lost if no node is reachable for the TTL, or if an operator releases it. COMMAND then
-gets SIGTERM, followed by SIGKILL after 10 s, and the exit code is 1. With --lost=warn, it keeps
-running after a warning.
-
-If `kvorum` itself gets SIGKILL, COMMAND keeps running without the lock. On Linux, prevent this
-by prefixing COMMAND with `setpriv --pdeathsig KILL`.
-
-examples:
-  kvorum lock backup -- pg_dump -f dump.sql mydb
-  kvorum lock backup --no-wait -- ./backup.sh     # exit code 4 if the lock is held
-  kvorum lock backup --wait 5m --ttl 30s -- ./backup.sh
-  kvorum lock backup                              # hold it until Ctrl-C
-  kvorum lock backup --show                       # exit code 3 if the lock is free
-"""
-
-ELECT = """\
-Campaign in election NAME. Once elected, print the fencing token and stay leader until Ctrl-C.
-With --leader or --observe, show the leader instead of campaigning.
-
-examples:
-  kvorum elect scheduler '"10.0.0.7:8080"'
-  kvorum elect scheduler --leader                 # exit code 3 if there is no leader
-  kvorum elect scheduler --observe                # follow leader changes until Ctrl-C
-  kvorum elect scheduler --observe -o json
-"""
-
-
-def _add_lease(commands: Commands) -> None:
-    of = commands.group("lease", "manage leases, which delete their keys when they expire", LEASE)
-    grant = of.client("grant", "create a lease", GRANT, ".keys.leases:run_grant")
-    grant.duration("TTL", "time to live, such as 30s or 5m")
-    grant.add("--id ID", "lease ID (default: generated)", default="")
-    add_request_id(grant)
-    keepalive = of.client("keepalive", "renew a lease", KEEPALIVE, ".keys.leases:run_keepalive")
-    keepalive.add("ID")
-    keepalive.flag("--forever", "keep renewing until Ctrl-C")
-    keepalive.flag("--revoke", "with --forever: revoke the lease on exit")
-    revoke = of.client("revoke", "revoke a lease", REVOKE, ".keys.leases:run_revoke")
-    revoke.add("ID")
-    add_request_id(revoke)
-    of.client("list", "list leases", LEASES, ".keys.leases:run_list")
-    of.client("show", "show a lease and its keys", SHOW, ".keys.leases:run_show").add("ID")
-
-
-def _add_lock(commands: Commands) -> None:
-    summary = "run a command while holding a lock"
-    usage = "kvorum lock [options] NAME [-- COMMAND …]"
-    lock = commands.client(
-        "lock", summary, LOCK, ".keys.leases:run_lock", usage=usage, takes_command_line=True
-    )
-    lock.add("NAME")
-    _add_ttl(lock)
-    wait = lock.one_of()
-    wait.duration("--wait TIME", "how long to wait for the lock (default: no limit)")
-    wait.flag("--no-wait", "fail immediately if the lock is held")
-    wait.flag("--show", "print the current holder, and the holders of the semaphore NAME")
-    summary = "what to do with COMMAND when the lock is lost (default: kill)"
-    lock.add("--lost", summary, choices=("kill", "warn"), default="kill")
-
-
-def _add_elect(commands: Commands) -> None:
-    elect = commands.client(
-        "elect", "campaign in an election, or show its leader", ELECT, ".keys.leases:run_elect"
-    )
-    elect.add("NAME")
-    elect.add("[VALUE]", "value to publish as leader (default: host name and PID)")
-    add_text_options(elect)
-    _add_ttl(elect)
-    watch = elect.one_of()
-    watch.flag("--observe", "print the current leader and every change until Ctrl-C")
-    watch.flag("--leader", "print the current leader")
-
-
-def _add_ttl(parser: Arguments) -> None:
-    summary = "lease TTL: how long others wait if this process dies (default: 10s)"
-    parser.duration("--ttl TIME", summary, default=10.0)
 
 
 # --- History and rollback --------------------------------------------------------------------
@@ -261,7 +110,7 @@ def _past_ms(text: str, complaint: str) -> int:
     return point_ms
 
 
-# --- Import, export and shell completion -----------------------------------------------------
+# --- Import and export -----------------------------------------------------------------------
 
 EXPORT_FORMATS = ("json", "jsonl", "env")
 IMPORT_FORMATS = (*EXPORT_FORMATS, "yaml", "toml")
@@ -356,16 +205,6 @@ examples:
   kvorum export acct.jsonl --prefix acct/ --from /var/backups/kvorum --until '15m ago'
   kvorum export lost.jsonl --from /var/lib/kvorum/before-restore-1 --changes
   kvorum export --to-etcd localhost:2379            # copy, then mirror changes
-"""
-
-COMPLETION = """\
-Print a shell completion script.
-
-examples:
-  source <(kvorum completion bash)                            # this shell
-  kvorum completion bash > ~/.local/share/bash-completion/completions/kvorum
-  kvorum completion zsh > ~/.zfunc/_kvorum                    # a directory in fpath
-  kvorum completion tcsh > ~/.kvorum.tcsh                     # and source it in ~/.tcshrc
 """
 
 

@@ -1,0 +1,333 @@
+"""Arguments and help of the commands for snapshots, scheduled backups and recovery."""
+
+import re
+from argparse import ArgumentTypeError
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from kvorum.backup.location import PREFIX, S3Location, is_s3, parse_location
+from kvorum.cli.parsers.common import (
+    Arguments,
+    Commands,
+    Switch,
+    add_output,
+    named_path,
+    number,
+)
+from kvorum.cli.parsers.times import time_ms
+
+if TYPE_CHECKING:
+    from kvorum.restore.load import RestoreId
+
+
+def add_commands(commands: Commands) -> None:
+    _add_snapshot_commands(commands)
+    _add_backup(commands)
+    _add_recover(commands)
+
+
+# --- Snapshots -------------------------------------------------------------------------------
+
+SNAPSHOT = """\
+Back up a running cluster to a file, and restore a new cluster from that file.
+See docs/how-to/restore.md for the full procedure.
+
+examples:
+  kvorum snapshot save kvorum.snapshot
+  kvorum snapshot status kvorum.snapshot
+  kvorum snapshot restore kvorum.snapshot --env-file 1.env
+"""
+
+SAVE = """\
+Download a backup of all keys and leases at one revision. FILE appears only after the backup has
+been synced to disk and verified. If FILE is a directory, the node chooses the file name. --timeout
+limits the wait for the first byte, during which the node takes a snapshot.
+
+With --from, read a data directory instead of the cluster, for example to undo a restore.
+
+examples:
+  kvorum snapshot save kvorum.snapshot
+  kvorum snapshot save backups/
+  kvorum snapshot save /var/backups/kvorum.snapshot --force
+  kvorum snapshot save undo.snapshot --from /var/lib/kvorum/before-restore-1
+"""
+
+STATUS = """\
+Verify a backup by loading it as a node would, and show a summary. The exit code is 1 if the backup
+is damaged.
+
+For a data directory, replay its log, and report the entries that were not known to be committed.
+Nothing is modified, and its node may be running. The exit code is 1 if damage hides the log's end.
+
+For a continuous backup, list the periods that can be restored and the gaps between them, then
+verify every file. The exit code is 1 if one is damaged or missing, or if a restore of the newest
+state would fail.
+
+examples:
+  kvorum snapshot status kvorum.snapshot
+  kvorum snapshot status /var/backups/kvorum --no-verify
+  kvorum snapshot status /var/lib/kvorum/before-restore-1
+  kvorum snapshot status kvorum.snapshot -o json
+  kvorum snapshot status s3://backups/kvorum-20261123T030000Z-r1234.snapshot
+"""
+
+RESTORE = """\
+Create the data directory for one node of a NEW cluster from a backup. Run this once for each node,
+with the same FILE and the same members, before you start any node. The first run prints a restore
+ID; pass it to the other runs with --restore-id.
+
+Settings are read as for `kvorum serve`, and the options below override them. Revisions continue
+far above those in the backup, so that clients never see a revision number twice. History and
+membership are not restored, and nodes of the old cluster cannot join the new one.
+
+The data directory must be empty, unless you stop its node and pass --replace. The old data then
+moves to DATA_DIR/before-restore-N, and revisions continue above that data's too. A read replica is
+left empty, and copies the data when it starts.
+
+examples:
+  kvorum snapshot restore kvorum.snapshot --env-file 1.env
+  kvorum snapshot restore kvorum.snapshot --env-file 2.env --restore-id ID
+  kvorum snapshot restore kvorum.snapshot --env-file 1.env --replace
+  kvorum snapshot restore etcd.db.gz                 (a snapshot of etcd, with its users)
+  kvorum snapshot restore s3://backups/kvorum --until '15m ago' --identity key.txt --env-file 1.env
+  kvorum snapshot restore kvorum.snapshot            (a single node, for `kvorum serve`)
+  kvorum snapshot restore kvorum.snapshot --self-id Node-1 --self-address a:8001 \\
+      --other-nodes b:8001,c:8001 --data-dir /var/lib/kvorum
+"""
+
+_FILE = (
+    "kvorum backup or etcd snapshot (plain, .gz or .zip): a file, or s3://bucket/path/NAME (see "
+    "`kvorum backup --help` for S3 settings); the DEST of `kvorum backup --follow`; or a data "
+    "directory"
+)
+
+BUMP = 1_000_000_000
+BUMP_MAX = 10**15
+"""The largest revision bump. It is far below 2^53, where JavaScript numbers lose precision."""
+
+
+def _add_snapshot_commands(commands: Commands) -> None:
+    ones = commands.group("snapshot", "save, verify and restore backups", SNAPSHOT)
+    save = ones.client(
+        "save", "download a backup", SAVE, ".backups.snapshot:run_save", timeout="10m"
+    )
+    save.add("FILE", "destination file or directory", type=_target)
+    save.flag("--force", "replace FILE if it exists")
+    _add_recipients(save)
+    save.add("--from DIR", "save the data in this data directory", dest="source", type=named_path)
+    save.flag("--allow-incomplete", "with --from, save the data up to the damage in its log")
+    status = ones.local(
+        "status", "verify a backup and show a summary", STATUS, ".backups.point_in_time:run_status"
+    )
+    status.add("FILE", _FILE, dest="source", type=backup_source)
+    summary = "read and replay all of a continuous backup (default); otherwise only list it"
+    status.add("--verify", summary, action=Switch, default=True)
+    add_point_options(status, has_until=False)
+    add_output(status)
+    _add_restore(ones)
+
+
+def _target(text: str) -> str:
+    """Validate a backup's destination path, rejecting an empty one and "-".
+
+    It stays a string, because :class:`Path` drops a trailing slash.
+    """
+    named_path(text)
+    if text == "-":
+        raise ArgumentTypeError(
+            "a backup cannot go to standard output, because it is verified by reading it "
+            "back; use ./- for a file named -"
+        )
+    return text
+
+
+def _add_restore(ones: Commands) -> None:
+    summary = "restore one node of a new cluster from a backup"
+    restore = ones.local("restore", summary, RESTORE, ".backups.restore_and_recover:run_restore")
+    restore.add("FILE", _FILE, dest="source", type=backup_source)
+    restore.add("--env-file FILE", "file with the node's settings", type=named_path)
+    restore.add("--data-dir DIR", "DATA_DIR of the node", type=named_path)
+    restore.flag("--replace", "replace the stopped node's data, and keep it in before-restore-N")
+    restore.add("--self-id NAME", "SELF_ID of the node")
+    restore.add("--self-address HOST:PORT", "SELF_ADDRESS of the node")
+    restore.add("--other-nodes HOST:PORT,…", "OTHER_NODES: the other nodes of the new cluster")
+    summary = f"raise revisions by at least BUMP, the same for all nodes (default: {BUMP:,})"
+    restore.add("--bump-revision BUMP", summary, type=_bump, default=BUMP)
+    summary = "ID printed by the first node's restore; without it, a separate cluster is created"
+    restore.add("--restore-id ID", summary, type=_restore_id)
+    add_point_options(restore)
+    summary = "restore a data directory up to the damage in its log, or replace one without a log"
+    restore.flag("--allow-incomplete", summary)
+    users = restore.one_of()
+    users.flag(
+        "--latest-users",
+        "take users, roles and tokens from the end of a continuous backup, not from --until",
+    )
+    users.flag("--without-users", "omit users, roles and tokens, which disables authentication")
+    add_output(restore)
+
+
+def backup_source(text: str) -> Path | S3Location:
+    return parse_location(text) if is_s3(text) else Path(text)
+
+
+def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
+    """Add the options for reading a backup."""
+    add_point_choice(parser, has_until=has_until)
+    summary = "decrypt with the age or SSH private key in FILE (repeatable)"
+    parser.repeated("--identity FILE", summary, type=named_path)
+    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
+    parser.flag("--skip-hash-check", summary)
+
+
+def add_point_choice(parser: Arguments, *, has_until: bool = True) -> None:
+    """Add the options that select a point of a continuous backup."""
+    if has_until:
+        until = parser.one_of()
+        until.add(
+            "--until TIME",
+            "use a continuous backup's state at TIME, such as '15m ago', 14:30 or "
+            "2026-11-23T14:30:00Z; local time unless a zone is given (default: the newest state)",
+            type=time_ms,
+        )
+        summary = "use a continuous backup's state at revision N"
+        until.add("--until-revision N", summary, type=number("revision", 0))
+    parser.add(
+        "--chain NAME",
+        "use only this timeline (one cluster's history since its creation or restore, as `kvorum "
+        "snapshot status` lists it), or only the full backups whose names start with NAME",
+    )
+
+
+def _add_recipients(parser: Arguments) -> None:
+    summary = "encrypt with age for this public key, age1… or 'ssh-ed25519 …' (repeatable)"
+    parser.repeated("--encrypt-to RECIPIENT", summary)
+
+
+def _bump(text: str) -> int:
+    return number("number of revisions", 0, BUMP_MAX)(text.replace("_", "").replace(",", ""))
+
+
+def _restore_id(text: str) -> "RestoreId":
+    from kvorum.restore.load import parse_restore_id  # noqa: PLC0415  # not in kvorum-client
+
+    try:
+        return parse_restore_id(text)
+    except ValueError as error:
+        raise ArgumentTypeError(
+            f"{error}; use the ID printed by the first node's restore"
+        ) from error
+
+
+# --- Scheduled backups -----------------------------------------------------------------------
+
+BACKUP = """\
+Back up a cluster to a directory or an S3-compatible object store. This command is meant to run on
+a schedule. It names the backup by its time, verifies it by loading it and reading it back, and
+only then deletes old backups (--keep). A backup that fails verification is not kept.
+
+The command needs as much memory as a node, but no scratch space. --timeout limits the wait for the
+first byte, during which the node takes a snapshot.
+
+The backup contains every write acknowledged before it started; lagging nodes are skipped. It is
+recorded in the key _backups/last, which the nodes export as metrics. If that key cannot be written
+or an old backup cannot be deleted, the command prints a warning and still exits with 0.
+
+With --follow, the command keeps running, and stores every change after the full backup. Any
+revision or time can then be restored; see docs/how-to/restore.md.
+
+examples:
+  kvorum backup s3://backups/kvorum --follow --keep 7 --encrypt-to "$(age-keygen -y key.txt)"
+  kvorum backup /var/backups/kvorum --keep 14
+  kvorum backup s3://backups/kvorum/production --keep 30
+  kvorum backup s3://backups --prefix staging -o json
+
+environment for s3://
+  AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN   static credentials
+  the same names followed by _FILE                              files with them, read on each use
+  AWS_WEB_IDENTITY_TOKEN_FILE, AWS_CONTAINER_CREDENTIALS_*      IAM role, set by the platform
+  AWS_REGION     region of the bucket (default: detected)
+  S3_ENDPOINT    http:// or https:// URL of the object store (default: AWS)
+  SSL_CERT_FILE  CA certificates to trust
+
+See docs/how-to/back-up.md for permissions, sizing and restores.
+"""
+
+KEEP_MAX = 100_000
+MAX_LAG_S = 10.0
+FULL_EVERY_S = 86_400.0
+_PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+
+
+def _add_backup(commands: Commands) -> None:
+    summary = "back up to a directory or S3, with retention"
+    backup = commands.client("backup", summary, BACKUP, ".backups.backup:run_backup", timeout="10m")
+    backup.add("DEST", "a directory, or s3://bucket/path", dest="destination", type=_destination)
+    summary = "keep the N newest backups with this --prefix and delete the rest (default: keep all)"
+    backup.add("--keep N", summary, type=number("number of backups", 1, KEEP_MAX))
+    summary = "prefix of the backup names; use a different one for each cluster"
+    backup.add("--prefix NAME", f"{summary} (default: {PREFIX})", type=_prefix, default=PREFIX)
+    backup.add(
+        "--read-back",
+        "verify an S3 upload by downloading it again (default); otherwise compare only its "
+        "ETag or size",
+        action=Switch,
+        default=True,
+    )
+    _add_recipients(backup)
+    backup.add(
+        "--follow",
+        "keep running, and store all changes for point-in-time restores",
+        action="store_const",
+        dest="run",
+        const=".backups.backup:run_follow",
+        default=".backups.backup:run_backup",
+    )
+    summary = f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)"
+    backup.duration("--max-lag DURATION", summary)
+    summary = "with --follow, take a full backup at this interval (default: 1d)"
+    backup.duration("--full-every DURATION", summary)
+    summary = "with --follow, serve /livez and /readyz on this port"
+    backup.add("--probe-port PORT", summary, type=number("port", 1, 65535))
+
+
+def _destination(text: str) -> Path | S3Location:
+    if is_s3(text):
+        return parse_location(text)
+    if "://" in text or text.lower().startswith("s3:"):
+        shown = "the URL" if "@" in text else repr(text)  # it may contain a password
+        raise ArgumentTypeError(f"{shown} is neither a directory nor s3://bucket/path")
+    if not text:
+        raise ArgumentTypeError("must not be empty; give a directory or s3://bucket/path")
+    return Path(text)
+
+
+def _prefix(text: str) -> str:
+    if not _PREFIX.fullmatch(text):
+        raise ArgumentTypeError(
+            f"{text!r} is not a valid prefix: use 1 to 64 letters, digits, '.', '_' or '-', "
+            "starting with a letter or digit"
+        )
+    return text
+
+
+# --- Recovery --------------------------------------------------------------------------------
+
+RECOVER = """\
+UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
+voters is permanently lost. Acknowledged writes may be lost. Stop the node first. The command asks
+you to confirm by typing the node's name. See docs/how-to/restore.md.
+
+examples:
+  kvorum recover --data-dir data/Node-1
+  kvorum recover --data-dir data/Node-1 --yes
+"""
+
+
+def _add_recover(commands: Commands) -> None:
+    summary = "UNSAFE: recover from quorum loss using one node's data"
+    recover = commands.local(
+        "recover", summary, RECOVER, ".backups.restore_and_recover:run_recover"
+    )
+    recover.add("--data-dir DIR", "DATA_DIR of the surviving node", type=Path, required=True)
+    recover.flag("--yes", "do not ask for confirmation")
