@@ -17,6 +17,9 @@ from kvorum.util.text import printable as printable
 from kvorum.util.text import shortened as shortened
 from kvorum.util.text import width_of as width_of
 
+LISTED_MAX = 20
+"""The items of each kind that text output lists. Additions thus never hide a deletion."""
+
 
 def printable_lines(text: str) -> str:
     """Escape unprintable characters, but keep newlines and tabs."""

@@ -54,7 +54,7 @@ USE_OF_LIBRARIES = (
     "tests/unit/settings/test_settings.py",
     "tests/integration/app/test_hostile_clients.py",
     "tests/integration/app/test_process.py",
-    "tests/integration/cli/data/test_files.py",
+    "tests/integration/cli/changes/test_files.py",
     "tests/integration/rest/test_http.py",
     "tests/integration/transport",
 )

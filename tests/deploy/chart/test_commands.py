@@ -156,7 +156,10 @@ def test_a_continuous_backup_replaces_the_cron_job(renders: dict[str, list[Manif
     arguments, labels = understood(pod), pod["metadata"]["labels"].items()
 
     assert not [each for each in manifests if each["kind"] == "CronJob"]
-    assert (arguments.run, arguments.encrypt_to) == (".backups.backup:run_follow", ["age1example"])
+    assert (arguments.run, arguments.encrypt_to) == (
+        ".backups.scheduled:run_follow",
+        ["age1example"],
+    )
     assert (arguments.max_lag, arguments.full_every, arguments.keep) == (10, 86_400, 14)
     assert (deployment["replicas"], pod["spec"]["restartPolicy"]) == (1, "Always")
     assert deployment["selector"]["matchLabels"].items() <= labels

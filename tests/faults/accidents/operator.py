@@ -8,8 +8,8 @@ import re
 from functools import partial
 from operator import attrgetter
 
-from kvorum.cli.cluster.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.cluster.status import Overview, exit_of
+from kvorum.cli.cluster.view import ClusterStatus, Endpoint
 from kvorum.cli.stdio import Exit
 from kvorum.client.wire.retry import Cause
 from kvorum.node.integrity.peers import REPORT_S

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from msgspec import convert
 
-from kvorum.cli.cluster.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.cluster.status import Overview, plain
+from kvorum.cli.cluster.view import ClusterStatus, Endpoint
 from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from kvorum.cli.cluster.cluster_view import ClusterStatus, Endpoint
+from kvorum.cli.cluster.view import ClusterStatus, Endpoint
 from kvorum.client.wire.retry import Cause
 from kvorum.schemas.health_issues import check_cluster
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem

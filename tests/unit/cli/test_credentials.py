@@ -10,7 +10,7 @@ import pytest
 
 from kvorum.cli import credentials
 from kvorum.cli.arguments import parse
-from kvorum.cli.auth import auth
+from kvorum.cli.auth import commands
 from kvorum.cli.credentials import Logins, credentials_of
 from kvorum.cli.session import connection_of
 from kvorum.client import Client, ClientOptions
@@ -71,7 +71,7 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
         sent.append(request.content)
         return httpx.Response(200, json={"id": "t", "user": "ann", "token": "kvt_1"})
 
-    monkeypatch.setattr(auth, "Client", partial(Client, transport=httpx.MockTransport(handler)))
+    monkeypatch.setattr(commands, "Client", partial(Client, transport=httpx.MockTransport(handler)))
     file = tmp_path / "root"
     file.write_text("roots")
     run = CommandLine(ENDPOINT)

@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.cli.arguments import parse
 from kvorum.cli.changes import exporting
-from kvorum.cli.keys import keys
+from kvorum.cli.keys import commands
 from kvorum.cli.main import main
 from kvorum.cli.parsers.common import overridden_options
 from kvorum.cli.stdio import Console
@@ -41,7 +41,7 @@ def test_only_overridden_values_count(line: str, names: list[str]) -> None:
 def test_the_warning_shows_no_value(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(keys, "run_get", lambda arguments, _: print(arguments.as_user) or 0)
+    monkeypatch.setattr(commands, "run_get", lambda arguments, _: print(arguments.as_user) or 0)
     words = ["--user", "ann:secret", "get", "a", "--user", "bob"]
     text = "--user is given more than once with different values; only the last one is used"
     assert main(words) == 0
@@ -60,7 +60,7 @@ def test_a_json_error_or_result_stays_alone_on_stderr(
         console.warn(json.dumps({"exitCode": code}))
         return code
 
-    monkeypatch.setattr(keys, "run_get", run)
+    monkeypatch.setattr(commands, "run_get", run)
     monkeypatch.setattr(exporting, "run_export", run)
     assert main(line.split()) == code
     assert json.loads(capsys.readouterr().err) == {"exitCode": code}

@@ -11,10 +11,10 @@ from kvorum.version import full_version
 GET = """
 import gc, sys
 from kvorum.cli import arguments
-from kvorum.cli.keys import keys
+from kvorum.cli.keys import commands
 from kvorum.cli.main import main
 del arguments.make_parser
-keys.run_get = lambda _arguments, _console: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
+commands.run_get = lambda *_: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
 code = main()
 slow = {"asyncio", "certifi", "ctypes", "fractions", "getpass", "httpx", "ssl", "subprocess"}
 slow |= {"kvorum.cli.parsers.backups", "kvorum.cli.progress", "kvorum.util.env_files"}

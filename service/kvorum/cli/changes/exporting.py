@@ -24,9 +24,9 @@ from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, 
 from kvorum.bulk.merging import Merge
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import UNSUPPORTED, format_of
+from kvorum.cli.changes.change_set import change_counts, shows_values
 from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
-from kvorum.cli.keys.change_set import change_counts, shows_values
-from kvorum.cli.keys.keys import own_ranges
+from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.changes import Everything
 from kvorum.cli.parsers.common import load

@@ -7,8 +7,8 @@ from itertools import islice
 
 from kvorum.bulk.change_set import KINDS
 from kvorum.bulk.past_states import ChangeHistory, DatedChange, RevisionSummary, Scope, summarize
-from kvorum.cli.keys.change_set import change_fields, describe, describe_unchanged, shows_values
-from kvorum.cli.keys.keys import prefix_hint
+from kvorum.cli.changes.change_set import change_fields, describe, describe_unchanged, shows_values
+from kvorum.cli.keys.commands import prefix_hint
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.progress import progress

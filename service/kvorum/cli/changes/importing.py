@@ -15,9 +15,9 @@ from kvorum.bulk.importing import (
 from kvorum.bulk.journal import Undo
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
+from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable

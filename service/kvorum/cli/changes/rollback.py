@@ -7,10 +7,10 @@ from typing import NamedTuple
 from kvorum.bulk.journal import Journal
 from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
 from kvorum.bulk.reconciling import DoesNotFit, Plan, Reconciler
+from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.changes.history import retention_advice, scope_of, scope_warnings
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.change_set import change_counts, change_fields, change_lines, shows_values
-from kvorum.cli.keys.keys import key_not_found_error, prefix_hint
+from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
 from kvorum.cli.output import counted, json_block, printable

@@ -14,8 +14,8 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from kvorum.cli.changes.retention import start_text, unmatched_warnings
-from kvorum.cli.cluster.cluster_view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
+from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.keys.verdicts import standing_rejections
 from kvorum.cli.output import columns, counted, json_block, printable

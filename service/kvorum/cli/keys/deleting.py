@@ -7,11 +7,10 @@ from typing import NamedTuple
 
 from kvorum.bulk.journal import Undo, covering_prefix, current_revision
 from kvorum.cli.errors import CommandFailed, report
-from kvorum.cli.keys.change_set import LISTED_MAX
-from kvorum.cli.keys.keys import key_not_found_error, prefix_hint, show_written
+from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
-from kvorum.cli.output import counted, json_block, json_block_with_list, printable
+from kvorum.cli.output import LISTED_MAX, counted, json_block, json_block_with_list, printable
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.stdio import Console, Exit, Unprintable

@@ -7,7 +7,7 @@ from typing import NoReturn
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
-from kvorum.cli.keys.keys import end_of_prefix, own_ranges
+from kvorum.cli.keys.commands import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console

@@ -13,7 +13,7 @@ from msgspec import Raw
 
 from kvorum.cli import signals
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.keys import own_ranges
+from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.values import from_word
 from kvorum.cli.output import columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client

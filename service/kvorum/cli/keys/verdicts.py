@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from msgspec import Struct
 
-from kvorum.cli.keys.change_set import LISTED_MAX
+from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.shell_commands import command_line, option, rollback_command
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError

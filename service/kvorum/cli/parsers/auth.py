@@ -100,22 +100,24 @@ _ROLE_NAME, _TOKEN_ID = "role name", "token ID, from `kvorum token list`"
 
 def _add_auth_commands(commands: Commands) -> None:
     summary = "log in and save a token for later commands"
-    commands.client("login", summary, LOGIN, ".auth.auth:run_login").add("[NAME]", "user name")
-    commands.client("logout", "log out and delete the saved token", LOGOUT, ".auth.auth:run_logout")
+    commands.client("login", summary, LOGIN, ".auth.commands:run_login").add("[NAME]", "user name")
     commands.client(
-        "whoami", "show your user, roles and permissions", WHOAMI, ".auth.auth:run_whoami"
+        "logout", "log out and delete the saved token", LOGOUT, ".auth.commands:run_logout"
+    )
+    commands.client(
+        "whoami", "show your user, roles and permissions", WHOAMI, ".auth.commands:run_whoami"
     )
     auth = commands.group("auth", "enable or disable authentication, and set up applications", AUTH)
     command = partial(_command, auth)
     summary = "enable authentication (requires root's password)"
-    enable = command("auth enable --optional", summary, ".auth.auth:run_enable")
+    enable = command("auth enable --optional", summary, ".auth.commands:run_enable")
     enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
     enable.flag("--open-peers", "enable it even though the peer port is not authenticated")
-    command("auth disable", "disable authentication", ".auth.auth:run_disable")
+    command("auth disable", "disable authentication", ".auth.commands:run_disable")
     summary = "show the authentication mode and the clients that would be rejected"
-    command("auth status", summary, ".auth.auth:run_status")
+    command("auth status", summary, ".auth.commands:run_status")
     apply = auth.client(
-        "apply", "make users and roles match a file", APPLY, ".auth.auth_apply:run_apply"
+        "apply", "make users and roles match a file", APPLY, ".auth.apply:run_apply"
     )
     apply.add("FILE", "YAML file with the applications, or - for standard input")
     apply.flag("--dry-run", "print the changes without making them")
@@ -127,53 +129,58 @@ def _add_auth_commands(commands: Commands) -> None:
 
 def _add_user(of: Commands) -> None:
     named = partial(_command, of, named="user name")
-    new = named("user add ann --role jobs", "add a user", ".auth.auth:run_add_user")
+    new = named("user add ann --role jobs", "add a user", ".auth.commands:run_add_user")
     new.repeated("--role ROLE", "grant this role (repeatable)")
     new.flag("--no-password", "add a user that authenticates only by token or certificate")
-    named("user delete ann", "delete a user and the user's tokens", ".auth.auth:run_delete_user")
+    named(
+        "user delete ann", "delete a user and the user's tokens", ".auth.commands:run_delete_user"
+    )
     passwd = _command(
-        of, "user passwd ann", "change a user's password", ".auth.auth:run_set_password"
+        of, "user passwd ann", "change a user's password", ".auth.commands:run_set_password"
     )
     _command(
         of,
         "user list",
         "list users (all for root, otherwise yourself)",
-        ".auth.auth:run_list_users",
+        ".auth.commands:run_list_users",
     )
-    for own in (passwd, _command(of, "user get ann", "show a user", ".auth.auth:run_show_user")):
+    for own in (
+        passwd,
+        _command(of, "user get ann", "show a user", ".auth.commands:run_show_user"),
+    ):
         own.add("[NAME]", "user name (default: you)")
     grant = named(
-        "user grant ann kvorum:operator", "grant a role to a user", ".auth.auth:run_grant_role"
+        "user grant ann kvorum:operator", "grant a role to a user", ".auth.commands:run_grant_role"
     )
     grant.add("ROLE", _ROLE_NAME)
     revoke = named(
-        "user revoke ann jobs", "revoke a role from a user", ".auth.auth:run_revoke_role"
+        "user revoke ann jobs", "revoke a role from a user", ".auth.commands:run_revoke_role"
     )
     revoke.add("ROLE", _ROLE_NAME)
 
 
 def _add_role(of: Commands) -> None:
     named = partial(_command, of, named=_ROLE_NAME)
-    named("role add jobs", "add a role", ".auth.auth:run_add_role")
+    named("role add jobs", "add a role", ".auth.commands:run_add_role")
     named(
         "role delete jobs",
         "delete a role and revoke it from all users",
-        ".auth.auth:run_delete_role",
+        ".auth.commands:run_delete_role",
     )
     _command(
         of,
         "role list",
         "list roles (all for root, otherwise your own)",
-        ".auth.auth:run_list_roles",
+        ".auth.commands:run_list_roles",
     )
-    named("role get jobs", "show a role", ".auth.auth:run_show_role")
+    named("role get jobs", "show a role", ".auth.commands:run_show_role")
     example = "role grant jobs both --prefix jobs/ --with-locks"
-    grant = named(example, "grant a permission to a role", ".auth.auth:run_grant_permission")
+    grant = named(example, "grant a permission to a role", ".auth.commands:run_grant_permission")
     grant.parser.add_argument("access", choices=("read", "write", "both"), help="type of access")
     example = "role revoke jobs --prefix jobs/"
     for change in (
         grant,
-        named(example, "revoke a permission from a role", ".auth.auth:run_revoke_permission"),
+        named(example, "revoke a permission from a role", ".auth.commands:run_revoke_permission"),
     ):
         keys = change.one_of(required=True)
         keys.add("[KEY]", "a single key")
@@ -189,7 +196,7 @@ def _add_token(of: Commands) -> None:
         command.add("--for USER", summary, dest="owner", type=non_empty)
 
     example = "token create nightly --for ann --lasts 30d"
-    create = _command(of, example, "create a token and print it", ".auth.auth:run_create_token")
+    create = _command(of, example, "create a token and print it", ".auth.commands:run_create_token")
     create.add("NAME", "label that describes the token's purpose")
     add_owner(create, "owner of the token (default: you)")
     create.duration("--lasts TIME", "lifetime of the token (default: 90d)")
@@ -197,18 +204,21 @@ def _add_token(of: Commands) -> None:
         of,
         "token list --for ann",
         "list tokens, without their secrets",
-        ".auth.auth:run_list_tokens",
+        ".auth.commands:run_list_tokens",
     )
     add_owner(show, "list only this user's tokens (default: all for root, otherwise your own)")
     revoke = _command(
-        of, "token revoke 9f86d081884c7d65", "revoke tokens", ".auth.auth:run_revoke_token"
+        of, "token revoke 9f86d081884c7d65", "revoke tokens", ".auth.commands:run_revoke_token"
     )
     revoke.add("[ID]", _TOKEN_ID)
     add_owner(revoke, "revoke all tokens of this user")
     revoke.flag("--all", "revoke all tokens of all users")
     example = "token rotate 9f86d081884c7d65 --overlap 1d"
     rotate = _command(
-        of, example, "replace a token's secret and print the new one", ".auth.auth:run_rotate_token"
+        of,
+        example,
+        "replace a token's secret and print the new one",
+        ".auth.commands:run_rotate_token",
     )
     rotate.add("ID", _TOKEN_ID)
     rotate.duration(

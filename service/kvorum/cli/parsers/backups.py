@@ -261,7 +261,9 @@ _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 def _add_backup(commands: Commands) -> None:
     summary = "back up to a directory or S3, with retention"
-    backup = commands.client("backup", summary, BACKUP, ".backups.backup:run_backup", timeout="10m")
+    backup = commands.client(
+        "backup", summary, BACKUP, ".backups.scheduled:run_backup", timeout="10m"
+    )
     backup.add("DEST", "a directory, or s3://bucket/path", dest="destination", type=_destination)
     summary = "keep the N newest backups with this --prefix and delete the rest (default: keep all)"
     backup.add("--keep N", summary, type=number("number of backups", 1, KEEP_MAX))
@@ -280,8 +282,8 @@ def _add_backup(commands: Commands) -> None:
         "keep running, and store all changes for point-in-time restores",
         action="store_const",
         dest="run",
-        const=".backups.backup:run_follow",
-        default=".backups.backup:run_backup",
+        const=".backups.scheduled:run_follow",
+        default=".backups.scheduled:run_backup",
     )
     summary = f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)"
     backup.duration("--max-lag DURATION", summary)

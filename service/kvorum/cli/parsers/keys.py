@@ -154,14 +154,14 @@ COUNT = number("number")
 
 
 def _add_get(commands: Commands) -> None:
-    get = commands.client("get", "print the value of a key", GET, ".keys.keys:run_get")
+    get = commands.client("get", "print the value of a key", GET, ".keys.commands:run_get")
     get.add("[KEY]")
     get.add("--prefix PREFIX", "print all keys that start with PREFIX, with their values")
     _add_reading(get)
 
 
 def _add_ls(commands: Commands) -> None:
-    listing = commands.client("ls", "list keys", LS, ".keys.keys:run_ls")
+    listing = commands.client("ls", "list keys", LS, ".keys.commands:run_ls")
     listing.add("[PREFIX]", "key prefix (default: all keys that you may read)")
     listing.add("--prefix PREFIX", "same as the PREFIX argument", dest="same_prefix")
     listing.add("--start KEY", "first key of the range")
@@ -184,7 +184,9 @@ def _add_du(commands: Commands) -> None:
 
 
 def _add_watch(commands: Commands) -> None:
-    watch = commands.client("watch", "print changes as they happen", WATCH, ".keys.keys:run_watch")
+    watch = commands.client(
+        "watch", "print changes as they happen", WATCH, ".keys.commands:run_watch"
+    )
     watch.add("[KEY]")
     _add_range(watch)
     watch.add("--from-revision N", "start at revision N (default: the next change)", type=REVISION)
@@ -194,7 +196,7 @@ def _add_watch(commands: Commands) -> None:
 
 
 def _add_put(commands: Commands) -> None:
-    put = commands.client("put", "set a key", PUT, ".keys.keys:run_put")
+    put = commands.client("put", "set a key", PUT, ".keys.commands:run_put")
     put.add("KEY")
     put.add("[VALUE]", "the value, or `-` for standard input")
     put.add("--file FILE", "read the value from a file", type=named_path)
@@ -225,7 +227,7 @@ def _add_del(commands: Commands) -> None:
 
 def _add_cas(commands: Commands) -> None:
     cas = commands.client(
-        "cas", "set a key if it has the expected value", CAS, ".keys.keys:run_cas"
+        "cas", "set a key if it has the expected value", CAS, ".keys.commands:run_cas"
     )
     cas.add("KEY")
     cas.add("EXPECTED", "the value that the key must have")
@@ -237,7 +239,7 @@ def _add_cas(commands: Commands) -> None:
 
 def _add_increment(commands: Commands) -> None:
     increment = commands.client(
-        "increment", "add to a counter", INCREMENT, ".keys.keys:run_increment"
+        "increment", "add to a counter", INCREMENT, ".keys.commands:run_increment"
     )
     increment.add("KEY")
     increment.add("--by N", "the integer to add (default: 1)", type=int, default=1)
@@ -252,7 +254,9 @@ def _add_txn(commands: Commands) -> None:
 
 
 def _add_compact(commands: Commands) -> None:
-    compact = commands.client("compact", "delete old revisions", COMPACT, ".keys.keys:run_compact")
+    compact = commands.client(
+        "compact", "delete old revisions", COMPACT, ".keys.commands:run_compact"
+    )
     until = compact.one_of(required=True)
     until.add("[REVISION]", "oldest revision to keep", type=REVISION)
     until.add("--keep N", "keep the current revision and the N before it", type=COUNT)

@@ -10,8 +10,8 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from kvorum.cli.cluster.cluster_view import status_call
 from kvorum.cli.cluster.members import Cluster
+from kvorum.cli.cluster.view import status_call
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.cli.waiting import InterruptibleEvent

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from kvorum.bulk import differences
 from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.readers import Entry
-from kvorum.cli.keys.change_set import DIFFERENCES_MAX, describe
+from kvorum.cli.changes.change_set import DIFFERENCES_MAX, describe
 from kvorum.cli.shell_commands import rollback_command
 
 PADDING = {"padding": "x" * 80}

@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from kvorum.cli.arguments import parse
 from kvorum.cli.cluster import status
-from kvorum.cli.cluster.cluster_view import Endpoint
 from kvorum.cli.cluster.live import RED
 from kvorum.cli.cluster.status import Overview, exit_of, fields, plain, screen
+from kvorum.cli.cluster.view import Endpoint
 from kvorum.cli.parsers.common import load
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.model import RetainedPrefix

@@ -35,7 +35,7 @@ def on_windows(program: str, *lines: str, **environ: str) -> str:
 
 
 def test_the_client_commands_can_be_loaded() -> None:
-    modules = ["auth.auth", "auth.auth_apply", "keys.du", "keys.txn", "rollouts.before_and_after"]
+    modules = ["auth.commands", "auth.apply", "keys.du", "keys.txn", "rollouts.before_and_after"]
     modules += ["cluster.members", "cluster.selftest", "cluster.status", "cluster.top"]
     on_windows("\n".join(f"import kvorum.cli.{module}" for module in modules))
 

@@ -1,4 +1,4 @@
-"""One real node shared by all data commands. Each test uses its own keys."""
+"""Fixtures for one real node that many tests of commands share. Each test uses its own keys."""
 
 import socket
 from collections.abc import Iterator

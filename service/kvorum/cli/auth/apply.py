@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kvorum.cli.auth.applications import Application, parse_applications
-from kvorum.cli.auth.auth import UNENFORCED, permission_text
+from kvorum.cli.auth.commands import UNENFORCED, permission_text
 from kvorum.cli.changes.retention import Limits, budget_warnings, retained_prefixes
 from kvorum.cli.credentials import first_line
 from kvorum.cli.multi_write import MultiWrite

@@ -10,12 +10,10 @@ from typing import TextIO
 
 from kvorum.bulk.change_set import KINDS, KeyChange, Value
 from kvorum.bulk.differences import WIDTH, Difference, json_differences, text_differences
-from kvorum.cli.output import counted, printable, shortened, value_fields, value_text
+from kvorum.cli.output import LISTED_MAX, counted, printable, shortened, value_fields, value_text
 from kvorum.client.model import KeyValue
 from kvorum.util.text import ELLIPSIS
 
-LISTED_MAX = 20
-"""The keys of each kind that the text form lists. Additions thus never hide a deletion."""
 DIFFERENCES_MAX = 20
 """The differences within one value that the text form lists."""
 _SIGNS = {"added": "+", "changed": "~", "deleted": "-"}

@@ -6,7 +6,7 @@ from collections.abc import Collection
 import pytest
 
 from kvorum.cli.changes import importing, rollback
-from kvorum.cli.keys import deleting, keys, txn
+from kvorum.cli.keys import commands, deleting, txn
 from tests.support.cli.command_line import CommandLine
 
 
@@ -38,7 +38,7 @@ def test_verdicts_are_shown_for_the_written_keys(
         asked.extend(keys if prefix is None else [*keys, prefix])
 
     with pytest.MonkeyPatch.context() as patch:
-        for module in (deleting, importing, keys, rollback, txn):
+        for module in (commands, deleting, importing, rollback, txn):
             patch.setattr(module, "show_verdicts", show)
         words = line.replace("@", own).replace("FIRST", first).split()
         kvorum(*words, stdin=stdin.replace("@", own).encode(), code=None)

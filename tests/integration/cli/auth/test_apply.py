@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.auth.applications import Application
-from kvorum.cli.auth.auth_apply import Planner
+from kvorum.cli.auth.apply import Planner
 from kvorum.client import Client, NotSignedIn, PermissionDenied
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.oidc_issuer import (

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from kvorum.cli.cluster.cluster_view import ClusterStatus, status_call
+from kvorum.cli.cluster.view import ClusterStatus, status_call
 from kvorum.client.request import Response
 from kvorum.client.wire.retry import error_for
 from kvorum.schemas.health_issues import Kind

@@ -1,0 +1,5 @@
+"""The tests of this directory share one real node."""
+
+from tests.support.cli.shared_node import kvorum, nobody, node, own, unused_endpoint
+
+__all__ = ["kvorum", "nobody", "node", "own", "unused_endpoint"]
