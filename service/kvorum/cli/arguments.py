@@ -10,7 +10,8 @@ from argparse import (
 )
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from kvorum.cli.credentials import add_credentials, admin_socket, login_warning, use_admin_socket
+from kvorum.cli.credentials import Connection, ConnectionOptions, login_warning
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
@@ -21,8 +22,8 @@ from kvorum.cli.parsers.common import (
     overridden_options,
     parser_class,
 )
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import EXIT_CODES, STANDARD_OUTPUTS, Console, Exit
-from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option
 
@@ -84,6 +85,7 @@ examples:
 """
 
 RUN_VERSION = ".main:run_version"
+_SIGNING_IN = frozenset(("login", "logout"))
 
 
 class _TopicFormatter(RawDescriptionHelpFormatter):
@@ -150,10 +152,15 @@ def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, Comman
     parser.add_argument("--version", action="store_true", help="show the version and exit")
     commands = Commands(parser, title="commands", dest="command", prog=parser.prog)
     add_connection_options(Arguments(parser), default=None)
+    parser.set_defaults(needs_cluster=False, request_id=None)
     return parser, commands
 
 
-def run_help(arguments: Namespace, _console: Console) -> int:
+class HelpArguments(CommandArguments):
+    words: list[str]
+
+
+def run_help(arguments: HelpArguments, _console: Console) -> int:
     """Print the help of a command and exit the process, as `--help` does."""
     make_parser().parse_args([*arguments.words, "--help"])
     return Exit.DONE
@@ -163,6 +170,7 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
     """Parse the command line, or exit with code 2 if it is invalid.
 
     The ``run`` attribute names the command's function (see :func:`kvorum.cli.parsers.common.load`).
+    ``connection`` and ``invocation`` hold what is derived from the options and the environment.
     """
     words = sys.argv[1:] if argv is None else argv
     is_key_command = bool(words) and words[0] in keys.COMMANDS
@@ -176,10 +184,15 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
             parser.error("a COMMAND is required")
         parser.print_help(sys.stderr)
         parser.exit(Exit.USAGE, "\nkvorum: a COMMAND is required\n")
-    if getattr(arguments, "needs_cluster", False):
-        arguments.argv, arguments.connection_words = words, _connection_words(arguments)
-        _add_cluster(arguments, environ, parser)
-    return arguments
+    connection = None
+    if arguments.needs_cluster:
+        is_signing_in = arguments.command in _SIGNING_IN
+        try:
+            connection = Connection.of(arguments, environ, is_signing_in=is_signing_in)
+        except InvalidRequest as error:
+            parser.error(str(error))
+    invocation = Invocation(words, _connection_words(arguments))
+    return Namespace(**vars(arguments), connection=connection, invocation=invocation)
 
 
 def run_with_warnings(
@@ -196,7 +209,7 @@ def run_with_warnings(
         f"{name} is given more than once with different values; only the last one is used"
         for name in overridden_options(arguments.given_options)
     ]
-    if warning := login_warning(arguments):
+    if warning := login_warning(arguments.connection):
         warnings.append(warning)
     if arguments.output != "json":
         for warning in warnings:
@@ -210,7 +223,7 @@ def run_with_warnings(
     return code
 
 
-def _connection_words(arguments: Namespace) -> list[str]:
+def _connection_words(arguments: ConnectionOptions) -> list[str]:
     """Return the given options that select a cluster and a user, for commands in messages."""
     options = {
         "--endpoint": ",".join(arguments.endpoint or ()),
@@ -224,21 +237,11 @@ def _connection_words(arguments: Namespace) -> list[str]:
     return [word for name, value in options.items() if value for word in option(name, value)]
 
 
-def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: ArgumentParser) -> None:
-    """Read endpoints and credentials from the environment where no option has set them."""
-    environment, is_named = Environment(environ), arguments.endpoint is not None
-    try:
-        arguments.endpoint = arguments.endpoint or environment.endpoints()
-    except InvalidRequest as error:
-        parser.error(str(error))
-    arguments.cluster_uid = arguments.cluster_uid or environment.cluster_uid
-    arguments.is_by_certificate = arguments.cert_file is not None
-    add_credentials(arguments, environment)
-    arguments.admin_socket = None if is_named else admin_socket(arguments, environ)
-    use_admin_socket(arguments)
+class CompletionArguments(CommandArguments):
+    shell: str
 
 
-def run_completion(arguments: Namespace, console: Console) -> int:
+def run_completion(arguments: CompletionArguments, console: Console) -> int:
     """Print a shell completion script generated from the argument parser."""
     import shtab  # noqa: PLC0415  # slow to import, and missing from kvorum-client
 

@@ -6,11 +6,11 @@ Passwords are never passed as arguments, which other users of the machine can se
 import json
 import os
 import sys
-from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
+from typing import Protocol, Self
 from urllib.parse import urlsplit
 
 import msgspec
@@ -29,86 +29,135 @@ from kvorum.util.addresses import ADMIN_SOCKET, socket_path
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 
-_SIGNING_IN = frozenset(("login", "logout"))
 _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
 _TERMINAL = "CONIN$" if sys.platform == "win32" else "/dev/tty"
 
 
-def credentials_of(arguments: Namespace) -> ClientOptions:
+class ConnectionOptions(Protocol):
+    """The options that select a cluster and a user, as the command line gives them."""
+
+    endpoint: tuple[str, ...] | None
+    cluster_uid: str | None
+    cacert: str | None
+    cert_file: str | None
+    key_file: str | None
+    as_user: str | None
+    token_file: str | None
+    timeout: float | None
+
+
+class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
+    """How a command reaches its cluster: its options, completed from the environment."""
+
+    endpoints: tuple[str, ...]
+    cluster_uid: str
+    timeout_s: float | None
+    ca_file: str | None
+    cert_file: str | None
+    key_file: str | None
+    is_by_certificate: bool  # --cert is given, and not only KVORUM_CERT
+    user: str | None
+    token_file: str | None
+    password_file: str | None
+    password_owner: str | None
+    is_signing_in: bool  # the command is `login` or `logout`
+    socket_file: str | None
+    admin_socket: Path | None = None  # to use as soon as it exists
+
+    @classmethod
+    def of(
+        cls, given: ConnectionOptions, environ: Mapping[str, str], *, is_signing_in: bool
+    ) -> Self:
+        """Read from the environment what no option has set. Raises InvalidRequest."""
+        environment = Environment(environ)
+        endpoints = given.endpoint or environment.endpoints()
+        names_caller = given.as_user or given.token_file
+        connection = cls(
+            endpoints=endpoints,
+            cluster_uid=given.cluster_uid or environment.cluster_uid,
+            timeout_s=given.timeout,
+            ca_file=environment.ca_file if given.cacert is None else given.cacert,
+            cert_file=environment.cert_file if given.cert_file is None else given.cert_file,
+            key_file=environment.key_file if given.key_file is None else given.key_file,
+            is_by_certificate=given.cert_file is not None,
+            user=given.as_user if names_caller else environment.user,
+            token_file=given.token_file if names_caller else environment.token_file,
+            password_file=environment.password_file,
+            password_owner=environment.password_owner,
+            is_signing_in=is_signing_in,
+            socket_file=socket_in(endpoints),
+        )
+        if given.endpoint is not None:
+            return connection
+        socket = _admin_socket(connection, environ)
+        return msgspec.structs.replace(connection, admin_socket=socket).through_admin_socket()
+
+    @cached_property
+    def password(self) -> str:
+        """The password of ``user``. It is read or prompted for only once."""
+        assert self.user, "only a user has a password"
+        return password_of(self.user, self)
+
+    def through_admin_socket(self) -> Self:
+        """Return a connection to the admin socket if that has appeared, or else this connection.
+
+        The socket exists while the node runs, once the cluster has users. A command does not go
+        back to its endpoint while the node restarts, since another cluster may be listening there.
+        """
+        socket = self.admin_socket
+        if self.socket_file or socket is None or not os.access(socket, os.W_OK):
+            return self
+        return msgspec.structs.replace(
+            self, endpoints=(DEFAULT_ENDPOINT,), socket_file=socket_path(socket)
+        )
+
+
+def credentials_of(connection: Connection) -> ClientOptions:
     """Return the credentials for a command, prompting for a password at most once."""
-    token_file, user = arguments.token_file, arguments.as_user
-    if token_file:
+    if token_file := connection.token_file:
         token = first_line(token_file, read_token)
         return ClientOptions(token=token, renew_token=partial(reread_token, token_file))
-    if user:
-        if arguments.password is None:
-            arguments.password = password_of(user, arguments)
-        return ClientOptions(user=user, password=arguments.password)
-    if arguments.socket_file:
-        return ClientOptions(socket_file=arguments.socket_file)
-    shown = arguments.cert_file if arguments.is_by_certificate else None
-    token = Logins().token(arguments.endpoint, shown)
+    if connection.user:
+        return ClientOptions(user=connection.user, password=connection.password)
+    if connection.socket_file:
+        return ClientOptions(socket_file=connection.socket_file)
+    shown = connection.cert_file if connection.is_by_certificate else None
+    token = Logins().token(connection.endpoints, shown)
     return ClientOptions(token=token) if token else ClientOptions()
 
 
-def token_file_of(arguments: Namespace) -> str | None:
+def token_file_of(connection: Connection | None) -> str | None:
     """Return the file whose token the command sends, if any. `login` and `logout` ignore it."""
-    return None if arguments.command in _SIGNING_IN else getattr(arguments, "token_file", None)
+    return None if connection is None or connection.is_signing_in else connection.token_file
 
 
-def login_warning(arguments: Namespace) -> str:
+def login_warning(connection: Connection | None) -> str:
     """Return a warning if the command would use a saved login, but their file cannot be read.
 
     The command still runs, because the cluster may require no login.
     """
-    if not getattr(arguments, "needs_cluster", False) or arguments.command in _SIGNING_IN:
+    if connection is None or connection.is_signing_in:
         return ""
-    names_socket = arguments.socket_file and arguments.admin_socket is None
-    if arguments.token_file or arguments.as_user or names_socket:
+    names_socket = connection.socket_file and connection.admin_socket is None
+    if connection.token_file or connection.user or names_socket:
         return ""
     problem = Logins().problem
     return f"{problem}. No saved login is used" if problem else ""
 
 
-def add_credentials(arguments: Namespace, environment: Environment) -> None:
-    """Fill in the certificates and the user or token file, unless an option sets them."""
-    files = {"cacert": "ca_file", "cert_file": "cert_file", "key_file": "key_file"}
-    for option, name in files.items():
-        if getattr(arguments, option) is None:
-            setattr(arguments, option, getattr(environment, name))
-    arguments.password_file = environment.password_file
-    arguments.password_owner = environment.password_owner
-    arguments.password, arguments.socket_file = None, socket_in(arguments.endpoint)
-    if not (arguments.as_user or arguments.token_file):
-        arguments.token_file, arguments.as_user = environment.token_file, environment.user
-
-
-def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> Path | None:
+def _admin_socket(connection: Connection, environ: Mapping[str, str]) -> Path | None:
     """Return the path of the admin socket in DATA_DIR, which the command uses if it exists.
 
     Return None if the command has other credentials, targets another node, or is `login` or
     `logout`.
     """
     directory = with_home(environ.get("DATA_DIR", ""))
-    has_credentials = arguments.as_user or arguments.token_file or arguments.is_by_certificate
-    if not directory or has_credentials or _may_be_remote(arguments.endpoint, environ):
+    has_credentials = connection.user or connection.token_file or connection.is_by_certificate
+    if not directory or has_credentials or _may_be_remote(connection.endpoints, environ):
         return None
-    if arguments.command in _SIGNING_IN or Logins().token(arguments.endpoint):
+    if connection.is_signing_in or Logins().token(connection.endpoints):
         return None
     return Path(directory) / ADMIN_SOCKET
-
-
-def use_admin_socket(arguments: Namespace) -> bool:
-    """Point a command at its admin socket if that has appeared, and return whether it has.
-
-    The socket exists while the node runs, once the cluster has users. A command does not go back
-    to its endpoint while the node restarts, since another cluster may be listening there.
-    """
-    socket = arguments.admin_socket
-    if arguments.socket_file or socket is None or not os.access(socket, os.W_OK):
-        return False
-    arguments.endpoint, arguments.socket_file = (DEFAULT_ENDPOINT,), socket_path(socket)
-    return True
 
 
 def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
@@ -124,14 +173,14 @@ def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool
     return bool(own_port and is_chosen) and own_port not in {str(url.port or 443) for url in urls}
 
 
-def password_file_of(user: str, arguments: Namespace) -> str | None:
+def password_file_of(user: str, connection: Connection) -> str | None:
     """Return the path in KVORUM_PASSWORD_FILE, or None if KVORUM_USER names another user."""
-    return arguments.password_file if arguments.password_owner in (None, "", user) else None
+    return connection.password_file if connection.password_owner in (None, "", user) else None
 
 
-def password_of(user: str, arguments: Namespace) -> str:
+def password_of(user: str, connection: Connection) -> str:
     """Read a user's password from the password file, or prompt for it."""
-    file = password_file_of(user, arguments)
+    file = password_file_of(user, connection)
     return first_line(file) if file else prompt_password(f"Password for {user}: ")
 
 

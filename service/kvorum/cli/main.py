@@ -12,8 +12,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from argparse import Namespace
-
+    from kvorum.cli.declarations import CommandArguments
     from kvorum.cli.stdio import Console
 
 
@@ -100,7 +99,7 @@ def _exempt_from_gc() -> Iterator[None]:
             gc.enable()
 
 
-def run_version(_arguments: "Namespace | None", console: "Console") -> int:
+def run_version(_arguments: "CommandArguments | None", console: "Console") -> int:
     from kvorum.cli.stdio import Exit
     from kvorum.version import full_version
 

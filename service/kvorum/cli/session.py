@@ -1,11 +1,12 @@
 """Decorators that give a command a client and turn its errors into exit codes."""
 
 import math
-from argparse import Namespace
 from collections.abc import Callable
 from functools import wraps
+from typing import TypeVar
 
-from kvorum.cli.credentials import credentials_of, login_warning, token_file_of
+from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
+from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import report
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
@@ -20,34 +21,36 @@ TIMEOUT_S = 10.0
 UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
 
+Declared = TypeVar("Declared", bound=CommandArguments)
+Connected = TypeVar("Connected", bound=ClientArguments)
+Run = Callable[[Declared, Console], int]
 
-Run = Callable[[Namespace, Console], int]
 
-
-def connect(arguments: Namespace, options: ClientOptions) -> ToolClient:
+def connect(connection: Connection, options: ClientOptions) -> ToolClient:
     """Create a client that, without --timeout, gives up early if no endpoint is reachable."""
-    return ToolClient(unreached_s=UNREACHED_S if arguments.timeout is None else math.inf, **options)
+    unreached_s = UNREACHED_S if connection.timeout_s is None else math.inf
+    return ToolClient(unreached_s=unreached_s, **options)
 
 
-def with_client(work: Callable[[ToolClient, Namespace, Console], int | None]) -> Run:
+def with_client(work: Callable[[ToolClient, Connected, Console], int | None]) -> Run[Connected]:
     """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)
-    def run(arguments: Namespace, console: Console) -> int | None:
-        with connect(arguments, options_of(arguments)) as client:
+    def run(arguments: Connected, console: Console) -> int | None:
+        with connect(arguments.connection, options_of(arguments.connection)) as client:
             return work(client, arguments, console)
 
     return reports_errors(run)
 
 
-def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
+def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Declared]:
     """Decorate a command so that the errors of kvorum are printed, not raised.
 
     A command that returns no exit code has succeeded.
     """
 
     @wraps(work)
-    def run(arguments: Namespace, console: Console) -> int:
+    def run(arguments: Declared, console: Console) -> int:
         as_json = arguments.output == "json"
         try:
             return work(arguments, console) or Exit.DONE
@@ -59,9 +62,9 @@ def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
                 error,
                 console,
                 as_json=as_json,
-                takes_request_id=hasattr(arguments, "request_id"),
-                token_file=token_file_of(arguments),
-                warning=login_warning(arguments),
+                takes_request_id=arguments.request_id is not None,
+                token_file=token_file_of(arguments.connection),
+                warning=login_warning(arguments.connection),
             )
         except KvorumError as error:  # of settings, data directories and backups
             kind = InvalidOption if isinstance(error, ConfigurationError) else ToolError
@@ -74,13 +77,15 @@ def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
 
 
 def warn_of_replay(
-    result: Written | RangeDeleted | TxnResult | ClientError, arguments: Namespace, console: Console
+    result: Written | RangeDeleted | TxnResult | ClientError,
+    arguments: CommandArguments,
+    console: Console,
 ) -> None:
     """Warn if --request-id matched an earlier request, so that nothing was applied this time.
 
     The warning is omitted for a JSON error, which must be the only output on stderr.
     """
-    request_id = getattr(arguments, "request_id", "")
+    request_id = arguments.request_id
     is_json_alone = isinstance(result, ClientError) and arguments.output == "json"
     if request_id and result.replayed and not is_json_alone:
         console.warn(
@@ -89,23 +94,23 @@ def warn_of_replay(
         )
 
 
-def connection_of(arguments: Namespace) -> ClientOptions:
+def connection_of(connection: Connection) -> ClientOptions:
     """Return the arguments of a command's client, without credentials."""
     return ClientOptions(
-        endpoints=arguments.endpoint,
-        timeout_s=timeout_of(arguments),
-        ca_file=arguments.cacert,
-        cert_file=arguments.cert_file,
-        key_file=arguments.key_file,
-        cluster_uid=arguments.cluster_uid,
+        endpoints=connection.endpoints,
+        timeout_s=timeout_of(connection),
+        ca_file=connection.ca_file,
+        cert_file=connection.cert_file,
+        key_file=connection.key_file,
+        cluster_uid=connection.cluster_uid,
     )
 
 
-def options_of(arguments: Namespace) -> ClientOptions:
+def options_of(connection: Connection) -> ClientOptions:
     """Return all arguments of a command's client. This may prompt for a password."""
-    return connection_of(arguments) | credentials_of(arguments)
+    return connection_of(connection) | credentials_of(connection)
 
 
-def timeout_of(arguments: Namespace) -> float:
+def timeout_of(connection: Connection) -> float:
     """Return the value of --timeout in seconds, or the default."""
-    return TIMEOUT_S if arguments.timeout is None else float(arguments.timeout)
+    return TIMEOUT_S if connection.timeout_s is None else connection.timeout_s

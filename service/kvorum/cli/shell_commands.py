@@ -1,7 +1,6 @@
 """Commands that a message offers for copying, and that reach the cluster of the running one."""
 # ruff: noqa: PLC0414  # Commands import the quoting functions from here.
 
-from argparse import Namespace
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -15,10 +14,6 @@ class Invocation(NamedTuple):
 
     argv: Sequence[str]
     connection_words: Sequence[str]
-
-    @classmethod
-    def of(cls, arguments: Namespace) -> "Invocation":
-        return cls(arguments.argv, arguments.connection_words)
 
     def command(self, command: str, *words: str) -> str:
         """Quote a command that reaches the same cluster, as the same user, as the running one."""
@@ -65,15 +60,3 @@ class Invocation(NamedTuple):
         """Return the arguments before ``--``, and the others, none of which is an option."""
         end = self.argv.index("--") if "--" in self.argv else len(self.argv)
         return self.argv[:end], self.argv[end:]
-
-
-def command_line(arguments: Namespace, command: str, *words: str) -> str:
-    return Invocation((), arguments.connection_words).command(command, *words)
-
-
-def rollback_command(
-    arguments: Namespace, name: str, revision: int, *, is_prefix: bool, fits: bool = True
-) -> str | None:
-    return Invocation((), arguments.connection_words).rollback(
-        name, revision, is_prefix=is_prefix, fits=fits
-    )

@@ -11,7 +11,7 @@ import pytest
 from kvorum.cli import credentials
 from kvorum.cli.arguments import parse
 from kvorum.cli.auth import commands
-from kvorum.cli.credentials import Logins, credentials_of
+from kvorum.cli.credentials import Connection, Logins, credentials_of
 from kvorum.cli.session import connection_of
 from kvorum.client import Client, ClientOptions
 from kvorum.util.addresses import ADMIN_SOCKET
@@ -30,15 +30,19 @@ def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     return {"DATA_DIR": str(tmp_path), "KVORUM_ENDPOINT": ENDPOINT}
 
 
+def resolved(words: list[str], environ: dict[str, str]) -> Connection:
+    return parse(words, environ).connection
+
+
 def test_a_saved_login_takes_precedence_over_the_admin_socket(environ: dict[str, str]) -> None:
     socket = ClientOptions(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
-    assert credentials_of(parse(["user", "list"], environ)) == socket
+    assert credentials_of(resolved(["user", "list"], environ)) == socket
     Logins().keep([ENDPOINT], "kvt_1")
-    arguments = parse(["user", "list"], environ)
-    assert arguments.endpoint == (ENDPOINT,)
-    assert credentials_of(arguments) == ClientOptions(token="kvt_1")
+    connection = resolved(["user", "list"], environ)
+    assert connection.endpoints == (ENDPOINT,)
+    assert credentials_of(connection) == ClientOptions(token="kvt_1")
     Logins().keep([ENDPOINT], "")
-    assert credentials_of(parse(["user", "list"], environ)) == socket
+    assert credentials_of(resolved(["user", "list"], environ)) == socket
 
 
 @pytest.mark.parametrize(
@@ -55,9 +59,9 @@ def test_the_socket_is_only_for_the_nodes_own_port(
     environ: dict[str, str], endpoint: str, *, is_own: bool
 ) -> None:
     settings = {"REST_ADDRESS": "0.0.0.0:8081", "KVORUM_ENDPOINT": endpoint}
-    arguments = parse(["del", "--all"], environ | settings)
-    assert ("socket_file" in credentials_of(arguments)) is is_own
-    assert is_own or arguments.endpoint == (endpoint,)
+    connection = resolved(["del", "--all"], environ | settings)
+    assert ("socket_file" in credentials_of(connection)) is is_own
+    assert is_own or connection.endpoints == (endpoint,)
 
 
 def test_the_file_of_a_user_is_not_sent_for_another_one(
@@ -76,8 +80,11 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     file.write_text("roots")
     run = CommandLine(ENDPOINT)
     run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(file)}
-    assert credentials_of(parse(["get", "a"], run.environ)) == {"user": "root", "password": "roots"}
-    by_option = credentials_of(parse(["--user", "ann", "get", "a"], run.environ))
+    assert credentials_of(resolved(["get", "a"], run.environ)) == {
+        "user": "root",
+        "password": "roots",
+    }
+    by_option = credentials_of(resolved(["--user", "ann", "get", "a"], run.environ))
     assert by_option["password"] == "typed: Password for ann: "
     assert "commands will run as root until" in run("login", "ann").err
     assert "typed: " in sent[-1].decode()
@@ -89,19 +96,30 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     assert run("--user", "bob", "login", "ann").err == ""
 
 
+def test_a_password_is_prompted_for_once_and_stays_out_of_the_arguments(
+    environ: dict[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    typed = ["secret"]
+    monkeypatch.setattr(credentials, "prompt_password", lambda _question: typed.pop())
+    arguments = parse(["--user", "ann", "get", "a"], environ)
+    for _ in range(2):
+        assert credentials_of(arguments.connection) == {"user": "ann", "password": "secret"}
+    assert "secret" not in repr(arguments)
+
+
 @pytest.mark.parametrize("command", ["login", "logout"])
 def test_login_commands_do_not_use_the_admin_socket(environ: dict[str, str], command: str) -> None:
-    assert parse([command], environ).endpoint == (ENDPOINT,)
+    assert resolved([command], environ).endpoints == (ENDPOINT,)
 
 
 def test_a_certificate_option_takes_precedence_over_a_saved_login(environ: dict[str, str]) -> None:
     by_option = ["--cert", "a.crt", "user", "list"]
-    assert credentials_of(parse(by_option, environ)) == ClientOptions()
+    assert credentials_of(resolved(by_option, environ)) == ClientOptions()
     Logins().keep([ENDPOINT], "kvt_1")
-    assert credentials_of(parse(by_option, environ)) == ClientOptions()
+    assert credentials_of(resolved(by_option, environ)) == ClientOptions()
     by_variable = environ | {"KVORUM_CERT": "a.crt"}
-    assert credentials_of(parse(["user", "list"], by_variable)) == ClientOptions(token="kvt_1")
-    assert "token" in credentials_of(parse(["--token-file", __file__, *by_option], environ))
+    assert credentials_of(resolved(["user", "list"], by_variable)) == ClientOptions(token="kvt_1")
+    assert "token" in credentials_of(resolved(["--token-file", __file__, *by_option], environ))
 
 
 def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
@@ -113,12 +131,12 @@ def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
         Path(name).touch()
 
     def by(cert_file: str) -> ClientOptions:
-        return credentials_of(parse(["--cert", cert_file, "get", "a"], environ))
+        return credentials_of(resolved(["--cert", cert_file, "get", "a"], environ))
 
     Logins().keep([ENDPOINT], "kvt_1", "proxy.crt")
     assert by("proxy.crt") == by(str(tmp_path / "proxy.crt")) == ClientOptions(token="kvt_1")
     assert by("ann.crt") == ClientOptions()
-    assert credentials_of(parse(["get", "a"], environ)) == ClientOptions(token="kvt_1")
+    assert credentials_of(resolved(["get", "a"], environ)) == ClientOptions(token="kvt_1")
     Logins().keep([ENDPOINT], "kvt_2")
     assert by("proxy.crt") == ClientOptions()
 
@@ -142,11 +160,11 @@ def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:
     authority = tmp_path / "ca.crt"
     authority.touch()
     environ = {"KVORUM_CACERT": str(authority), "KVORUM_CERT": "a.crt", "KVORUM_KEY": "a.key"}
-    arguments = parse(["put", "colour", "green"], environ)
-    assert arguments.key == "colour"
+    assert parse(["put", "colour", "green"], environ).key == "colour"
+    connection = resolved(["put", "colour", "green"], environ)
     files = {"ca_file": str(authority), "cert_file": "a.crt", "key_file": "a.key"}
-    assert connection_of(arguments).items() >= files.items()
-    given = parse(["--cert", "b.crt", "put", "colour", "green", "--key", "b.key"], environ)
+    assert connection_of(connection).items() >= files.items()
+    given = resolved(["--cert", "b.crt", "put", "colour", "green", "--key", "b.key"], environ)
     assert (
         connection_of(given).items()
         >= (files | {"cert_file": "b.crt", "key_file": "b.key"}).items()
@@ -155,5 +173,5 @@ def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:
 
 def test_a_missing_ca_file_from_the_environment_is_ignored(tmp_path: Path) -> None:
     """A chart hook can run before the first certificate is issued."""
-    arguments = parse(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
-    assert connection_of(arguments)["ca_file"] is None
+    connection = resolved(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
+    assert connection_of(connection)["ca_file"] is None

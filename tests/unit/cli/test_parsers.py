@@ -1,8 +1,6 @@
 """Loading of commands, their help and shared options, and shell completion."""
 
 import subprocess
-from argparse import ArgumentParser, _SubParsersAction
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -13,21 +11,9 @@ from kvorum.cli.parsers.common import duration_s, load
 from kvorum.cli.parsers.retention import age_s
 from kvorum.cli.parsers.times import time_ms
 from kvorum.cli.stdio import EXIT_CODES, Exit
+from tests.support.cli.parsers import COMMANDS
 
 # --- Commands and options --------------------------------------------------------------------
-
-
-def leaves(parser: ArgumentParser) -> Iterator[ArgumentParser]:
-    """Yield the parsers of all commands that have no subcommands."""
-    groups = [action for action in parser._actions if isinstance(action, _SubParsersAction)]
-    if not groups:
-        yield parser
-    for group in groups:
-        for child in group.choices.values():
-            yield from leaves(child)
-
-
-COMMANDS = {leaf.prog: leaf for leaf in leaves(make_parser())}
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -61,19 +47,21 @@ def test_options_are_accepted_before_and_after_the_command() -> None:
 
 def test_an_option_after_the_command_wins() -> None:
     line = ["--endpoint", "a:1", "transfer", "--endpoint", "b:2,c:3"]
-    assert parse(line, {}).endpoint == ("http://b:2", "http://c:3")
+    assert parse(line, {}).connection.endpoints == ("http://b:2", "http://c:3")
 
 
 def test_the_endpoint_comes_from_the_environment_else_from_the_default() -> None:
-    assert parse(["transfer"], {"KVORUM_ENDPOINT": "a:1"}).endpoint == ("http://a:1",)
-    assert parse(["transfer"], {"KVORUM_ENDPOINT": ""}).endpoint == ("http://localhost:8081",)
+    assert parse(["transfer"], {"KVORUM_ENDPOINT": "a:1"}).connection.endpoints == ("http://a:1",)
+    assert parse(["transfer"], {"KVORUM_ENDPOINT": ""}).connection.endpoints == (
+        "http://localhost:8081",
+    )
 
 
 def test_the_plural_is_understood() -> None:
     both = {"KVORUM_ENDPOINTS": "a:1,b:2", "KVORUM_ENDPOINT": "c:3"}
-    assert parse(["transfer"], both).endpoint == ("http://c:3",)
+    assert parse(["transfer"], both).connection.endpoints == ("http://c:3",)
     del both["KVORUM_ENDPOINT"]
-    assert parse(["transfer"], both).endpoint == ("http://a:1", "http://b:2")
+    assert parse(["transfer"], both).connection.endpoints == ("http://a:1", "http://b:2")
 
 
 def test_a_wrong_environment_is_named(capsys: pytest.CaptureFixture[str]) -> None:

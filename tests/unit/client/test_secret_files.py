@@ -1,10 +1,10 @@
 """Token and password files, as editors and shells write them."""
 
-from argparse import Namespace
 from pathlib import Path
 
 import pytest
 
+from kvorum.cli.arguments import parse
 from kvorum.cli.credentials import credentials_of
 from kvorum.client.environment import Environment, read_secret, read_token
 from kvorum.client.errors import InvalidRequest
@@ -16,7 +16,7 @@ def test_white_space_around_a_token_is_ignored(tmp_path: Path, text: str, encodi
     file = tmp_path / "token"
     file.write_bytes(text.encode(encoding))
     of_library = Environment({"KVORUM_TOKEN_FILE": str(file)}).options({})
-    of_command = credentials_of(Namespace(token_file=str(file), as_user=None))
+    of_command = credentials_of(parse(["whoami", "--token-file", str(file)], {}).connection)
     for options in (of_library, of_command):
         assert options["token"] == options["renew_token"]() == "abc"
 

@@ -12,7 +12,6 @@ A file can also declare retained prefixes. It only adds them and raises their li
 older file, as a Helm rollback does, discards no history.
 """
 
-from argparse import Namespace
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -22,6 +21,7 @@ from kvorum.cli.auth.applications import Application, parse_applications
 from kvorum.cli.auth.commands import UNENFORCED, permission_text
 from kvorum.cli.changes.retention import Limits, budget_warnings, retained_prefixes
 from kvorum.cli.credentials import first_line
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.session import with_client
@@ -271,10 +271,16 @@ def _warn_of_applications(wanted: Mapping[str, Application], warn: Callable[[str
             warn(printable(f"warning: application {name}: {warning}"))
 
 
+class ApplyArguments(ClientArguments):
+    file: str
+    dry_run: bool
+    yes: bool
+
+
 @with_client
-def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_apply(client: ToolClient, arguments: ApplyArguments, console: Console) -> None:
     console = console.outliving_reader()
-    run = _ApplyRun(Invocation.of(arguments), console, as_json=arguments.output == "json")
+    run = _ApplyRun(arguments.invocation, console, as_json=arguments.output == "json")
     run.reads_stream = arguments.file == "-"
     file = Path(arguments.file)
     file_name, wanted = parse_applications(_read(arguments.file, console), file)

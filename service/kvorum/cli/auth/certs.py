@@ -5,7 +5,6 @@ import re
 import secrets
 import socket
 import stat
-from argparse import Namespace
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
@@ -29,6 +28,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import printable
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
@@ -175,11 +175,18 @@ _CHANGE_CA: Final = (
 )
 
 
+class CertsArguments(CommandArguments):
+    directory: Path
+    host: list[str]
+    user: list[str]
+    days: int
+
+
 @reports_errors
-def run_certs(arguments: Namespace, console: Console) -> None:
+def run_certs(arguments: CertsArguments, console: Console) -> None:
     if arguments.user and arguments.host:
         raise InvalidOption("--host cannot be combined with --user")
-    directory: Path = arguments.directory
+    directory = arguments.directory
     try:
         if arguments.user:
             made = _make_users(directory, arguments.user, arguments.days, console.warn)

@@ -1,30 +1,30 @@
 """The `auth`, `user`, `role`, `token`, `login`, `logout` and `whoami` commands."""
 
-from argparse import Namespace
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import Any
+from typing import TypedDict
 
 from kvorum.cli.auth.applications import lock_prefixes
 from kvorum.cli.credentials import (
+    Connection,
     Logins,
     first_line,
     password_file_of,
     password_of,
     prompt_password,
 )
+from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import connection_of, reports_errors, with_client
-from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import key_warning, prefix_warning, warning_if_missing
 from kvorum.client import Client
 from kvorum.client.errors import Refused
-from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
+from kvorum.client.model import Access, Me, NewToken, Permission, Role, Token, User, UsersMode
 from kvorum.util.reporting import InvalidOption, ToolError
 
 # --- Text output -----------------------------------------------------------------------------
@@ -147,8 +147,13 @@ _CURRENT_FIRST = (
 # --- auth ------------------------------------------------------------------------------------
 
 
+class EnableArguments(ClientArguments):
+    optional: bool
+    open_peers: bool
+
+
 @with_client
-def run_enable(client: Client, arguments: Namespace, console: Console) -> None:
+def run_enable(client: Client, arguments: EnableArguments, console: Console) -> None:
     if arguments.optional:
         text = (
             "authentication is optional; `kvorum auth status` lists the clients that would "
@@ -158,26 +163,28 @@ def run_enable(client: Client, arguments: Namespace, console: Console) -> None:
         return
     if not arguments.open_peers and client.users.mode().has_open_peers:
         raise ToolError(_OPEN_PEERS)
-    password = arguments.password if arguments.as_user == "root" else None
-    password = password or _password(arguments, console, "root")
+    connection = arguments.connection
+    is_root_by_password = connection.user == "root" and not connection.token_file
+    password = connection.password if is_root_by_password else None
+    password = password or _password(connection, console, "root")
     done = client.users.set_mode("on", root_password=password)
     _show(done, arguments, console, "authentication enabled")
 
 
 @with_client
-def run_disable(client: Client, arguments: Namespace, console: Console) -> None:
+def run_disable(client: Client, arguments: ClientArguments, console: Console) -> None:
     text = "authentication disabled: all clients have full access"
     _show(client.users.set_mode("off"), arguments, console, text)
 
 
 @with_client
-def run_status(client: Client, arguments: Namespace, console: Console) -> None:
+def run_status(client: Client, arguments: ClientArguments, console: Console) -> None:
     found = client.users.mode()
     _show(found, arguments, console, status_text(found), raw=found.mode)
 
 
 @with_client
-def run_whoami(client: Client, arguments: Namespace, console: Console) -> None:
+def run_whoami(client: Client, arguments: ClientArguments, console: Console) -> None:
     me = client.users.me()
     _show(me, arguments, console, caller_text(me), raw=me.user)
 
@@ -185,32 +192,45 @@ def run_whoami(client: Client, arguments: Namespace, console: Console) -> None:
 # --- user ------------------------------------------------------------------------------------
 
 
+class NameArguments(ClientArguments):
+    name: str
+
+
+class AddUserArguments(NameArguments):
+    role: list[str]
+    no_password: bool
+
+
 @with_client
-def run_add_user(client: Client, arguments: Namespace, console: Console) -> None:
-    password = None if arguments.no_password else _new_password(arguments, console)
+def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> None:
+    password = None if arguments.no_password else _new_password(arguments.name, console)
     added = client.users.add(arguments.name, password, roles=arguments.role)
     _show(added, arguments, console, f"added user {arguments.name}")
 
 
 @with_client
-def run_delete_user(client: Client, arguments: Namespace, console: Console) -> None:
+def run_delete_user(client: Client, arguments: NameArguments, console: Console) -> None:
     deleted = client.users.delete(arguments.name)
     _show(deleted, arguments, console, f"deleted user {arguments.name}")
 
 
+class OptionalNameArguments(ClientArguments):
+    name: str | None
+
+
 @with_client
-def run_set_password(client: Client, arguments: Namespace, console: Console) -> None:
-    name = arguments.name = _named_user(client, arguments)
+def run_set_password(client: Client, arguments: OptionalNameArguments, console: Console) -> None:
+    name = _named_user(client, arguments)
     current = None
-    if _needs_current_password(client, arguments):
-        current = _password(arguments, console, name)
-    password = _new_password(arguments, console, _CURRENT_FIRST if current else "")
+    if _needs_current_password(client, name, arguments.connection):
+        current = _password(arguments.connection, console, name)
+    password = _new_password(name, console, _CURRENT_FIRST if current else "")
     done = client.users.set_password(name, password, current_password=current)
     _show(done, arguments, console, f"changed the password of {name}, who must log in again")
 
 
 @with_client
-def run_list_users(client: Client, arguments: Namespace, console: Console) -> None:
+def run_list_users(client: Client, arguments: ClientArguments, console: Console) -> None:
     me = _restricted(client)
     users = [client.users.show(me.user)] if me else client.users.list()
     names = "\n".join(user.name for user in users)
@@ -218,19 +238,23 @@ def run_list_users(client: Client, arguments: Namespace, console: Console) -> No
 
 
 @with_client
-def run_show_user(client: Client, arguments: Namespace, console: Console) -> None:
+def run_show_user(client: Client, arguments: OptionalNameArguments, console: Console) -> None:
     user = client.users.show(_named_user(client, arguments))
     _show(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
 
 
+class UserRoleArguments(NameArguments):
+    role: str
+
+
 @with_client
-def run_grant_role(client: Client, arguments: Namespace, console: Console) -> None:
+def run_grant_role(client: Client, arguments: UserRoleArguments, console: Console) -> None:
     done = client.users.grant(arguments.name, arguments.role)
     _show(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
 
 
 @with_client
-def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> None:
+def run_revoke_role(client: Client, arguments: UserRoleArguments, console: Console) -> None:
     done = client.users.revoke(arguments.name, arguments.role)
     _show(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
 
@@ -239,19 +263,19 @@ def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> N
 
 
 @with_client
-def run_add_role(client: Client, arguments: Namespace, console: Console) -> None:
+def run_add_role(client: Client, arguments: NameArguments, console: Console) -> None:
     added = client.users.roles.add(arguments.name)
     _show(added, arguments, console, f"added role {arguments.name}")
 
 
 @with_client
-def run_delete_role(client: Client, arguments: Namespace, console: Console) -> None:
+def run_delete_role(client: Client, arguments: NameArguments, console: Console) -> None:
     deleted = client.users.roles.delete(arguments.name)
     _show(deleted, arguments, console, f"deleted role {arguments.name}")
 
 
 @with_client
-def run_list_roles(client: Client, arguments: Namespace, console: Console) -> None:
+def run_list_roles(client: Client, arguments: ClientArguments, console: Console) -> None:
     me = _restricted(client)
     roles = [*map(client.users.roles.show, me.roles)] if me else client.users.roles.list()
     names = "\n".join(role.name for role in roles)
@@ -259,7 +283,7 @@ def run_list_roles(client: Client, arguments: Namespace, console: Console) -> No
 
 
 @with_client
-def run_show_role(client: Client, arguments: Namespace, console: Console) -> None:
+def run_show_role(client: Client, arguments: NameArguments, console: Console) -> None:
     role = client.users.roles.show(arguments.name)
     _show(role, arguments, console, role_text(role))
 
@@ -276,11 +300,25 @@ class _PermissionsRun(MultiWrite):
         return role
 
 
+class PermissionArguments(NameArguments):
+    key: str | None
+    prefix: str | None
+    start: str | None
+    end: str | None
+    with_locks: bool
+
+
+class GrantPermissionArguments(PermissionArguments):
+    access: Access
+
+
 @with_client
-def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> None:
+def run_grant_permission(
+    client: Client, arguments: GrantPermissionArguments, console: Console
+) -> None:
     prefixes = _lock_prefixes(arguments)
     grant = partial(client.users.roles.grant, arguments.name, arguments.access)
-    run = _PermissionsRun(Invocation.of(arguments), console, as_json=arguments.output == "json")
+    run = _PermissionsRun(arguments.invocation, console, as_json=arguments.output == "json")
     with run.running(is_enabled=bool(prefixes)):
         role = run.send(partial(grant, **_keys(arguments)))
         for prefix in prefixes:
@@ -291,11 +329,11 @@ def run_grant_permission(client: Client, arguments: Namespace, console: Console)
 
 
 @with_client
-def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> None:
+def run_revoke_permission(client: Client, arguments: PermissionArguments, console: Console) -> None:
     prefixes = _lock_prefixes(arguments)
     revoke = partial(client.users.roles.revoke, arguments.name)
     as_json = arguments.output == "json"
-    run = _PermissionsRun(Invocation.of(arguments), console, as_json=as_json)
+    run = _PermissionsRun(arguments.invocation, console, as_json=as_json)
     with run.running(is_enabled=bool(prefixes)):
         for prefix in prefixes:  # first, so that a failed command can be repeated
             held = client.users.roles.show(arguments.name).permissions
@@ -306,7 +344,7 @@ def run_revoke_permission(client: Client, arguments: Namespace, console: Console
     _show(role, arguments, console, role_text(role))
 
 
-def _lock_prefixes(arguments: Namespace) -> list[str]:
+def _lock_prefixes(arguments: PermissionArguments) -> list[str]:
     """Return the key prefixes of the locks and elections that --with-locks selects."""
     if not arguments.with_locks:
         return []
@@ -315,26 +353,46 @@ def _lock_prefixes(arguments: Namespace) -> list[str]:
     return lock_prefixes(arguments.prefix)
 
 
-def _keys(arguments: Namespace) -> dict[str, Any]:
+class _Keys(TypedDict):
+    key: str | None
+    prefix: str | None
+    start: str | None
+    end: str | None
+
+
+def _keys(arguments: PermissionArguments) -> _Keys:
     """Return the keyword arguments that select the keys of a permission."""
     if arguments.end is not None and arguments.start is None:
         raise InvalidOption("--end requires --start")
-    return {name: getattr(arguments, name) for name in ("key", "prefix", "start", "end")}
+    return _Keys(
+        key=arguments.key, prefix=arguments.prefix, start=arguments.start, end=arguments.end
+    )
 
 
 # --- token -----------------------------------------------------------------------------------
 
 
+class CreateTokenArguments(NameArguments):
+    owner: str | None
+    lasts: float | None
+
+
 @with_client
-def run_create_token(client: Client, arguments: Namespace, console: Console) -> None:
+def run_create_token(client: Client, arguments: CreateTokenArguments, console: Console) -> None:
     lasts_s = _whole_seconds(arguments.lasts)
     made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
     _warn_of_early_expiry(made, lasts_s or _LASTS_S, console)
     _show(made, arguments, console, made.text)
 
 
+class RotateTokenArguments(ClientArguments):
+    id: str
+    overlap: float | None
+    lasts: float | None
+
+
 @with_client
-def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> None:
+def run_rotate_token(client: Client, arguments: RotateTokenArguments, console: Console) -> None:
     former = next((token for token in _tokens(client) if token.id == arguments.id), None)
     lasts_s = _whole_seconds(arguments.lasts)
     overlap_s = round(arguments.overlap or 0)
@@ -346,15 +404,25 @@ def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> 
     _show(made, arguments, console, made.text)
 
 
+class ListTokensArguments(ClientArguments):
+    owner: str | None
+
+
 @with_client
-def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> None:
+def run_list_tokens(client: Client, arguments: ListTokensArguments, console: Console) -> None:
     tokens = _tokens(client, arguments.owner)
     ids = "\n".join(token.id for token in tokens)
     _show({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
 
 
+class RevokeTokenArguments(ClientArguments):
+    id: str | None
+    owner: str | None
+    all: bool
+
+
 @with_client
-def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> None:
+def run_revoke_token(client: Client, arguments: RevokeTokenArguments, console: Console) -> None:
     if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
         raise InvalidOption("give exactly one of: a token ID, --for USER, or --all")
     tokens = client.users.tokens
@@ -394,7 +462,12 @@ def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> N
 
 
 def _show(
-    result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
+    result: object,
+    arguments: CommandArguments,
+    console: Console,
+    text: str,
+    *,
+    raw: str | None = None,
 ) -> None:
     """Print a command's result in the format that ``-o`` selects."""
     raw = text if raw is None else raw
@@ -407,45 +480,45 @@ def _restricted(client: Client) -> Me | None:
     return me if me.user and "root" not in me.roles else None
 
 
-def _named_user(client: Client, arguments: Namespace) -> str:
-    name: str | None = client.users.me().user or None if arguments.name is None else arguments.name
+def _named_user(client: Client, arguments: OptionalNameArguments) -> str:
+    name = client.users.me().user or None if arguments.name is None else arguments.name
     if name is None:
         raise InvalidOption("give a user NAME: this command is not authenticated as a user")
     return name
 
 
-def _needs_current_password(client: Client, arguments: Namespace) -> bool:
+def _needs_current_password(client: Client, name: str, connection: Connection) -> bool:
     """Return whether a password change needs the current password.
 
     It does when a non-root user who authenticated by token or certificate changes their own.
     """
-    if not arguments.token_file and (arguments.as_user or arguments.socket_file):
+    if not connection.token_file and (connection.user or connection.socket_file):
         return False
     own = client.users.me()
-    if own.user != arguments.name or "root" in own.roles:
+    if own.user != name or "root" in own.roles:
         return False
     if not client.users.show(own.user).has_password:
         raise ToolError(f"{own.user} has no password yet; only root can set the first one")
     return True
 
 
-def _password(arguments: Namespace, console: Console, user: str) -> str:
+def _password(connection: Connection, console: Console, user: str) -> str:
     """Read an existing user's password from the password file, a prompt or standard input."""
-    if not arguments.as_user and (file := password_file_of(user, arguments)):
+    if not connection.user and (file := password_file_of(user, connection)):
         return first_line(file)
     if console.stdin.isatty():
         return prompt_password(f"Password for {user}: ")
     return _line(console)
 
 
-def _new_password(arguments: Namespace, console: Console, advice: str = "") -> str:
+def _new_password(name: str, console: Console, advice: str = "") -> str:
     """Prompt twice for a new password, or read it from stdin if that is not a terminal.
 
     ``advice`` is appended to the error message if stdin has no password.
     """
     if not console.stdin.isatty():
         return _line(console, advice)
-    password = prompt_password(f"New password for {arguments.name}: ")
+    password = prompt_password(f"New password for {name}: ")
     if prompt_password("Repeat the password: ") != password:
         raise InvalidOption("the passwords do not match; nothing was changed")
     return password
@@ -469,33 +542,33 @@ def _first_line(console: Console) -> str:
 
 
 @reports_errors
-def run_login(arguments: Namespace, console: Console) -> None:
+def run_login(arguments: OptionalNameArguments, console: Console) -> None:
     """Exchange a password for a token, and save the token for later commands."""
-    user = arguments.name or arguments.as_user
+    user = arguments.name or arguments.connection.user
     if not user:
         raise InvalidOption("a user name is required: kvorum login NAME")
-    password = _login_password(user, arguments, console)
-    with Client(**connection_of(arguments)) as client:
+    password = _login_password(user, arguments.connection, console)
+    with Client(**connection_of(arguments.connection)) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")
     logins = Logins()
-    logins.keep(arguments.endpoint, token.text, arguments.cert_file)
+    logins.keep(arguments.connection.endpoints, token.text, arguments.connection.cert_file)
     if logins.problem:
         console.warn(f"warning: {logins.problem}. It was replaced, and now has only this login")
     console.say(f"logged in as {user}")
-    other = arguments.password_owner
-    if other not in (None, "", user) and not arguments.token_file:
+    other = arguments.connection.password_owner
+    if other not in (None, "", user) and not arguments.connection.token_file:
         console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
 
 
-def _login_password(user: str, arguments: Namespace, console: Console) -> str:
+def _login_password(user: str, connection: Connection, console: Console) -> str:
     """Read the password from the password file, from redirected standard input, or a prompt."""
-    if password_file_of(user, arguments) or console.stdin.isatty():
-        return password_of(user, arguments)
-    return _first_line(console) or password_of(user, arguments)
+    if password_file_of(user, connection) or console.stdin.isatty():
+        return password_of(user, connection)
+    return _first_line(console) or password_of(user, connection)
 
 
 @reports_errors
-def run_logout(arguments: Namespace, console: Console) -> None:
+def run_logout(arguments: ClientArguments, console: Console) -> None:
     """Revoke and delete the saved token. Succeed even if it has already expired."""
     logins = Logins()
     if logins.problem:
@@ -503,10 +576,12 @@ def run_logout(arguments: Namespace, console: Console) -> None:
             f"{logins.problem}. No token was revoked",
             hint="Log out as the file's owner, or delete it and use `kvorum token revoke`.",
         )
-    token = logins.token(arguments.endpoint)
+    token = logins.token(arguments.connection.endpoints)
     if token:
-        options = connection_of(arguments) | {"token": token}
+        options = connection_of(arguments.connection) | {"token": token}
         with Client(**options) as client, suppress(Refused):
             client.users.tokens.logout()
-        Logins().keep(arguments.endpoint, "")  # Another login may have been saved meanwhile.
+        Logins().keep(
+            arguments.connection.endpoints, ""
+        )  # Another login may have been saved meanwhile.
     console.say("logged out" if token else "not logged in")

@@ -1,7 +1,6 @@
 """Loading the backup that a command's options select, and the `snapshot status` command."""
 
 import os
-from argparse import Namespace
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -22,6 +21,7 @@ from kvorum.backup.files import time_text
 from kvorum.backup.keys import BackupKeys
 from kvorum.backup.location import S3Location, newest_backups
 from kvorum.backup.source import is_target, open_target
+from kvorum.cli.backups.selection import BackupArguments, BackupSelection
 from kvorum.cli.backups.snapshot import load_single, show_status
 from kvorum.cli.output import columns, counted, json_block
 from kvorum.cli.progress import ConsoleReporter
@@ -47,9 +47,9 @@ class Loaded(Struct, frozen=True):
     revisions: tuple[int, int] | None = None  # its own, and the highest in the target
 
 
-def _archive(arguments: Namespace, console: Console, hint: str = "") -> Archive:
-    where, chain = arguments.source, arguments.chain or ""
-    identities = identities_of(arguments.identity)
+def _archive(selection: BackupSelection, console: Console, hint: str = "") -> Archive:
+    where, chain = selection.source, selection.chain
+    identities = identities_of(selection.identity_files)
     target = open_target(where, os.environ)
     archive = Archive(target, identities, ConsoleReporter(console))
     if any(timeline.fulls for timeline in selected(archive.timelines, chain)):
@@ -67,32 +67,45 @@ def _archive(arguments: Namespace, console: Console, hint: str = "") -> Archive:
 
 
 def load(
-    arguments: Namespace,
+    selection: BackupSelection,
     console: Console,
     users: Users,
     *,
+    as_json: bool,
+    takes_only_keys: bool = False,
     scratch: Path | None = None,
     default_revision: int | None = None,
     allow_incomplete: bool = False,
 ) -> Loaded:
-    """Load a backup file, a data directory or a point of a continuous backup. Raises ToolError."""
-    where = arguments.source
-    revision, time_ms = _chosen_point(arguments)
+    """Load a backup file, a data directory or a point of a continuous backup. Raises ToolError.
+
+    ``takes_only_keys`` is for `export` and `rollback`, which omit leased keys.
+    """
+    where = selection.source
+    revision, time_ms = selection.revision, selection.time_ms
     if is_target(where, os.environ):
         if time_ms is None and revision is None:
             revision = default_revision
-        request = Request(revision, time_ms, arguments.chain or "")
-        return _load_point(arguments, console, request, users, default_revision)
-    if (revision, time_ms) != (None, None) or arguments.chain or users is Users.LATEST:
+        request = Request(revision, time_ms, selection.chain)
+        return _load_point(
+            selection,
+            console,
+            request,
+            users,
+            default_revision,
+            as_json=as_json,
+            takes_only_keys=takes_only_keys,
+        )
+    if (revision, time_ms) != (None, None) or selection.chain or users is Users.LATEST:
         if isinstance(where, Path) and not where.exists():
             raise ToolError(f"{where} does not exist")
-        if _uses_to(arguments):
+        if selection.uses_to:
             raise InvalidOption(f"{where} is not a continuous backup. To use its state, omit --to")
         raise InvalidOption(
             f"{where} is not a continuous backup (`kvorum backup --follow`), which --until, "
             "--until-revision, --chain and --latest-users require"
         )
-    backup = load_single(arguments, console, scratch)
+    backup = load_single(selection, console, scratch)
     if backup.damage and not allow_incomplete:
         raise ToolError(
             f"{where} is damaged, and may lack acknowledged writes. Nothing was restored",
@@ -103,25 +116,19 @@ def load(
     return Loaded(backup, options=["--allow-incomplete"] if backup.damage else [])
 
 
-def _chosen_point(arguments: Namespace) -> tuple[int | None, int | None]:
-    """Return the revision and the time that the options select. Each is None unless given."""
-    if _uses_to(arguments):
-        revision, time_ms = arguments.to
-        return revision, time_ms
-    return arguments.until_revision, arguments.until
-
-
-def _uses_to(arguments: Namespace) -> bool:
-    """Return whether the point was chosen with `rollback --to`, which errors must then name."""
-    return arguments.command == "rollback" and arguments.to is not None
-
-
 def _load_point(
-    arguments: Namespace, console: Console, request: Request, users: Users, pinned: int | None
+    selection: BackupSelection,
+    console: Console,
+    request: Request,
+    users: Users,
+    pinned: int | None,
+    *,
+    as_json: bool,
+    takes_only_keys: bool,
 ) -> Loaded:
     """Load a point of a continuous backup. ``pinned`` is the revision in the restore ID."""
     outdated_copy = "" if pinned is None else _OUTDATED_COPY.format(revision=pinned)
-    archive = _archive(arguments, console, hint=outdated_copy)
+    archive = _archive(selection, console, hint=outdated_copy)
     try:
         point = archive.restore(request, users)
     except OutOfRange as error:
@@ -130,9 +137,9 @@ def _load_point(
         if outdated_copy:
             lines.append(outdated_copy)
         elif error.is_later and not missing:
-            given = "--to" if _uses_to(arguments) else "--until and --until-revision"
+            given = "--to" if selection.uses_to else "--until and --until-revision"
             lines.append(f"For the newest state, omit {given}.")
-        text = f"{error} from {arguments.source}, which has:"
+        text = f"{error} from {selection.source}, which has:"
         raise ToolError(text, hint="\n  ".join(lines)) from error
     revision, time = point.backup.machine.revision, time_text(point.time_ms)
     options = ["--chain", point.full.name, *["--latest-users"] * (users is Users.LATEST)]
@@ -140,8 +147,7 @@ def _load_point(
         options += ["--until-revision", str(revision)]
     else:
         options += ["--until", time_text(request.time_ms)]
-    takes_only_keys = arguments.command in ("export", "rollback")  # These omit leased keys.
-    if arguments.output != "json":
+    if not as_json:
         is_exact = point.time_ms - point.earliest_ms <= 5 * TOLERANCE_MS
         when = f"at {time}" if is_exact else f"between {time_text(point.earliest_ms)} and {time}"
         say = console.warn if takes_only_keys else console.say
@@ -157,22 +163,33 @@ def _load_point(
     return Loaded(point.backup, fields, options, (revision, archive.highest_revision))
 
 
-def keys_of(arguments: Namespace, console: Console, *, prefix: str | None = None) -> BackupKeys:
-    """Load the keys of the backup in --from that start with ``prefix``, by default --prefix."""
-    backup = load(arguments, console, Users.NONE, allow_incomplete=True).backup
-    return BackupKeys(backup, arguments.prefix if prefix is None else prefix)
+def keys_of(
+    selection: BackupSelection, prefix: str, console: Console, *, as_json: bool
+) -> BackupKeys:
+    """Load the keys of a backup that start with ``prefix``."""
+    loaded = load(
+        selection, console, Users.NONE, as_json=as_json, takes_only_keys=True, allow_incomplete=True
+    )
+    return BackupKeys(loaded.backup, prefix)
 
 
 # --- snapshot status -------------------------------------------------------------------------
 
 
+class StatusArguments(BackupArguments):
+    source: Path | S3Location
+    verify: bool
+
+
 @reports_errors
-def run_status(arguments: Namespace, console: Console) -> int:
+def run_status(arguments: StatusArguments, console: Console) -> int:
     console = console.outliving_reader()
+    selection = BackupSelection.of(arguments.source, arguments)
+    is_json = arguments.output == "json"
     if not is_target(arguments.source, os.environ):
-        return show_status(arguments, console)
-    archive, chain = _archive(arguments, console), arguments.chain or ""
-    ranges, is_json = ranges_of(selected(archive.timelines, chain)), arguments.output == "json"
+        return show_status(selection, console, as_json=is_json)
+    archive, chain = _archive(selection, console), selection.chain
+    ranges = ranges_of(selected(archive.timelines, chain))
     if not is_json:
         console.log("\n".join(_table(ranges)))
     is_locked = not arguments.identity and any(file.is_encrypted for file in archive.files)

@@ -3,7 +3,6 @@
 import os
 import secrets
 import time
-from argparse import Namespace
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -11,7 +10,10 @@ from msgspec import to_builtins
 from msgspec.structs import replace
 
 from kvorum.backup.archive import Users
+from kvorum.backup.location import S3Location
 from kvorum.cli.backups.point_in_time import Loaded, load
+from kvorum.cli.backups.selection import BackupSelection, PointArguments
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.backups import BUMP
@@ -40,7 +42,6 @@ from kvorum.util.shell import option, path_word, shell_line
 
 # --- snapshot restore ------------------------------------------------------------------------
 
-_OPTIONS = ("SELF_ID", "SELF_ADDRESS", "OTHER_NODES")
 _USERS = """\
 Restored {}. Passwords and tokens that were revoked since the backup are valid again.
 Once the cluster is running, you can revoke all tokens with `kvorum token revoke --all`."""
@@ -55,8 +56,23 @@ _UNDO_WHERE = """\
 Save it on the machine whose old data has the highest term and, among those, the highest entry."""
 
 
+class RestoreArguments(PointArguments):
+    source: Path | S3Location
+    env_file: Path | None
+    data_dir: Path | None
+    replace: bool
+    self_id: str | None
+    self_address: str | None
+    other_nodes: str | None
+    bump_revision: int
+    restore_id: RestoreId | None
+    allow_incomplete: bool
+    latest_users: bool
+    without_users: bool
+
+
 @reports_errors
-def run_restore(arguments: Namespace, console: Console) -> None:
+def run_restore(arguments: RestoreArguments, console: Console) -> None:
     settings = node_settings(arguments.env_file, _environ(arguments))
     path = settings.data_dir
     if not arguments.replace:
@@ -72,7 +88,11 @@ def run_restore(arguments: Namespace, console: Console) -> None:
 
 
 def _replace_voter(
-    fs: FileSystem, node: StoppedNode, arguments: Namespace, settings: Settings, console: Console
+    fs: FileSystem,
+    node: StoppedNode,
+    arguments: RestoreArguments,
+    settings: Settings,
+    console: Console,
 ) -> None:
     path = settings.data_dir
     restore = _Restore(arguments, settings, console, scratch=path, replaced_revision=node.revision)
@@ -94,7 +114,7 @@ def _replace_voter(
 
 
 def _empty_read_replica(
-    node: StoppedNode, arguments: Namespace, settings: Settings, console: Console
+    node: StoppedNode, arguments: RestoreArguments, settings: Settings, console: Console
 ) -> None:
     path, old = settings.data_dir, node.current
     _announce(old, path, console)
@@ -127,7 +147,7 @@ class _Restore:
 
     def __init__(
         self,
-        arguments: Namespace,
+        arguments: RestoreArguments,
         settings: Settings,
         console: Console,
         *,
@@ -139,9 +159,10 @@ class _Restore:
         users = Users.LATEST if arguments.latest_users else Users.AT_POINT
         users = Users.NONE if arguments.without_users else users
         self._loaded = loaded = load(
-            arguments,
+            BackupSelection.at_point(arguments.source, arguments),
             console,
             users,
+            as_json=arguments.output == "json",
             scratch=scratch,
             default_revision=restore_id.revision,
             allow_incomplete=arguments.allow_incomplete,
@@ -193,10 +214,10 @@ class _Restore:
             console.say(_undo_advice(replaced, settings))
 
 
-def _restore_id(arguments: Namespace, console: Console) -> RestoreId:
+def _restore_id(arguments: RestoreArguments, console: Console) -> RestoreId:
     now_us = time.time_ns() // 1000
     try:
-        restore_id: RestoreId = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
+        restore_id = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
     except ValueError as error:
         raise InvalidOption(str(error)) from error
     _warn(console, checks.age_warnings(restore_id, now_us))
@@ -224,16 +245,20 @@ def _warn(console: Console, warnings: Iterable[str]) -> None:
         console.warn(f"kvorum: {warning}")
 
 
-def _environ(arguments: Namespace) -> dict[str, str]:
+def _environ(arguments: RestoreArguments) -> dict[str, str]:
     """Return the environment with the settings given as options applied."""
-    options = {name: getattr(arguments, name.lower()) for name in _OPTIONS}
+    options = {
+        "SELF_ID": arguments.self_id,
+        "SELF_ADDRESS": arguments.self_address,
+        "OTHER_NODES": arguments.other_nodes,
+    }
     given = {name: value for name, value in options.items() if value is not None}
     if arguments.data_dir is not None:
         given["DATA_DIR"] = str(arguments.data_dir.absolute())
     return {**os.environ, **given}
 
 
-def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str:
+def _command(loaded: Loaded, arguments: RestoreArguments, restore_id: RestoreId) -> str:
     """Return the `kvorum snapshot restore` command line to run on each of the other nodes."""
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
@@ -307,7 +332,12 @@ Only if they are permanently lost, continue with "Recover from quorum loss" in
 docs/how-to/restore.md."""
 
 
-def run_recover(arguments: Namespace, console: Console) -> int:
+class RecoverArguments(CommandArguments):
+    data_dir: Path
+    yes: bool
+
+
+def run_recover(arguments: RecoverArguments, console: Console) -> int:
     return recover(ChownFileSystem(), arguments.data_dir, confirmed=arguments.yes, console=console)
 
 

@@ -2,10 +2,10 @@
 
 import os
 import secrets
-from argparse import Namespace
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
 from functools import partial
+from pathlib import Path
 from signal import SIGINT
 
 from msgspec.structs import replace
@@ -14,12 +14,13 @@ from kvorum.backup.age import recipients_of
 from kvorum.backup.cluster import RemoteCluster
 from kvorum.backup.files import File, time_text
 from kvorum.backup.follower import Follower, FollowOptions
-from kvorum.backup.location import Names
+from kvorum.backup.location import Names, S3Location
 from kvorum.backup.ports import Clock
 from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
-from kvorum.cli.credentials import password_file_of, use_admin_socket
+from kvorum.cli.credentials import Connection, password_file_of
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.output import json_block, json_line
 from kvorum.cli.parsers.backups import FULL_EVERY_S, MAX_LAG_S
 from kvorum.cli.progress import ConsoleReporter
@@ -32,8 +33,19 @@ from kvorum.util.reporting import InvalidOption
 from kvorum.util.sizes import size_text
 
 
+class ScheduledArguments(ClientArguments):
+    destination: Path | S3Location
+    keep: int | None
+    prefix: str
+    read_back: bool
+    encrypt_to: list[str]
+    max_lag: float | None
+    full_every: float | None
+    probe_port: int | None
+
+
 @with_client
-def run_backup(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_backup(client: ToolClient, arguments: ScheduledArguments, console: Console) -> None:
     if arguments.max_lag or arguments.full_every or arguments.probe_port:
         raise InvalidOption("--max-lag, --full-every and --probe-port require --follow")
     options = BackupOptions(
@@ -41,7 +53,7 @@ def run_backup(client: ToolClient, arguments: Namespace, console: Console) -> No
         keep=arguments.keep,
         recipients=recipients_of(arguments.encrypt_to),
         reads_back=arguments.read_back,
-        timeout_s=arguments.timeout,
+        timeout_s=arguments.connection.timeout_s,
     )
     started = datetime.now(UTC).replace(microsecond=0)
     unfinished = Names(options.prefix).unfinished(started)
@@ -76,7 +88,7 @@ class ConsoleLog(ConsoleReporter):
 
 
 @reports_errors
-def run_follow(arguments: Namespace, console: Console) -> None:
+def run_follow(arguments: ScheduledArguments, console: Console) -> None:
     options = FollowOptions(
         max_lag_ms=int(1000 * (arguments.max_lag or MAX_LAG_S)),
         full_every_ms=int(1000 * (arguments.full_every or FULL_EVERY_S)),
@@ -89,7 +101,7 @@ def run_follow(arguments: Namespace, console: Console) -> None:
     target = open_target(arguments.destination, os.environ, reads_back=arguments.read_back)
     clock, reporter = Clock(), ConsoleLog(console, as_json=arguments.output == "json")
     with ExitStack() as stack:
-        cluster = stack.enter_context(closing(_cluster_of(arguments)))
+        cluster = stack.enter_context(closing(_cluster_of(arguments.connection)))
         target.check_usable(Names(options.prefix), needs_names=True)
         follower = Follower(
             cluster,
@@ -100,7 +112,11 @@ def run_follow(arguments: Namespace, console: Console) -> None:
             new_token=lambda: secrets.token_hex(3),
         )
         process = FollowProcess(
-            follower, options, clock, reporter, awaits_socket=arguments.admin_socket is not None
+            follower,
+            options,
+            clock,
+            reporter,
+            awaits_socket=arguments.connection.admin_socket is not None,
         )
         if arguments.probe_port:
             stack.enter_context(serving_probes(process, arguments.probe_port))
@@ -109,17 +125,17 @@ def run_follow(arguments: Namespace, console: Console) -> None:
     reporter.event("stopped", f"stopped at revision {last.revision}", last)
 
 
-def _cluster_of(arguments: Namespace) -> RemoteCluster:
+def _cluster_of(connection: Connection) -> RemoteCluster:
     """Connect with an endpoint and credentials that are chosen again after a failed request."""
-    options = options_of(arguments)
-    password_file = password_file_of(options["user"], arguments) if "user" in options else None
+    options = options_of(connection)
+    password_file = password_file_of(options["user"], connection) if "user" in options else None
 
     def current_options() -> ClientOptions:
-        nonlocal options
-        if use_admin_socket(arguments):
-            options = options_of(arguments)
+        nonlocal connection, options
+        if (current := connection.through_admin_socket()) is not connection:
+            connection, options = current, options_of(current)
         if password_file and (password := reread_token(password_file)):
             options = options | ClientOptions(password=password)
         return options
 
-    return RemoteCluster(partial(connect, arguments), current_options, arguments.timeout)
+    return RemoteCluster(partial(connect, connection), current_options, connection.timeout_s)

@@ -1,7 +1,6 @@
 """The `snapshot save` and `snapshot status` commands for single backups."""
 
 import os
-from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
@@ -13,6 +12,8 @@ from kvorum.backup.age import identities_of, recipients_of
 from kvorum.backup.files import SUFFIX
 from kvorum.backup.source import is_data_directory, load_data_directory, load_file
 from kvorum.backup.targets import Directory, store_download
+from kvorum.cli.backups.selection import BackupSelection
+from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed, is_unreachable
 from kvorum.cli.output import columns, json_block
 from kvorum.cli.progress import ConsoleReporter, progress
@@ -52,22 +53,30 @@ class SaveResult(Struct, frozen=True, rename="camel"):
     leases: int
 
 
+class SaveArguments(ClientArguments):
+    file: str
+    force: bool
+    encrypt_to: list[str]
+    source: Path | None
+    allow_incomplete: bool
+
+
 @reports_errors
-def run_save(arguments: Namespace, console: Console) -> int | None:
+def run_save(arguments: SaveArguments, console: Console) -> int | None:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
         raise ToolError(f"{given} is not a directory: create it, or mount a volume there")
     _check_destination(given, force=arguments.force)
     if arguments.source is not None:
-        _save_directory(arguments, console)
+        _save_directory(arguments.source, arguments, console)
         return Exit.DONE
     if arguments.allow_incomplete:
         raise InvalidOption("--allow-incomplete requires --from")
     return _save_cluster(arguments, console)
 
 
-def _save_directory(arguments: Namespace, console: Console) -> None:
-    path, source = Path(arguments.file), arguments.source
+def _save_directory(source: Path, arguments: SaveArguments, console: Console) -> None:
+    path = Path(arguments.file)
     if arguments.encrypt_to:
         raise InvalidOption("--from cannot be used with --encrypt-to; encrypt the file with `age`")
     if not is_data_directory(source):
@@ -92,9 +101,12 @@ def _save_directory(arguments: Namespace, console: Console) -> None:
 
 
 @with_client
-def _save_cluster(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console) -> None:
     given, recipients = Path(arguments.file), recipients_of(arguments.encrypt_to)
-    with graceful_termination(), _download(client, arguments.timeout, console) as backup:
+    with (
+        graceful_termination(),
+        _download(client, arguments.connection.timeout_s, console) as backup,
+    ):
         proposed = (backup.head.name or "kvorum.snapshot") + (SUFFIX if recipients else "")
         path = given
         if given.is_dir():
@@ -126,7 +138,9 @@ def _explaining_errors(path: Path, source: Path | str) -> Iterator[None]:
         raise ToolError(f"the backup from {source} is damaged: {damage}") from damage
 
 
-def _report_saved(path: Path, saved: SaveResult, arguments: Namespace, console: Console) -> None:
+def _report_saved(
+    path: Path, saved: SaveResult, arguments: CommandArguments, console: Console
+) -> None:
     console.say(
         json_block(saved)
         if arguments.output == "json"
@@ -234,20 +248,22 @@ def _verify(fs: FileSystem, unfinished: Path, path: Path) -> SaveResult:
 # --- snapshot status -------------------------------------------------------------------------
 
 
-def load_single(arguments: Namespace, console: Console, scratch: Path | None = None) -> Backup:
-    identities, reporter = identities_of(arguments.identity), ConsoleReporter(console)
-    if is_data_directory(arguments.source):
-        return load_data_directory(arguments.source, reporter)
-    check_hash = not arguments.skip_hash_check
+def load_single(
+    selection: BackupSelection, console: Console, scratch: Path | None = None
+) -> Backup:
+    identities, reporter = identities_of(selection.identity_files), ConsoleReporter(console)
+    if is_data_directory(selection.source):
+        return load_data_directory(selection.source, reporter)
+    check_hash = selection.checks_hash
     return load_file(
-        arguments.source, os.environ, identities, reporter, scratch=scratch, check_hash=check_hash
+        selection.source, os.environ, identities, reporter, scratch=scratch, check_hash=check_hash
     )
 
 
-def show_status(arguments: Namespace, console: Console) -> int:
-    backup = load_single(arguments, console)
-    fields = contents(str(arguments.source), backup)
-    if arguments.output == "json":
+def show_status(selection: BackupSelection, console: Console, *, as_json: bool) -> int:
+    backup = load_single(selection, console)
+    fields = contents(str(selection.source), backup)
+    if as_json:
         console.say(json_block(fields))
     else:
         console.say(

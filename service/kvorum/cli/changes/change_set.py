@@ -3,13 +3,13 @@
 Values may be secrets, so they are shown only on a terminal or with --values.
 """
 
-from argparse import Namespace
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TextIO
 
 from kvorum.bulk.change_set import KINDS, KeyChange, Value
 from kvorum.bulk.differences import WIDTH, Difference, json_differences, text_differences
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import LISTED_MAX, counted, printable, shortened, value_fields, value_text
 from kvorum.client.model import KeyValue
 from kvorum.util.text import ELLIPSIS
@@ -19,7 +19,11 @@ DIFFERENCES_MAX = 20
 _SIGNS = {"added": "+", "changed": "~", "deleted": "-"}
 
 
-def shows_values(arguments: Namespace, stream: TextIO) -> bool:
+class ValuesArguments(CommandArguments):
+    values: bool
+
+
+def shows_values(arguments: ValuesArguments, stream: TextIO) -> bool:
     """Return whether the text that is printed to ``stream`` includes values."""
     return arguments.values or stream.isatty()
 

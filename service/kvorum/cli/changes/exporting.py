@@ -2,7 +2,6 @@
 
 import os
 import stat
-from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
@@ -24,12 +23,13 @@ from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, 
 from kvorum.bulk.merging import Merge
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import UNSUPPORTED, format_of
+from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.changes.change_set import change_counts, shows_values
+from kvorum.cli.changes.declarations import ExportArguments
 from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.changes import Everything
-from kvorum.cli.parsers.common import load
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
@@ -47,7 +47,7 @@ PAGE_S = 60.0
 
 
 @reports_errors
-def run_export(arguments: Namespace, console: Console) -> int:
+def run_export(arguments: ExportArguments, console: Console) -> int:
     """Export keys. Exit with code 1 if some are not valid UTF-8, or the source is incomplete."""
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
     if arguments.source is None and any(option is not None for option in chosen):
@@ -59,7 +59,9 @@ def run_export(arguments: Namespace, console: Console) -> int:
     if arguments.etcd:
         if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
             raise InvalidOption("--prefix is empty; omit it to copy all keys")
-        return load(".changes.migration:run_to_etcd")(arguments, console)
+        from kvorum.cli.changes.migration import run_to_etcd  # noqa: PLC0415  # needs gRPC
+
+        return run_to_etcd(arguments.etcd, arguments, console)
     if arguments.once or arguments.replace:
         raise InvalidOption("--once and --replace require --to-etcd")
     if arguments.strip and not arguments.prefix:
@@ -77,9 +79,10 @@ def run_export(arguments: Namespace, console: Console) -> int:
         console = console.outliving_reader()
     with graceful_termination(), _marking_failure(arguments.file, console):
         if arguments.source is None:
-            with connect(arguments, options_of(arguments)) as client:
+            with connect(arguments.connection, options_of(arguments.connection)) as client:
                 return _export(export, _listing(client, arguments, console), arguments, console)
-        return _export_backup(export, arguments, console)
+        selection = BackupSelection.at_point(arguments.source, arguments)
+        return _export_backup(export, selection, arguments, console)
 
 
 def _marking_failure(file: str, console: Console) -> AbstractContextManager[None]:
@@ -93,7 +96,7 @@ def _marking_failure(file: str, console: Console) -> AbstractContextManager[None
     return marking_failure(write) if is_read else nullcontext()
 
 
-def _check_comparison(arguments: Namespace, form: str) -> None:
+def _check_comparison(arguments: ExportArguments, form: str) -> None:
     if arguments.diff and arguments.changes:
         raise InvalidOption("pass either --changes or --diff; --changes gets lost writes back")
     if arguments.source is None and (arguments.diff or arguments.changes):
@@ -106,19 +109,22 @@ def _check_comparison(arguments: Namespace, form: str) -> None:
         )
 
 
-def _export_backup(export: FileExport, arguments: Namespace, console: Console) -> int:
+def _export_backup(
+    export: FileExport, selection: BackupSelection, arguments: ExportArguments, console: Console
+) -> int:
     from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
 
+    as_json = arguments.output == "json"
     if not (arguments.diff or arguments.changes):
-        keys = keys_of(arguments, console)
+        keys = keys_of(selection, arguments.prefix, console, as_json=as_json)
         export.is_complete = keys.is_complete
         items = list(keys)
         code = _export(export, Listing(keys.revision, len(items), items), arguments, console)
     else:
         scope = Scope(arguments.prefix, is_prefix=True)
-        with connect(arguments, options_of(arguments)) as client:
+        with connect(arguments.connection, options_of(arguments.connection)) as client:
             client.count(prefix=arguments.prefix)  # Fail now, and not after loading the source.
-            keys = keys_of(arguments, console)
+            keys = keys_of(selection, arguments.prefix, console, as_json=as_json)
             cluster = cluster_side(client, scope, export.reporter, _page_timeout_s(arguments))
         merge = Merge(source_side(keys, scope), cluster)
         source_notes = []
@@ -136,7 +142,7 @@ def _export_differing(
     export: FileExport,
     merge: Merge,
     source_notes: list[str],
-    arguments: Namespace,
+    arguments: ExportArguments,
     console: Console,
 ) -> int:
     if arguments.output != "json":
@@ -154,7 +160,7 @@ def _export_changes(
     export: FileExport,
     merge: Merge,
     source_notes: list[str],
-    arguments: Namespace,
+    arguments: ExportArguments,
     console: Console,
 ) -> int:
     selection = select(merge, export.covers, set(arguments.take), takes_all=arguments.take_all)
@@ -181,7 +187,7 @@ def _export_changes(
 def _export(
     export: FileExport,
     listing: Listing,
-    arguments: Namespace,
+    arguments: ExportArguments,
     console: Console,
     review: KeysToReview | None = None,
 ) -> int:
@@ -192,7 +198,7 @@ def _export(
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
-def _warn_of_empty_export(export: FileExport, arguments: Namespace, console: Console) -> None:
+def _warn_of_empty_export(export: FileExport, arguments: ExportArguments, console: Console) -> None:
     if arguments.output == "json" and arguments.file in STANDARD_OUTPUTS:
         return  # Programs parse stderr, which has the result.
     if export.skipped.count:
@@ -205,11 +211,11 @@ def _warn_of_empty_export(export: FileExport, arguments: Namespace, console: Con
     warn_of_wildcard(export.prefix, console)
 
 
-def _page_timeout_s(arguments: Namespace) -> float:
-    return PAGE_S if arguments.timeout is None else float(arguments.timeout)
+def _page_timeout_s(arguments: ExportArguments) -> float:
+    return PAGE_S if arguments.connection.timeout_s is None else arguments.connection.timeout_s
 
 
-def _listing(client: ToolClient, arguments: Namespace, console: Console) -> Listing:
+def _listing(client: ToolClient, arguments: ExportArguments, console: Console) -> Listing:
     prefix = arguments.prefix
     revision = arguments.revision or 0
     timeout_s = _page_timeout_s(arguments)
@@ -247,7 +253,7 @@ def _print_result(
     export: FileExport,
     revision: int,
     review: KeysToReview | None,
-    arguments: Namespace,
+    arguments: ExportArguments,
     console: Console,
 ) -> None:
     """Print how many keys were exported and skipped, to stderr if the keys went to stdout."""

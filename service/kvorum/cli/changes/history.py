@@ -1,19 +1,25 @@
 """The `history` command, and what `rollback` says about a selection and its history too."""
 
 import time
-from argparse import Namespace
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 
 from kvorum.bulk.change_set import KINDS
 from kvorum.bulk.past_states import ChangeHistory, DatedChange, RevisionSummary, Scope, summarize
-from kvorum.cli.changes.change_set import change_fields, describe, describe_unchanged, shows_values
+from kvorum.cli.changes.change_set import (
+    ValuesArguments,
+    change_fields,
+    describe,
+    describe_unchanged,
+    shows_values,
+)
+from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.keys.commands import prefix_hint
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.progress import progress
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import command_line, positional
+from kvorum.cli.shell_commands import positional
 from kvorum.cli.stdio import Console
 from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.tool_client import ToolClient
@@ -30,11 +36,17 @@ _AUTHORS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(e
 Row = DatedChange | RevisionSummary
 
 
-def scope_of(arguments: Namespace) -> Scope:
-    if (arguments.key is None) == (arguments.prefix is None):
-        raise InvalidOption("give either a KEY or --prefix PREFIX")
-    is_prefix = arguments.key is None
-    return Scope(arguments.prefix if is_prefix else arguments.key, is_prefix)
+class ScopeArguments(CommandArguments):
+    key: str | None
+    prefix: str | None
+
+
+def scope_of(arguments: ScopeArguments) -> Scope:
+    if arguments.key is not None and arguments.prefix is None:
+        return Scope(arguments.key, is_prefix=False)
+    if arguments.prefix is not None and arguments.key is None:
+        return Scope(arguments.prefix, is_prefix=True)
+    raise InvalidOption("give either a KEY or --prefix PREFIX")
 
 
 def scope_warnings(scope: Scope, keys: Iterable[str]) -> list[str]:
@@ -51,7 +63,9 @@ def scope_warnings(scope: Scope, keys: Iterable[str]) -> list[str]:
     return [f"--prefix {scope} also selects {other}. For only the folder, use {folder}"]
 
 
-def retention_advice(client: ToolClient, history: ChangeHistory, arguments: Namespace) -> list[str]:
+def retention_advice(
+    client: ToolClient, history: ChangeHistory, arguments: CommandArguments
+) -> list[str]:
     """Say how to get a longer history of a selection whose history has been compacted."""
     page = history.page
     if page is None or not page.oldest_revision:
@@ -65,7 +79,7 @@ def retention_advice(client: ToolClient, history: ChangeHistory, arguments: Name
     if not prefix:
         return []
     limits = ["--age", DEFAULT_AGE, "--bytes", DEFAULT_BYTES]
-    command = command_line(arguments, "retention set", *positional(prefix, limits))
+    command = arguments.invocation.command("retention set", *positional(prefix, limits))
     return [f"To keep later changes regardless of compaction, run as root: {command}"]
 
 
@@ -80,8 +94,13 @@ def _prefix_to_retain(client: ToolClient, scope: Scope) -> str:
     return scope.name if is_taken else folder
 
 
+class HistoryArguments(ClientArguments, ScopeArguments, ValuesArguments):
+    since: int | None
+    limit: int | None
+
+
 @with_client
-def run_history(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_history(client: ToolClient, arguments: HistoryArguments, console: Console) -> None:
     scope = scope_of(arguments)
     as_json = arguments.output == "json"
     values = arguments.values if as_json else shows_values(arguments, console.stdout)

@@ -1,6 +1,5 @@
 """The `kvorum import` command."""
 
-from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -16,15 +15,15 @@ from kvorum.bulk.journal import Undo
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
 from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
+from kvorum.cli.changes.declarations import ImportArguments
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
-from kvorum.cli.parsers.common import load
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
-from kvorum.cli.shell_commands import Invocation, shell_line
+from kvorum.cli.shell_commands import shell_line
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning
@@ -48,22 +47,29 @@ class _ReplaceRun(MultiWrite):
 
 
 @reports_errors
-def run_import(arguments: Namespace, console: Console) -> int:
+def run_import(arguments: ImportArguments, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
     console = console.outliving_reader()
     if arguments.etcd:
-        for option in ("flatten", "document", "type"):
-            if getattr(arguments, option):
-                raise InvalidOption(f"--{option} requires a FILE")
-        return load(".changes.migration:run_from_etcd")(arguments, console)
+        of_files = {
+            "--flatten": arguments.flatten,
+            "--document": arguments.document,
+            "--type": arguments.type,
+        }
+        for option, value in of_files.items():
+            if value:
+                raise InvalidOption(f"{option} requires a FILE")
+        from kvorum.cli.changes.migration import run_from_etcd  # noqa: PLC0415  # needs gRPC
+
+        return run_from_etcd(arguments.etcd, arguments, console)
     if not arguments.file:
         raise InvalidOption("give a FILE, - for standard input, or --from-etcd HOST:PORT")
     if arguments.once:
         raise InvalidOption("--once requires --from-etcd")
-    return _import_file(arguments, console)
+    return _import_file(arguments.file, arguments, console)
 
 
-def _import_file(arguments: Namespace, console: Console) -> int:
+def _import_file(file: str, arguments: ImportArguments, console: Console) -> int:
     reading = SourceOptions(
         form=arguments.format,
         prefix=arguments.prefix,
@@ -80,11 +86,11 @@ def _import_file(arguments: Namespace, console: Console) -> int:
         again=arguments.again,
         settings_types={name: load_type(name) for name in arguments.type or ()},
     )
-    source = Source(arguments.file, reading, console.stdin)
+    source = Source(file, reading, console.stdin)
     as_json = arguments.output == "json"
     reporter = ConsoleReporter(console, as_json=as_json)
     kind = _ReplaceRun if options.replace else _ImportRun
-    run = kind(Invocation.of(arguments), console, as_json=as_json)
+    run = kind(arguments.invocation, console, as_json=as_json)
     run.reads_stream = source.is_stream
     connect = partial(_connect, arguments)
     with run.running(is_enabled=not options.dry_run):
@@ -106,7 +112,7 @@ def _import_file(arguments: Namespace, console: Console) -> int:
         else:
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
-            _print_result(result, arguments, console)
+            _print_result(file, result, arguments, console)
             if result.replaced:
                 for line in undo_lines(undo, run.invocation):
                     console.say(line)
@@ -116,35 +122,43 @@ def _import_file(arguments: Namespace, console: Console) -> int:
     return Exit.FAILED if result.failed else Exit.DONE
 
 
-def _show_verdicts(sent: SentKeys, revision: int, arguments: Namespace, console: Console) -> None:
+def _show_verdicts(
+    sent: SentKeys, revision: int, arguments: ImportArguments, console: Console
+) -> None:
     with _connect(arguments) as client:
         show_verdicts(
-            client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, revision=revision
+            client,
+            arguments.invocation,
+            console,
+            keys=sent.keys,
+            prefix=sent.rest_prefix,
+            revision=revision,
         )
 
 
 @contextmanager
-def _connect(arguments: Namespace) -> Iterator[ToolClient]:
+def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
     is_optional = arguments.dry_run and not (arguments.replace or arguments.type)
-    user = arguments.as_user
-    if is_optional and user and not (arguments.token_file or password_file_of(user, arguments)):
+    connection = arguments.connection
+    user = connection.user
+    if is_optional and user and not (connection.token_file or password_file_of(user, connection)):
         raise ToolError(
             "a dry run does not prompt for a password; set KVORUM_PASSWORD_FILE, or run "
             "`kvorum login` and omit the user"
         )
     with (
-        ToolClient(one_round=is_optional, **options_of(arguments)) as client,
+        ToolClient(one_round=is_optional, **options_of(connection)) as client,
         graceful_termination(),
     ):
         yield client
 
 
-def _without_prepending(arguments: Namespace) -> str:
+def _without_prepending(arguments: ImportArguments) -> str:
     """Return the running command with --only in place of --prefix."""
     only = max(arguments.only or "", arguments.prefix, key=len)  # the narrower one
     replacement = shell.option("--only", only)
     words: list[str] = []
-    given = iter(arguments.argv)
+    given = iter(arguments.invocation.argv)
     for word in given:
         if word == "--":
             words += [word, *given]
@@ -166,7 +180,7 @@ def _undo_of(result: ImportResult, run: MultiWrite) -> Undo | None:
 
 
 def _print_warnings(
-    source: Source, result: ImportResult, arguments: Namespace, warnings: ConsoleReporter
+    source: Source, result: ImportResult, arguments: ImportArguments, warnings: ConsoleReporter
 ) -> None:
     if source.doubles_prefix:
         text = (
@@ -186,7 +200,7 @@ def _print_warnings(
 
 
 def _json_lines(
-    result: ImportResult, undo: dict[str, object], arguments: Namespace
+    result: ImportResult, undo: dict[str, object], arguments: ImportArguments
 ) -> Iterable[str]:
     fields = {"imported": result.imported, "failed": result.failed, "failures": result.failures}
     fields |= {"leftOut": result.skipped.count, "dryRun": arguments.dry_run}
@@ -204,11 +218,13 @@ def _json_lines(
     return json_block_with_list(fields, "changes", changes)
 
 
-def _print_result(result: ImportResult, arguments: Namespace, console: Console) -> None:
+def _print_result(
+    file: str, result: ImportResult, arguments: ImportArguments, console: Console
+) -> None:
     for line in change_lines(result.changes or (), values=shows_values(arguments, console.stdout)):
         console.say(line)
     verb = "would import" if arguments.dry_run else "imported"
-    done = f"{verb} {counted(result.imported, 'key')} from {printable(arguments.file)}"
+    done = f"{verb} {counted(result.imported, 'key')} from {printable(file)}"
     failed = f"; {result.failed} failed" if result.failed else ""
     effect = _effect(result, dry_run=arguments.dry_run)
     console.say(f"{done}{effect}{result.skipped.summary}{failed}")

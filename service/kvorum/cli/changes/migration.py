@@ -2,13 +2,15 @@
 
 import asyncio
 import ssl
-from argparse import Namespace
 from typing import Final
 
+from kvorum.cli.changes.declarations import ExportArguments, ImportArguments, MigrationArguments
 from kvorum.cli.credentials import first_line, prompt_password
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block
+from kvorum.cli.parsers.changes import EtcdAddresses
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
 from kvorum.cli.shell_commands import Invocation, option
@@ -39,32 +41,39 @@ class _MigrationRun(MultiWrite):
         return self.invocation.without_option("--etcd-user").repeated(*option("--etcd-user", name))
 
 
-def run_from_etcd(arguments: Namespace, console: Console) -> int:
+def run_from_etcd(etcd: EtcdAddresses, arguments: ImportArguments, console: Console) -> int:
     others = (arguments.file, arguments.format, arguments.prefix, arguments.dry_run)
     if any(others) or arguments.again:
         raise InvalidOption(
             "--from-etcd accepts --only PREFIX, --once and --replace, but no file options"
         )
-    return _run(arguments, console, arguments.only or "", is_import=True)
+    return _run(etcd, arguments, console, arguments.only or "", is_import=True)
 
 
-def run_to_etcd(arguments: Namespace, console: Console) -> int:
+def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Console) -> int:
     others = (arguments.format, arguments.strip, arguments.leased, arguments.revision)
     if any(others) or arguments.file != "-":
         raise InvalidOption(
             "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
-    return _run(arguments, console, arguments.prefix, is_import=False)
+    return _run(etcd, arguments, console, arguments.prefix, is_import=False)
 
 
-def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool) -> int:
+def _run(
+    etcd: EtcdAddresses,
+    arguments: MigrationArguments,
+    console: Console,
+    prefix: str,
+    *,
+    is_import: bool,
+) -> int:
     console = console.outliving_reader()
     options = MigrationOptions(
         is_import=is_import,
-        addresses=arguments.etcd.addresses,
-        timeout_s=timeout_of(arguments),
+        addresses=etcd.addresses,
+        timeout_s=timeout_of(arguments.connection),
         credentials=_credentials_of(arguments),
-        tls=_tls_of(arguments),
+        tls=_tls_of(etcd, arguments),
         prefix=prefix,
         once=arguments.once,
         replace=arguments.replace,
@@ -73,7 +82,7 @@ def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool
     if warning := prefix_warning(prefix):  # Now, because the migration runs until it is stopped.
         reporter.add({"warning": warning}, warning)
     run = _MigrationRun(
-        Invocation.of(arguments), console, as_json=reporter.as_json, etcd_user=arguments.etcd_user
+        arguments.invocation, console, as_json=reporter.as_json, etcd_user=arguments.etcd_user
     )
     migration = Migration(options, reporter, run.journal)
     with run.running():
@@ -88,7 +97,7 @@ def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool
     return Exit.FAILED if migration.migrator and migration.migrator.failures else Exit.DONE
 
 
-async def _until_signal(migration: Migration, arguments: Namespace) -> None:
+async def _until_signal(migration: Migration, arguments: ClientArguments) -> None:
     """Run the migration. SIGTERM and SIGHUP cancel it, as asyncio does for Ctrl-C."""
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     numbers: list[int] = []
@@ -100,7 +109,7 @@ async def _until_signal(migration: Migration, arguments: Namespace) -> None:
 
     with handling(ENDING, end):
         try:
-            async with AsyncClient(**options_of(arguments)) as client:
+            async with AsyncClient(**options_of(arguments.connection)) as client:
                 await migration.run(client)
         except asyncio.CancelledError:
             if numbers:
@@ -146,17 +155,17 @@ def _summary(migration: Migration, migrator: Migrator) -> str:
     return line
 
 
-def _tls_of(arguments: Namespace) -> ssl.SSLContext | None:
+def _tls_of(etcd: EtcdAddresses, arguments: MigrationArguments) -> ssl.SSLContext | None:
     """Return the TLS context for etcd, or None for plain HTTP. Raises InvalidRequest."""
     files = arguments.etcd_cacert, arguments.etcd_cert, arguments.etcd_key
-    if arguments.etcd.by_tls:
+    if etcd.by_tls:
         return tls_context(("https://",), *files)
     if any(files):
         raise InvalidOption("the etcd certificate options require an https:// address")
     return None
 
 
-def _credentials_of(arguments: Namespace) -> tuple[str, str] | None:
+def _credentials_of(arguments: MigrationArguments) -> tuple[str, str] | None:
     """Return the user name and password for etcd, prompting for the password if necessary."""
     user, file = arguments.etcd_user, arguments.etcd_password_file
     if not user:

@@ -1,12 +1,12 @@
 """The `retention` commands."""
 
 import math
-from argparse import Namespace
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
 from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import columns, counted, json_block, printable
@@ -19,7 +19,7 @@ from kvorum.cli.parsers.retention import (
     short_age_warning,
 )
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import Invocation, command_line, option, positional
+from kvorum.cli.shell_commands import option, positional
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning, warning_if_missing
 from kvorum.client import Client, txn
@@ -158,7 +158,12 @@ def _discarded(preview: RetentionResult) -> list[str]:
     return [f"{changes} of {printable(retention.prefix)} ({size}), up to {until}"]
 
 
-def _confirm(losses: Sequence[str], arguments: Namespace, console: Console) -> None:
+class ConfirmArguments(ClientArguments):
+    dry_run: bool
+    yes: bool
+
+
+def _confirm(losses: Sequence[str], arguments: ConfirmArguments, console: Console) -> None:
     """Show what will be lost, and ask on a terminal. Raises ``ToolError`` if the reply is no."""
     if not losses:
         return
@@ -173,7 +178,7 @@ def _confirm(losses: Sequence[str], arguments: Namespace, console: Console) -> N
 
 
 def _fields(
-    result: RetentionResult, preview: RetentionResult, arguments: Namespace
+    result: RetentionResult, preview: RetentionResult, arguments: ConfirmArguments
 ) -> dict[str, object]:
     return {
         "retention": result.retention,
@@ -186,8 +191,14 @@ def _fields(
 # --- Commands --------------------------------------------------------------------------------
 
 
+class SetArguments(ConfirmArguments):
+    prefix: str
+    age: float | None
+    bytes: int | None
+
+
 @with_client
-def run_set(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> None:
     prefix = arguments.prefix
     name = printable(prefix)
     planned = {item.prefix: Limits.of(item) for item in retained_prefixes(client).values()}
@@ -212,7 +223,7 @@ def run_set(client: ToolClient, arguments: Namespace, console: Console) -> None:
 
 
 @with_client
-def run_list(client: Client, arguments: Namespace, console: Console) -> None:
+def run_list(client: Client, arguments: ClientArguments, console: Console) -> None:
     with _requiring_retention():
         items = client.retention.list()
     rows = [("PREFIX", "AGE", "BUDGET", "USED", "CHANGES", "SINCE", "START"), *map(_row, items)]
@@ -228,8 +239,12 @@ def _row(item: RetainedPrefix) -> tuple[str, ...]:
     return item.prefix, Limits.of(item).age_text, *sizes, start_text(item), item.start_reason
 
 
+class RemoveArguments(ConfirmArguments):
+    prefix: str
+
+
 @with_client
-def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
+def run_remove(client: Client, arguments: RemoveArguments, console: Console) -> None:
     prefix = arguments.prefix
     name = printable(prefix)
     as_json = arguments.output == "json"
@@ -253,8 +268,13 @@ class _ForgetRun(MultiWrite):
         return self.invocation.repeated(*added)
 
 
+class ForgetArguments(ConfirmArguments):
+    key: str
+    force: bool
+
+
 @with_client
-def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
+def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> None:
     key = arguments.key
     name = printable(key)
     with _requiring_retention():
@@ -273,7 +293,7 @@ def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
     }
     result = preview
     if not arguments.dry_run:
-        run = _ForgetRun(Invocation.of(arguments), console, as_json=arguments.output == "json")
+        run = _ForgetRun(arguments.invocation, console, as_json=arguments.output == "json")
         with run.running(), run.journal.sending():
             result = client.retention.forget(key)
             run.journal.record()
@@ -306,11 +326,11 @@ def _check_is_known(client: Client, key: str) -> None:
     )
 
 
-def _deletion(copy: ReleaseCopy, arguments: Namespace, *, key_exists: bool) -> str:
+def _deletion(copy: ReleaseCopy, arguments: ForgetArguments, *, key_exists: bool) -> str:
     """Return the commands that delete a copy, and then erase it from the history."""
-    delete = command_line(arguments, "del", *option("--prefix", copy.folder))
+    delete = arguments.invocation.command("del", *option("--prefix", copy.folder))
     options = [] if key_exists else ["--force"]  # The copy may be the last trace of the key.
-    forget = command_line(arguments, "retention forget", *positional(arguments.key, options))
+    forget = arguments.invocation.command("retention forget", *positional(arguments.key, options))
     return f"{delete} && {forget}"
 
 

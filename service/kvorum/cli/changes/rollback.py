@@ -1,14 +1,25 @@
 """The `rollback` command."""
 
 import time
-from argparse import Namespace
+from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from kvorum.backup.location import S3Location
 from kvorum.bulk.journal import Journal
 from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
 from kvorum.bulk.reconciling import DoesNotFit, Plan, Reconciler
-from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
-from kvorum.cli.changes.history import retention_advice, scope_of, scope_warnings
+from kvorum.cli.backups.selection import BackupSelection, PointArguments
+from kvorum.cli.changes.change_set import (
+    ValuesArguments,
+    change_counts,
+    change_fields,
+    change_lines,
+    shows_values,
+)
+from kvorum.cli.changes.history import ScopeArguments, retention_advice, scope_of, scope_warnings
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
@@ -57,21 +68,30 @@ class _RollbackRun(MultiWrite):
         return bool(self.journal.writes)
 
 
+class RollbackArguments(ClientArguments, ScopeArguments, ValuesArguments, PointArguments):
+    all: bool
+    to: tuple[int, None] | tuple[None, int] | None
+    dry_run: bool
+    batched: bool
+    yes: bool
+    source: Path | S3Location | None
+
+
 @with_client
-def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Console) -> None:
     console = console.outliving_reader()
     if arguments.all and (arguments.key, arguments.prefix) != (None, None):
         raise InvalidOption("give only one of KEY, --prefix PREFIX and --all")
     scope = Scope("", is_prefix=True) if arguments.all else scope_of(arguments)
     as_json = arguments.output == "json"
-    invocation = Invocation.of(arguments)
+    invocation = arguments.invocation
     run = _RollbackRun(invocation, console, as_json=as_json, is_batched=arguments.batched)
     with run.running(is_enabled=not arguments.dry_run):
         if arguments.source is None:
             past = _from_history(client, scope, arguments)
             run.target = scope, past.revision
         else:
-            past = _from_backup(client, scope, arguments, console)
+            past = _from_backup(client, scope, arguments.source, arguments, console)
         wanted = [item for item in past.items if scope.covers(item.key)]
         warn = ConsoleReporter(console, as_json=as_json).warning
         reconciler = Reconciler(client, scope, wanted, run.journal, keeps_leased=True, warn=warn)
@@ -82,7 +102,7 @@ def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> 
         rollback.print_result(revision)
         if revision is not None:
             written = [change.key for change in plan.changes]
-            show_verdicts(client, arguments, console, keys=written, revision=revision)
+            show_verdicts(client, arguments.invocation, console, keys=written, revision=revision)
 
 
 def _check_selection(plan: Plan, past: _State) -> None:
@@ -101,7 +121,7 @@ def _not_found_hint(scope: Scope) -> str:
     return prefix_warning(scope.name) if scope.is_prefix else prefix_hint(scope.name)
 
 
-def _from_history(client: ToolClient, scope: Scope, arguments: Namespace) -> _State:
+def _from_history(client: ToolClient, scope: Scope, arguments: RollbackArguments) -> _State:
     until = arguments.until, arguments.until_revision
     if until != (None, None) or arguments.chain or arguments.identity:
         raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
@@ -111,6 +131,7 @@ def _from_history(client: ToolClient, scope: Scope, arguments: Namespace) -> _St
     history = ChangeHistory(client, scope, time.time)
     try:
         if revision is None:
+            assert time_ms is not None
             revision = history.revision_at(time_ms)
         return _State(revision, history.keys_at(revision))
     except BeyondHistory as error:
@@ -120,24 +141,31 @@ def _from_history(client: ToolClient, scope: Scope, arguments: Namespace) -> _St
 
 
 def _from_backup(
-    client: ToolClient, scope: Scope, arguments: Namespace, console: Console
+    client: ToolClient,
+    scope: Scope,
+    source: Path | S3Location,
+    arguments: RollbackArguments,
+    console: Console,
 ) -> _State:
     from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
 
-    until = arguments.until_revision, arguments.until
-    if arguments.to and until != (None, None):
-        raise InvalidOption("give only one of --to, --until and --until-revision")
+    selection = BackupSelection.at_point(source, arguments)
+    if arguments.to is not None:
+        if (selection.revision, selection.time_ms) != (None, None):
+            raise InvalidOption("give only one of --to, --until and --until-revision")
+        revision, time_ms = arguments.to
+        selection = replace(selection, revision=revision, time_ms=time_ms, uses_to=True)
     # Fail now if the cluster cannot be read, and not after loading the backup.
     Reconciler(client, scope, (), Journal(), keeps_leased=True).count()
-    keys = keys_of(arguments, console, prefix=scope.name)
+    keys = keys_of(selection, scope.name, console, as_json=arguments.output == "json")
     if not keys.is_complete:
         raise ToolError(
-            f"{arguments.source} is damaged, and may lack writes. Nothing was changed",
+            f"{source} is damaged, and may lack writes. Nothing was changed",
             hint="Use another backup, or read what is left with `kvorum export --from`.",
         )
     items = [item for item in keys if scope.covers(item.key)]
     if not items:
-        text = f"{arguments.source} does not contain {scope}. Nothing was changed"
+        text = f"{source} does not contain {scope}. Nothing was changed"
         raise CommandFailed(Exit.NOT_FOUND, text, hint=_not_found_hint(scope))
     return _State(keys.revision, items)
 
@@ -149,7 +177,7 @@ class _Rollback(NamedTuple):
     reconciler: Reconciler
     plan: Plan
     target: int
-    arguments: Namespace
+    arguments: RollbackArguments
     console: Console
 
     @property

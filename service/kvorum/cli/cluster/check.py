@@ -6,7 +6,6 @@ difference between each node's metrics before and after the run.
 
 import asyncio
 import re
-from argparse import Namespace
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import partial
@@ -18,6 +17,8 @@ from time import perf_counter, process_time
 from msgspec import Struct
 
 from kvorum.cli.cluster.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, sample_metrics
+from kvorum.cli.credentials import Connection
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
@@ -471,8 +472,15 @@ _SAMPLE_S = 5.0
 _MOUNTS = Path("/proc/self/mounts")
 
 
+class CheckArguments(ClientArguments):
+    disk: Path | None
+    seconds: float
+    writers: str
+    value_bytes: int
+
+
 @reports_errors
-def run_check(arguments: Namespace, console: Console) -> int:
+def run_check(arguments: CheckArguments, console: Console) -> int:
     console = console.outliving_reader()
     as_json = arguments.output == "json"
     if arguments.seconds > _SECONDS_MAX:
@@ -484,7 +492,7 @@ def run_check(arguments: Namespace, console: Console) -> int:
     if not 1 <= arguments.value_bytes <= _VALUE_BYTES_MAX:
         raise InvalidOption(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
     plan = Plan(arguments.seconds, _writers(arguments.writers), arguments.value_bytes)
-    measured = asyncio.run(_cluster(arguments, plan, console))
+    measured = asyncio.run(_cluster(arguments.connection, plan, console))
     ratings = ratings_of(measured)
     if as_json:
         console.say(json_block(cluster_fields(measured, ratings)))
@@ -521,12 +529,12 @@ def _disk(directory: Path, seconds: float) -> DiskReport:
         raise ToolError(f"{where} cannot be measured: {error.strerror}") from error
 
 
-async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> ClusterReport:
+async def _cluster(connection: Connection, plan: Plan, console: Console) -> ClusterReport:
     def on_step(step: str) -> None:
         if console.stderr.isatty():
             console.warn(f"kvorum: measuring {_label(step)} …")
 
-    options = options_of(arguments)
+    options = options_of(connection)
     with ToolClient(**options) as sampler:
         async with AsyncClient(**options) as client:
             sample = partial(sample_metrics, sampler, _SAMPLE_S)

@@ -1,17 +1,18 @@
 """The `kvorum member` and `kvorum transfer` commands, and the cluster requests they share."""
 
-from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import wraps
 from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
-from kvorum.cli.session import Run, options_of, reports_errors
+from kvorum.cli.session import Connected, Run, options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
@@ -180,16 +181,17 @@ def _is_local(address: str) -> bool:
 
 # --- Commands --------------------------------------------------------------------------------
 
-Work = Callable[[Cluster, Namespace, Console], tuple[bytes, str]]
+Work = Callable[[Cluster, Connected, Console], tuple[bytes, str]]
 """A command body that returns the node's raw response and a text summary."""
 
 
-def _member_command(work: Work) -> Run:
+def _member_command(work: Work[Connected]) -> Run[Connected]:
     """Decorate a command so that it receives a :class:`Cluster` and its result is printed."""
 
     @reports_errors
-    def run(arguments: Namespace, console: Console) -> None:
-        cluster = Cluster(options_of(arguments), arguments.timeout)
+    @wraps(work)
+    def run(arguments: Connected, console: Console) -> None:
+        cluster = Cluster(options_of(arguments.connection), arguments.connection.timeout_s)
         body, text = work(cluster, arguments, console)
         indented = msgspec.json.format(body, indent=2).decode()
         console.print_result(arguments.output, json=indented, raw=body.decode(), text=text)
@@ -198,21 +200,31 @@ def _member_command(work: Work) -> Run:
 
 
 @_member_command
-def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tuple[bytes, str]:
+def run_list(cluster: Cluster, _arguments: ClientArguments, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.members()
     return body, member_table(members)
 
 
+class AddArguments(ClientArguments):
+    address: str
+
+
 @_member_command
-def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
+def run_add(cluster: Cluster, arguments: AddArguments, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.send(_with_body(calls.add_member(arguments.address)))
     if members.member is None:
         return body, f"{arguments.address} was added, but has since been removed"
     return body, learner_instructions(members.member, members)
 
 
+class PromoteArguments(ClientArguments):
+    id: str
+
+
 @_member_command
-def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
+def run_promote(
+    cluster: Cluster, arguments: PromoteArguments, _console: Console
+) -> tuple[bytes, str]:
     body, members = cluster.send(_with_body(calls.promote_member(arguments.id)))
     promoted = arguments.id
     if member := members.member:
@@ -220,8 +232,13 @@ def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tu
     return body, f"promoted {promoted} to voter: {voters_of(members)}"
 
 
+class RemoveArguments(ClientArguments):
+    id: str
+    yes: bool
+
+
 @_member_command
-def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tuple[bytes, str]:
+def run_remove(cluster: Cluster, arguments: RemoveArguments, console: Console) -> tuple[bytes, str]:
     if console.stdin.isatty() and not arguments.yes:
         console.warn(member_table(cluster.members()[1]))
         question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
@@ -231,7 +248,13 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
     return body, f"removed {arguments.id}: {voters_of(members)}"
 
 
+class TransferArguments(ClientArguments):
+    id: str | None
+
+
 @_member_command
-def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
+def run_transfer(
+    cluster: Cluster, arguments: TransferArguments, _console: Console
+) -> tuple[bytes, str]:
     body, leader = cluster.send(_with_body(calls.transfer_leadership(arguments.id)))
     return body, f"{leader} is now the leader"

@@ -4,11 +4,12 @@ The test's keys have a lease, so they expire if the command is killed.
 """
 
 import asyncio
-from argparse import Namespace
 from collections.abc import Awaitable, Callable
 from secrets import token_hex
 from time import perf_counter
 
+from kvorum.cli.credentials import Connection
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import json_line, printable
 from kvorum.cli.session import options_of, reports_errors, timeout_of
@@ -151,7 +152,7 @@ async def _next(changes: Watch) -> object:
 
 
 @reports_errors
-def run_selftest(arguments: Namespace, console: Console) -> None:
+def run_selftest(arguments: ClientArguments, console: Console) -> None:
     as_json = arguments.output == "json"
     begun = perf_counter()
 
@@ -162,10 +163,10 @@ def run_selftest(arguments: Namespace, console: Console) -> None:
             console.log(f"{step:15}  {milliseconds_text(seconds):>9}  {printable(text)}")
 
     with graceful_termination():  # revoke the lease on SIGTERM too
-        asyncio.run(_try(arguments, on_step))
+        asyncio.run(_try(arguments.connection, on_step))
     on_step("passed", "all steps succeeded", perf_counter() - begun)
 
 
-async def _try(arguments: Namespace, on_step: OnStep) -> None:
-    async with AsyncClient(**options_of(arguments)) as client:
-        await SmokeTest(client, timeout_of(arguments), on_step).run()
+async def _try(connection: Connection, on_step: OnStep) -> None:
+    async with AsyncClient(**options_of(connection)) as client:
+        await SmokeTest(client, timeout_of(connection), on_step).run()

@@ -6,7 +6,6 @@ return no status, or that belong to another cluster.
 """
 
 import time
-from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from textwrap import wrap
 
@@ -16,6 +15,7 @@ from msgspec.structs import replace
 from kvorum.cli.changes.retention import start_text, unmatched_warnings
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
+from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.keys.verdicts import standing_rejections
 from kvorum.cli.output import columns, counted, json_block, printable
@@ -470,9 +470,14 @@ _TIMEOUT_S = 2.0
 """The default timeout of each request to an endpoint."""
 
 
+class StatusArguments(ClientArguments):
+    once: bool
+    interval: float
+
+
 @with_client
-def run_status(client: ToolClient, arguments: Namespace, console: Console) -> int:
-    timeout_s = arguments.timeout or _TIMEOUT_S
+def run_status(client: ToolClient, arguments: StatusArguments, console: Console) -> int:
+    timeout_s = arguments.connection.timeout_s or _TIMEOUT_S
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         return _show_live(client, timeout_s, arguments, console)
     overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
@@ -481,11 +486,15 @@ def run_status(client: ToolClient, arguments: Namespace, console: Console) -> in
     return exit_of(overview)
 
 
-def _with_rejections(client: ToolClient, overview: Overview, arguments: Namespace) -> Overview:
+def _with_rejections(
+    client: ToolClient, overview: Overview, arguments: CommandArguments
+) -> Overview:
     """Add a note for each application that rejects its settings."""
     if overview.view is None:
         return overview
-    return replace(overview, notes=[*overview.notes, *standing_rejections(client, arguments)])
+    return replace(
+        overview, notes=[*overview.notes, *standing_rejections(client, arguments.invocation)]
+    )
 
 
 def exit_of(overview: Overview) -> Exit:
@@ -495,7 +504,9 @@ def exit_of(overview: Overview) -> Exit:
     return Exit.CONFLICT if overview.issues else Exit.DONE
 
 
-def _show_live(client: ToolClient, timeout_s: float, arguments: Namespace, console: Console) -> int:
+def _show_live(
+    client: ToolClient, timeout_s: float, arguments: StatusArguments, console: Console
+) -> int:
     """Refresh the table until the user quits, and return the exit code for the last sample."""
     endpoints = take_sample(client, timeout_s, {})
     overview = _with_rejections(client, Overview.of(endpoints), arguments)

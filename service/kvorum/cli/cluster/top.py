@@ -1,6 +1,5 @@
 """The `kvorum top` command, which shows the clients, prefixes and keys that cause the load."""
 
-from argparse import Namespace
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
@@ -10,6 +9,7 @@ from typing import NoReturn
 from msgspec import to_builtins
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, Line, show_live
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.output import columns, json_block, printable, shortened, width_of
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
@@ -39,7 +39,15 @@ _LINES_PER_TABLE = 2
 _OTHER_LINES = 5
 
 
-def _fetch(client: ToolClient, arguments: Namespace) -> ClusterLoad:
+class TopArguments(ClientArguments):
+    by: str | None
+    sort: str
+    limit: int
+    once: bool
+    interval: float
+
+
+def _fetch(client: ToolClient, arguments: TopArguments) -> ClusterLoad:
     def on_error(error: ClientError) -> NoReturn:
         if error.status == 404:
             raise ToolError("this node's release does not report load; upgrade it, or use another")
@@ -157,7 +165,7 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
 
 
 @with_client
-def run_top(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_top(client: ToolClient, arguments: TopArguments, console: Console) -> None:
     load = _fetch(client, arguments)
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         _show_live(client, load, arguments, console)
@@ -168,7 +176,7 @@ def run_top(client: ToolClient, arguments: Namespace, console: Console) -> None:
 
 
 def _show_live(
-    client: ToolClient, load: ClusterLoad, arguments: Namespace, console: Console
+    client: ToolClient, load: ClusterLoad, arguments: TopArguments, console: Console
 ) -> None:
     """Refresh the tables until the user quits. An overloaded cluster may miss some refreshes."""
     problem = ""

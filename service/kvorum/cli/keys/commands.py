@@ -2,17 +2,20 @@
 
 import shutil
 import sys
-from argparse import Namespace
 from collections.abc import Iterator
 from heapq import merge
 from itertools import chain, groupby, islice
 from operator import itemgetter
+from pathlib import Path
 
 import msgspec
 from msgspec import Raw, Struct
 
+from kvorum.cli.declarations import ClientArguments, CommandArguments, WriteArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.values import (
+    TextArguments,
+    ValueArguments,
     from_word,
     given,
     new_value,
@@ -64,8 +67,17 @@ def prefix_hint(key: str) -> str:
     return f"To select all keys under it, use {option_text('--prefix', key)}"
 
 
+class PutArguments(WriteArguments, ValueArguments):
+    key: str
+    ttl: float | None
+    lease: str | None
+    if_revision: int | None
+    if_absent: bool
+    previous: bool
+
+
 @with_client
-def run_put(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> None:
     value = given(arguments, console)
     written = client.put(
         arguments.key,
@@ -78,20 +90,32 @@ def run_put(client: ToolClient, arguments: Namespace, console: Console) -> None:
         previous=arguments.previous,
         request_id=arguments.request_id,
     )
-    show_written("put", arguments.key, written, arguments, console)
-    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+    show_written(
+        "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
+    )
+    show_verdicts(
+        client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
+    )
+
+
+class CasArguments(WriteArguments, TextArguments):
+    key: str
+    expected: str
+    value: str | None
+    file: Path | None
 
 
 @with_client
-def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> None:
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of NEW or --file FILE")
     expected = Raw(from_word(arguments.expected, arguments))
     if not arguments.string:
         warn_of_file(arguments.expected, "--string", console.warn)
-    if arguments.file is None:
+    if arguments.value is not None:
         value = Raw(new_value(arguments.value, arguments, console))
     else:
+        assert arguments.file is not None
         raw = read_file(arguments.file)
         value = Raw(from_word(text_of(raw), arguments))
         warn_if_empty(raw, arguments.file, console.warn)
@@ -102,25 +126,39 @@ def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
     except ValueMismatch as error:
         text = f"{printable(arguments.key)} does not have the expected value"
         raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
-    show_written("put", arguments.key, written, arguments, console)
-    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+    show_written("put", arguments.key, written, arguments, console, wants_previous=False)
+    show_verdicts(
+        client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
+    )
+
+
+class IncrementArguments(WriteArguments):
+    key: str
+    by: int
+    ttl: float | None
 
 
 @with_client
-def run_increment(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_increment(client: ToolClient, arguments: IncrementArguments, console: Console) -> None:
     value = client.increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
     is_json = arguments.output == "json"
     console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
-    show_verdicts(client, arguments, console, keys=[arguments.key])
+    show_verdicts(client, arguments.invocation, console, keys=[arguments.key])
 
 
 def show_written(
-    verb: str, key: str, written: Written, arguments: Namespace, console: Console
+    verb: str,
+    key: str,
+    written: Written,
+    arguments: CommandArguments,
+    console: Console,
+    *,
+    wants_previous: bool,
 ) -> None:
     warn_of_replay(written, arguments, console)
-    before, wants_previous = None, getattr(arguments, "previous", False)
+    before = None
     try:
         before = written.previous
     except ClientError as forgotten:
@@ -164,11 +202,32 @@ class _Level(Struct):
     cursor: str = ""
 
 
-def show_level(client: ToolClient, arguments: Namespace, console: Console) -> None:
+class ListArguments(ClientArguments):
+    prefix: str | None
+    same_prefix: str | None
+    start: str | None
+    end: str | None
+    limit: int | None
+    reverse: bool
+    keys_only: bool
+    count: bool
+    folders: bool
+    revision: int | None
+    stale: bool
+
+
+def _listed_prefix(arguments: ListArguments) -> str | None:
+    """Return the prefix of `kvorum ls`, which is either its argument or --prefix."""
+    return arguments.prefix if arguments.same_prefix is None else arguments.same_prefix
+
+
+def show_level(client: ToolClient, arguments: ListArguments, console: Console) -> None:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
         raise InvalidOption("--folders can be combined only with PREFIX, --limit and --stale")
-    names = warning_if_empty(_visible_names(client, arguments, console), arguments.prefix, console)
+    names = warning_if_empty(
+        _visible_names(client, arguments, console), _listed_prefix(arguments), console
+    )
     for name, fields in islice(names, arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
@@ -176,7 +235,7 @@ def show_level(client: ToolClient, arguments: Namespace, console: Console) -> No
             say_key(name, arguments, console)
 
 
-def say_key(key: str, arguments: Namespace, console: Console) -> None:
+def say_key(key: str, arguments: CommandArguments, console: Console) -> None:
     """Print a key on one line.
 
     Keys written to a pipe are not escaped unless they contain a line break, because many scripts
@@ -186,9 +245,11 @@ def say_key(key: str, arguments: Namespace, console: Console) -> None:
     console.say(key if is_plain or arguments.output == "raw" else printable(key))
 
 
-def _visible_names(client: ToolClient, arguments: Namespace, console: Console) -> Iterator[Named]:
+def _visible_names(
+    client: ToolClient, arguments: ListArguments, console: Console
+) -> Iterator[Named]:
     """List one level. If that is denied, build it from the keys that the caller may read."""
-    prefix, names = arguments.prefix or "", _names(client, arguments)
+    prefix, names = _listed_prefix(arguments) or "", _names(client, arguments)
     try:
         yield from islice(names, 1)
     except PermissionDenied as denied:
@@ -207,8 +268,8 @@ def _visible_names(client: ToolClient, arguments: Namespace, console: Console) -
         yield from names
 
 
-def _names(client: ToolClient, arguments: Namespace) -> Iterator[Named]:
-    begin = ("prefix", arguments.prefix or "")
+def _names(client: ToolClient, arguments: ListArguments) -> Iterator[Named]:
+    begin = ("prefix", _listed_prefix(arguments) or "")
     while True:
         query = (("delimiter", "/"), ("keysOnly", "true"), begin)
         call = read_call("range", "/keys", reader(_Level), query, stale=arguments.stale)
@@ -235,11 +296,18 @@ _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 
 
+class GetArguments(ClientArguments):
+    key: str | None
+    prefix: str | None
+    revision: int | None
+    stale: bool
+
+
 @with_client
-def run_get(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_get(client: ToolClient, arguments: GetArguments, console: Console) -> None:
     if (arguments.key is None) == (arguments.prefix is None):
         raise InvalidOption("give either a KEY or --prefix PREFIX")
-    if arguments.prefix is not None:
+    if arguments.key is None:
         _get_range(client, arguments, console)
         return
     try:
@@ -257,7 +325,7 @@ def run_get(client: ToolClient, arguments: Namespace, console: Console) -> None:
             _show_value(item, console)
 
 
-def _get_range(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def _get_range(client: ToolClient, arguments: GetArguments, console: Console) -> None:
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
         raise InvalidOption("-o raw requires a single KEY")
@@ -294,17 +362,16 @@ def _show_value(item: KeyValue, console: Console) -> None:
 
 
 @with_client
-def run_ls(client: ToolClient, arguments: Namespace, console: Console) -> None:
-    if arguments.same_prefix is not None:
-        if arguments.prefix is not None:
-            raise InvalidOption("give PREFIX as an argument or with --prefix, not both")
-        arguments.prefix = arguments.same_prefix
-    if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
+def run_ls(client: ToolClient, arguments: ListArguments, console: Console) -> None:
+    if arguments.prefix is not None and arguments.same_prefix is not None:
+        raise InvalidOption("give PREFIX as an argument or with --prefix, not both")
+    prefix = _listed_prefix(arguments)
+    if prefix is not None and (arguments.start, arguments.end) != (None, None):
         raise InvalidOption("give either a PREFIX or --start and --end, not both")
     if arguments.folders:
         show_level(client, arguments, console)
         return
-    chosen = (arguments.prefix, arguments.start, arguments.end)
+    chosen = (prefix, arguments.start, arguments.end)
     try:
         _list(client, [chosen], arguments, console)
     except PermissionDenied as denied:
@@ -316,7 +383,7 @@ def run_ls(client: ToolClient, arguments: Namespace, console: Console) -> None:
 def own_ranges(
     client: ToolClient,
     denied: PermissionDenied,
-    arguments: Namespace,
+    arguments: CommandArguments,
     console: Console,
     *,
     prefix: str = "",
@@ -353,7 +420,7 @@ def end_of_prefix(prefix: str) -> str:
 
 
 def _list(
-    client: ToolClient, ranges: list[KeySpan], arguments: Namespace, console: Console
+    client: ToolClient, ranges: list[KeySpan], arguments: ListArguments, console: Console
 ) -> None:
     revision, stale = arguments.revision or 0, arguments.stale
     if arguments.count:
@@ -363,7 +430,7 @@ def _list(
         )
         console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
         if not found:
-            warn_of_wildcard(arguments.prefix, console)
+            warn_of_wildcard(_listed_prefix(arguments), console)
         return
     parts = (
         client.range(
@@ -379,7 +446,7 @@ def _list(
         for prefix, start, end in (reversed(ranges) if arguments.reverse else ranges)
     )
     listed = islice(chain.from_iterable(parts), arguments.limit)
-    items = warning_if_empty(listed, arguments.prefix, console)
+    items = warning_if_empty(listed, _listed_prefix(arguments), console)
     if arguments.output == "json":
         for item in items:
             console.say(json_line(as_fields(item)))
@@ -409,13 +476,24 @@ def _show_table(items: Iterator[KeyValue], console: Console) -> None:
 # --- watch -----------------------------------------------------------------------------------
 
 
+class WatchArguments(ClientArguments):
+    key: str | None
+    prefix: str | None
+    start: str | None
+    end: str | None
+    from_revision: int | None
+    previous: bool
+    types: tuple[str, ...] | None
+    changes: int | None
+
+
 @with_client
-def run_watch(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_watch(client: ToolClient, arguments: WatchArguments, console: Console) -> None:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
     if sum(choice is not None for choice in choices) != 1:
         raise InvalidOption("give exactly one of: KEY, --prefix, or --start and --end")
     with graceful_termination():
-        if hint := prefix_hint(arguments.key or ""):
+        if arguments.key and (hint := prefix_hint(arguments.key)):
             _warn_if_missing(client, arguments.key, hint, console)
         if prefix_warning(arguments.prefix) and not client.count(
             prefix=arguments.prefix, stale=True
@@ -434,7 +512,7 @@ def _warn_if_missing(client: ToolClient, key: str, hint: str, console: Console) 
         console.warn(f"kvorum: key {printable(key)} does not exist yet\n  {hint}")
 
 
-def _events(client: ToolClient, arguments: Namespace) -> Iterator[tuple[int, Event]]:
+def _events(client: ToolClient, arguments: WatchArguments) -> Iterator[tuple[int, Event]]:
     types = arguments.types or ("put", "delete")
     with client.watch(
         arguments.key,
@@ -451,7 +529,7 @@ def _events(client: ToolClient, arguments: Namespace) -> Iterator[tuple[int, Eve
                 yield change.revision, event
 
 
-def _show(revision: int, event: Event, arguments: Namespace, console: Console) -> None:
+def _show(revision: int, event: Event, arguments: WatchArguments, console: Console) -> None:
     item = event.item
     if arguments.output == "json":
         kind = "delete" if item is None else "put"
@@ -472,8 +550,13 @@ def _show(revision: int, event: Event, arguments: Namespace, console: Console) -
 # --- compact ---------------------------------------------------------------------------------
 
 
+class CompactArguments(WriteArguments):
+    revision: int | None
+    keep: int | None
+
+
 @with_client
-def run_compact(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_compact(client: ToolClient, arguments: CompactArguments, console: Console) -> None:
     oldest = client.cluster.compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )

@@ -1,11 +1,11 @@
 """The `del` command."""
 
-from argparse import Namespace
 from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import NamedTuple
 
 from kvorum.bulk.journal import Undo, covering_prefix, current_revision
+from kvorum.cli.declarations import WriteArguments
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
@@ -74,11 +74,22 @@ class _Options(NamedTuple):
             raise InvalidOption("--if-revision and --previous cannot be used with a range")
 
 
+class DeleteArguments(WriteArguments):
+    keys: list[str]
+    prefix: str | None
+    start: str | None
+    end: str | None
+    all: bool
+    if_revision: int | None
+    previous: bool
+    dry_run: bool
+
+
 @with_client
-def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
+def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) -> int:
     console = console.outliving_reader()
     selected = _Range(arguments.prefix, arguments.start, arguments.end)
-    keys: list[str] = arguments.keys
+    keys = arguments.keys
     _Options(
         keys,
         selected,
@@ -95,7 +106,7 @@ def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
         return _preview_range(client, selected, arguments.output, console)
 
     def show(key: str, written: Written) -> None:
-        show_written("deleted", key, written, arguments, console)
+        show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
 
     if len(keys) == 1:
         try:
@@ -109,16 +120,18 @@ def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
             warn_of_replay(error, arguments, console)
             return _report_missing(keys[0], console, as_json=as_json)
         show(keys[0], written)
-        show_verdicts(client, arguments, console, keys=keys, revision=written.revision)
+        show_verdicts(client, arguments.invocation, console, keys=keys, revision=written.revision)
         return Exit.DONE
     if keys:
-        each = _KeysDeletion(keys, Invocation.of(arguments), console, as_json=as_json)
+        each = _KeysDeletion(keys, arguments.invocation, console, as_json=as_json)
         with each.running():
             code = each.delete(client, show, previous=arguments.previous)
             revision = each.journal.last_revision
-            show_verdicts(client, arguments, console, keys=each.deleted, revision=revision)
+            show_verdicts(
+                client, arguments.invocation, console, keys=each.deleted, revision=revision
+            )
         return code
-    deletion = _RangeDeletion(selected, Invocation.of(arguments), console, as_json=as_json)
+    deletion = _RangeDeletion(selected, arguments.invocation, console, as_json=as_json)
     with deletion.running():
         first = deletion.delete(client, arguments.request_id)
         if not first.more:  # Otherwise a later request has changed something.
@@ -127,7 +140,7 @@ def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
         if deletion.journal.changes:
             prefix = selected.prefix or ""
             revision = deletion.journal.last_revision
-            show_verdicts(client, arguments, console, prefix=prefix, revision=revision)
+            show_verdicts(client, arguments.invocation, console, prefix=prefix, revision=revision)
         else:
             warn_of_wildcard(selected.prefix, console)
     return Exit.DONE

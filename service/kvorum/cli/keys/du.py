@@ -1,12 +1,12 @@
 """The `du` command."""
 
 import json
-from argparse import Namespace
 from typing import NoReturn
 
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
+from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.keys.commands import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
@@ -35,8 +35,14 @@ class _Usage(Struct):
     more: bool
 
 
+class DuArguments(ClientArguments):
+    prefix: str
+    limit: int
+    stale: bool
+
+
 @with_client
-def run_du(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_du(client: ToolClient, arguments: DuArguments, console: Console) -> None:
     try:
         usage = _measure(client, arguments, prefix=arguments.prefix)
     except PermissionDenied as denied:
@@ -60,11 +66,11 @@ def run_du(client: ToolClient, arguments: Namespace, console: Console) -> None:
         console.say(line)
 
 
-def _measure(client: ToolClient, arguments: Namespace, **selection: str | None) -> _Usage:
+def _measure(client: ToolClient, arguments: DuArguments, **selection: str | None) -> _Usage:
     given = ((name, value) for name, value in selection.items() if value is not None)
     query = (*given, ("limit", str(arguments.limit)))
     call = read_call("du", "/usage", reader(_Usage), query, stale=arguments.stale)
-    scan_s = SCAN_S if arguments.timeout is None else float(arguments.timeout)
+    scan_s = SCAN_S if arguments.connection.timeout_s is None else arguments.connection.timeout_s
     call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
     return client.executor.run(call)
 
@@ -77,7 +83,9 @@ def _explain(error: ClientError) -> NoReturn:
     raise error
 
 
-def _measure_range(client: ToolClient, arguments: Namespace, start: str, end: str | None) -> _Item:
+def _measure_range(
+    client: ToolClient, arguments: DuArguments, start: str, end: str | None
+) -> _Item:
     """Return one row for a range that the caller may read, named like its permission."""
     row = _measure(client, arguments, start=start, end=end).total
     is_key_or_prefix = end in (start + "\0", end_of_prefix(start))

@@ -3,7 +3,6 @@
 import math
 import os
 import subprocess
-from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
@@ -12,9 +11,10 @@ from typing import NoReturn
 from msgspec import Raw
 
 from kvorum.cli import signals
+from kvorum.cli.declarations import ClientArguments, CommandArguments, WriteArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
-from kvorum.cli.keys.values import from_word
+from kvorum.cli.keys.values import TextArguments, from_word
 from kvorum.cli.output import columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
@@ -46,8 +46,16 @@ def reason_of(lost: Lost) -> str:
 # --- elect -----------------------------------------------------------------------------------
 
 
+class ElectArguments(ClientArguments, TextArguments):
+    name: str
+    value: str | None
+    ttl: float
+    observe: bool
+    leader: bool
+
+
 @with_client
-def run_elect(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_elect(client: ToolClient, arguments: ElectArguments, console: Console) -> None:
     if arguments.value is not None and (arguments.observe or arguments.leader):
         raise InvalidOption("VALUE cannot be combined with --leader or --observe")
     if arguments.leader:
@@ -67,7 +75,7 @@ def run_elect(client: ToolClient, arguments: Namespace, console: Console) -> Non
         _lead(client, arguments, console)
 
 
-def _show(leader: Claim | None, arguments: Namespace, console: Console) -> None:
+def _show(leader: Claim | None, arguments: CommandArguments, console: Console) -> None:
     value = json_line(leader.value) if leader else ""
     console.print_result(
         arguments.output,
@@ -81,7 +89,7 @@ def _claim_fields(claim: Claim) -> dict[str, object]:
     return {"lease": claim.lease, "token": claim.token, "value": claim.value}
 
 
-def _lead(client: ToolClient, arguments: Namespace, console: Console) -> NoReturn:
+def _lead(client: ToolClient, arguments: ElectArguments, console: Console) -> NoReturn:
     """Campaign, then stay leader until a signal arrives or leadership is lost."""
     lost = InterruptibleEvent()
     word = arguments.value
@@ -110,8 +118,13 @@ _OVERDUE_S = 1.0
 """The retry interval once the TTL has passed. The lease may still exist if the cluster stalled."""
 
 
+class GrantArguments(WriteArguments):
+    ttl: float
+    id: str
+
+
 @with_client
-def run_grant(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -> None:
     lease = client.leases.grant(
         arguments.ttl, lease_id=arguments.id, request_id=arguments.request_id
     )
@@ -123,8 +136,14 @@ def run_grant(client: ToolClient, arguments: Namespace, console: Console) -> Non
     )
 
 
+class KeepAliveArguments(ClientArguments):
+    id: str
+    forever: bool
+    revoke: bool
+
+
 @with_client
-def run_keepalive(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_keepalive(client: ToolClient, arguments: KeepAliveArguments, console: Console) -> None:
     if not arguments.forever:
         _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
         return
@@ -136,7 +155,7 @@ def run_keepalive(client: ToolClient, arguments: Namespace, console: Console) ->
                 _revoke_last(client, arguments, console)
 
 
-def _revoke_last(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def _revoke_last(client: ToolClient, arguments: KeepAliveArguments, console: Console) -> None:
     """Revoke the lease on exit. Only warn on failure, so that the original error is not hidden."""
     try:
         client.leases.revoke(arguments.id)
@@ -148,7 +167,7 @@ def _revoke_last(client: ToolClient, arguments: Namespace, console: Console) -> 
         )
 
 
-def _keep_alive(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def _keep_alive(client: ToolClient, arguments: KeepAliveArguments, console: Console) -> None:
     """Renew a lease until a signal arrives or the cluster reports that it has expired.
 
     Rejected tokens and server errors are retried until the TTL passes. Outages are retried forever.
@@ -173,7 +192,7 @@ def _keep_alive(client: ToolClient, arguments: Namespace, console: Console) -> N
                 console.log(json_line(_times(lease)))
 
 
-def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> None:
+def _show_renewed(lease: LeaseInfo, arguments: CommandArguments, console: Console) -> None:
     console.print_result(
         arguments.output,
         json=json_line(_times(lease)),
@@ -182,8 +201,12 @@ def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> N
     )
 
 
+class RevokeArguments(WriteArguments):
+    id: str
+
+
 @with_client
-def run_revoke(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> None:
     deleted = client.leases.revoke(arguments.id, request_id=arguments.request_id)
     console.print_result(
         arguments.output,
@@ -194,7 +217,7 @@ def run_revoke(client: ToolClient, arguments: Namespace, console: Console) -> No
 
 
 @with_client
-def run_list(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_list(client: ToolClient, arguments: ClientArguments, console: Console) -> None:
     leases = _visible_leases(client, arguments, console)
     match arguments.output:
         case "json":
@@ -208,7 +231,7 @@ def run_list(client: ToolClient, arguments: Namespace, console: Console) -> None
 
 
 def _visible_leases(
-    client: ToolClient, arguments: Namespace, console: Console
+    client: ToolClient, arguments: CommandArguments, console: Console
 ) -> Iterator[LeaseInfo]:
     """List all leases. If that is denied, list those of the keys that the caller may read."""
     leases = iter(client.leases.list())
@@ -227,8 +250,12 @@ def _visible_leases(
         yield from leases
 
 
+class ShowArguments(ClientArguments):
+    id: str
+
+
 @with_client
-def run_show(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def run_show(client: ToolClient, arguments: ShowArguments, console: Console) -> None:
     lease = client.leases.show(arguments.id, keys=True)
     match arguments.output:
         case "json":
@@ -261,8 +288,19 @@ def _seconds(seconds: float) -> str:
 # --- lock ------------------------------------------------------------------------------------
 
 
+class LockArguments(ClientArguments):
+    name: str
+    ttl: float
+    wait: float | None
+    no_wait: bool
+    show: bool
+    lost: str
+    command_line: list[str]
+    has_separator: bool
+
+
 @with_client
-def run_lock(client: ToolClient, arguments: Namespace, console: Console) -> int:
+def run_lock(client: ToolClient, arguments: LockArguments, console: Console) -> int:
     if arguments.show:
         return _show_holder(client, arguments, console)
     if arguments.has_separator and not arguments.command_line:
@@ -278,7 +316,7 @@ def run_lock(client: ToolClient, arguments: Namespace, console: Console) -> int:
             return lock_run.run()
 
 
-def _show_holder(client: ToolClient, arguments: Namespace, console: Console) -> int:
+def _show_holder(client: ToolClient, arguments: LockArguments, console: Console) -> int:
     if arguments.command_line:
         raise InvalidOption("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
@@ -320,7 +358,7 @@ def _described(claim: Claim) -> str:
     return f"lease {claim.lease} with token {claim.token}{who}"
 
 
-def _report_holder(client: ToolClient, arguments: Namespace, console: Console) -> None:
+def _report_holder(client: ToolClient, arguments: LockArguments, console: Console) -> None:
     """Print which lease holds the requested lock, if it is held and stderr is a terminal.
 
     This also fails early if the cluster is unreachable, where acquiring the lock would wait
@@ -341,7 +379,7 @@ class LockRun:
     :meth:`lose` is called from a different thread than :meth:`run`.
     """
 
-    def __init__(self, client: ToolClient, arguments: Namespace, console: Console) -> None:
+    def __init__(self, client: ToolClient, arguments: LockArguments, console: Console) -> None:
         self.lock = client.lock(
             arguments.name,
             ttl_s=arguments.ttl,

@@ -2,7 +2,7 @@
 
 import json
 import re
-from argparse import ArgumentTypeError, Namespace
+from argparse import ArgumentTypeError
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from io import StringIO
@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 from msgspec import Raw
 
+from kvorum.cli.declarations import CommandArguments, WriteArguments
 from kvorum.cli.keys.values import (
     as_string,
     lenient,
@@ -309,8 +310,12 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
     otherwise: list[dict[str, dict[str, msgspec.Raw]]] = msgspec.field(name="else", default=[])
 
 
+class TxnArguments(WriteArguments):
+    file: Path | None
+
+
 @with_client
-def run_txn(client: ToolClient, arguments: Namespace, console: Console) -> int:
+def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> int:
     fields = _parse(_text(arguments, console), console)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
@@ -322,7 +327,9 @@ def run_txn(client: ToolClient, arguments: Namespace, console: Console) -> int:
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
-    show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=done.revision)
+    show_verdicts(
+        client, arguments.invocation, console, keys=keys, prefix=prefix, revision=done.revision
+    )
     return Exit.DONE if done.succeeded else Exit.CONFLICT
 
 
@@ -331,7 +338,7 @@ def _decoded(name: object) -> str:
     return msgspec.json.decode(name, type=str) if isinstance(name, msgspec.Raw) else str(name)
 
 
-def _text(arguments: Namespace, console: Console) -> str:
+def _text(arguments: TxnArguments, console: Console) -> str:
     if arguments.file is None or str(arguments.file) == STANDARD_INPUT:
         return text_of(console.stdin.buffer.read(), " of the transaction")
     return text_of(read_file(arguments.file), " of the transaction")
@@ -359,7 +366,7 @@ def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Ope
 
 
 def _show(
-    done: TxnResult, operations: Sequence[Operation], arguments: Namespace, console: Console
+    done: TxnResult, operations: Sequence[Operation], arguments: CommandArguments, console: Console
 ) -> None:
     try:
         results = tuple(done.results)

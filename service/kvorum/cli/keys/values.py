@@ -4,13 +4,13 @@ JSON is validated but not re-encoded, so numbers keep all their digits.
 """
 
 import os
-from argparse import Namespace
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.stdio import Console
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
@@ -53,18 +53,30 @@ def strict(text: str) -> bytes:
         raise InvalidOption(f"the value is not JSON: {error}") from error
 
 
-def from_word(word: str, arguments: Namespace) -> bytes:
+class TextArguments(CommandArguments):
+    string: bool
+    json: bool
+
+
+def from_word(word: str, arguments: TextArguments) -> bytes:
     """Convert a value argument to JSON text, as --string and --json specify."""
     if arguments.string:
         return as_string(word)
     return strict(word) if arguments.json else lenient(word)
 
 
-def given(arguments: Namespace, console: Console) -> Value:
+class ValueArguments(TextArguments):
+    value: str | None
+    file: Path | None
+    raw: bool
+    content_type: str | None
+
+
+def given(arguments: ValueArguments, console: Console) -> Value:
     """Return the value for `kvorum put` from its argument, standard input or --file."""
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of VALUE, - for standard input, or --file FILE")
-    if arguments.file is not None or arguments.value == STANDARD_INPUT:
+    if arguments.value is None or arguments.value == STANDARD_INPUT:
         raw = console.stdin.buffer.read() if arguments.file is None else read_file(arguments.file)
         value = _from_bytes(raw, arguments)
         warn_if_empty(raw, arguments.file, console.warn)
@@ -74,7 +86,7 @@ def given(arguments: Namespace, console: Console) -> Value:
     return Value(new_value(arguments.value, arguments, console))
 
 
-def new_value(word: str, arguments: Namespace, console: Console) -> bytes:
+def new_value(word: str, arguments: TextArguments, console: Console) -> bytes:
     """Convert the value argument of a write, and warn if it is probably not meant as a string."""
     raw = from_word(word, arguments)
     if arguments.string:
@@ -127,7 +139,7 @@ def text_of(raw: bytes, of_what: str = "") -> str:
         raise InvalidOption(f"byte {error.start}{of_what} is not UTF-8") from error
 
 
-def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
+def _from_bytes(raw: bytes, arguments: ValueArguments) -> Value:
     """Convert the bytes of a file or stdin to a value to store: binary unless options say JSON."""
     is_json = arguments.json or arguments.content_type == JSON_TYPE
     if not arguments.string and not is_json:

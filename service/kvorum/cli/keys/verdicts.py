@@ -1,6 +1,5 @@
 """Show the applications' verdicts, after a write and in `kvorum status`."""
 
-from argparse import Namespace
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -8,7 +7,7 @@ from contextlib import suppress
 from msgspec import Struct
 
 from kvorum.cli.output import LISTED_MAX
-from kvorum.cli.shell_commands import command_line, option, rollback_command
+from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Query
@@ -56,7 +55,7 @@ class _Write(Struct):
 
 def show_verdicts(
     client: ToolClient,
-    arguments: Namespace,
+    invocation: Invocation,
     console: Console,
     *,
     keys: Collection[str] = (),
@@ -73,7 +72,7 @@ def show_verdicts(
         console.flush()
     write = _Write(keys, prefix, revision)
     for release in _by_release(_wait(client, write, console)):
-        for line in _describe_release(release, write, arguments):
+        for line in _describe_release(release, write, invocation):
             console.warn(printable(line))
 
 
@@ -93,7 +92,7 @@ def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
     return verdicts
 
 
-def standing_rejections(client: ToolClient, arguments: Namespace) -> list[str]:
+def standing_rejections(client: ToolClient, invocation: Invocation) -> list[str]:
     """Return the notes on each type that rejects its present settings, or that this is unknown."""
     try:
         verdicts = _read(client, (), _STATUS_TIMEOUT_S, stale=True)
@@ -105,19 +104,19 @@ def standing_rejections(client: ToolClient, arguments: Namespace) -> list[str]:
     for release in _by_release(verdicts):
         for verdict in release:
             if verdict.is_current and not verdict.is_accepted:
-                notes += _rejection_notes(verdict, _name(verdict, release), arguments)
+                notes += _rejection_notes(verdict, _name(verdict, release), invocation)
     return [printable(note) for note in notes]
 
 
-def _rejection_notes(verdict: Verdict, name: str, arguments: Namespace) -> list[str]:
+def _rejection_notes(verdict: Verdict, name: str, invocation: Invocation) -> list[str]:
     note = (
         f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
         f"until they are fixed: {_problems(verdict)}"
     )
     remedy = _remedy(verdict, None)
-    command = _command(remedy, verdict.valid_revision, arguments)
+    command = _command(remedy, verdict.valid_revision, invocation)
     if command is None:
-        return [". ".join([note, *_history_advice(verdict, arguments)])]
+        return [". ".join([note, *_history_advice(verdict, invocation)])]
     advice = f"{note}. {_purpose(remedy)}: {command}"
     if not remedy.kept:
         return [advice]
@@ -142,7 +141,9 @@ def _by_release(verdicts: list[Verdict]) -> list[list[Verdict]]:
     return list(releases.values())
 
 
-def _describe_release(release: list[Verdict], write: _Write, arguments: Namespace) -> Iterator[str]:
+def _describe_release(
+    release: list[Verdict], write: _Write, invocation: Invocation
+) -> Iterator[str]:
     """Yield the warnings of a release, and then the verdict of each of its types."""
     covering = list(filter(write.is_covered_by, release))
     warnings = _shared_warnings(covering)
@@ -156,7 +157,7 @@ def _describe_release(release: list[Verdict], write: _Write, arguments: Namespac
         if not write.is_covered_by(verdict):
             yield f"warning: no verdict from {name} within {WAIT_S:g} s. It may have stopped."
         elif not verdict.is_accepted:
-            yield from _describe_rejection(verdict, name, write, arguments)
+            yield from _describe_rejection(verdict, name, write, invocation)
         elif 0 < write.revision < verdict.revision:
             yield f"{name} accepts the settings as of revision {verdict.revision}"
         elif not (write.only_key and is_ignored):
@@ -180,7 +181,7 @@ def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:
 
 
 def _describe_rejection(
-    verdict: Verdict, name: str, write: _Write, arguments: Namespace
+    verdict: Verdict, name: str, write: _Write, invocation: Invocation
 ) -> Iterator[str]:
     """Yield the lines of a rejection. The write is blamed only if the keys were valid before it."""
     valid = verdict.valid_revision
@@ -192,9 +193,9 @@ def _describe_rejection(
         f"It ignores {ignored} until this is fixed."
     )
     remedy = _remedy(verdict, write if is_cause else None)
-    command = _command(remedy, valid, arguments)
+    command = _command(remedy, valid, invocation)
     if command is None:
-        yield from _history_advice(verdict, arguments)
+        yield from _history_advice(verdict, invocation)
         return
     if remedy.kept:
         yield f"warning: {_kept_changes(remedy, name)}"
@@ -207,7 +208,7 @@ def _describe_rejection(
         # The settings come first, because a wider rollback can undo the writes of other clients.
         yield f"To undo it below {verdict.prefix}: {command}"
         whole = Remedy(prefix=write.prefix or "", key_count=remedy.key_count)
-        if not write.keys and (command := _command(whole, valid, arguments)):
+        if not write.keys and (command := _command(whole, valid, invocation)):
             yield f"To undo all of it, and also every later write below {whole.prefix}: {command}"
 
 
@@ -227,24 +228,24 @@ def _remedy(verdict: Verdict, cause: _Write | None) -> Remedy:
     return Remedy(prefix=verdict.prefix)
 
 
-def _command(remedy: Remedy, revision: int, arguments: Namespace) -> str | None:
+def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | None:
     """Return a remedy as a command line, or None if it is empty or a shell cannot name a key."""
     if remedy.prefix:
         from kvorum.bulk.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
 
         fits = remedy.key_count <= CHANGES_MAX
-        return rollback_command(arguments, remedy.prefix, revision, is_prefix=True, fits=fits)
-    commands = [rollback_command(arguments, key, revision, is_prefix=False) for key in remedy.keys]
+        return invocation.rollback(remedy.prefix, revision, is_prefix=True, fits=fits)
+    commands = [invocation.rollback(key, revision, is_prefix=False) for key in remedy.keys]
     if not commands or None in commands:
         return None
     return " && ".join(filter(None, commands))
 
 
-def _history_advice(verdict: Verdict, arguments: Namespace) -> list[str]:
+def _history_advice(verdict: Verdict, invocation: Invocation) -> list[str]:
     """Point to the history if the rejected keys had valid values, but no rollback is safe."""
     if verdict.remedy is None or not verdict.rollback_keys or "\0" in verdict.prefix:
         return []
-    command = command_line(arguments, "history", *option("--prefix", verdict.prefix))
+    command = invocation.command("history", *option("--prefix", verdict.prefix))
     return [f"No rollback is known to be safe. To find the earlier values: {command}"]
 
 

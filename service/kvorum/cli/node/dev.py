@@ -11,7 +11,6 @@ import secrets
 import shutil
 import signal
 import sys
-from argparse import Namespace
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
@@ -22,6 +21,7 @@ from typing import NamedTuple, Unpack
 from msgspec.structs import replace
 
 from kvorum.cli.credentials import first_line
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import counted
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit
@@ -638,8 +638,16 @@ class Supervisor:
 # --- The command -----------------------------------------------------------------------------
 
 
+class DevArguments(CommandArguments):
+    env_file: list[Path] | None
+    size: int | None
+    dir: Path | None
+    tls: bool
+    users: bool
+
+
 @reports_errors
-def run_dev(arguments: Namespace, console: Console) -> int:
+def run_dev(arguments: DevArguments, console: Console) -> int:
     """Run a local cluster. Return 0 when stopped, 1 if it fails, or 2 for invalid settings."""
 
     def report(text: str) -> None:
@@ -657,7 +665,7 @@ def run_dev(arguments: Namespace, console: Console) -> int:
     return asyncio.run(supervisor.run())
 
 
-def _env_files(arguments: Namespace, report: Callable[[str], None]) -> Sequence[Path]:
+def _env_files(arguments: DevArguments, report: Callable[[str], None]) -> Sequence[Path]:
     """Return the env files given as options, found in this directory, or generated for N nodes."""
     size, by_tls, has_users = arguments.size, arguments.tls, arguments.users
     if size is None:

@@ -6,9 +6,10 @@ The server is imported only after its signal handler and gRPC's environment are 
 import gc
 import os
 import sys
-from argparse import Namespace
+from pathlib import Path
 
 from kvorum.app.signals import install_early_sighup_handler
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.stdio import Console, Exit
 
 GRPC_ENVIRONMENT = {
@@ -29,7 +30,11 @@ It removes itself from PYTHONPATH when it is loaded, but stays in ``sys.path``.
 """
 
 
-def run_serve(arguments: Namespace, console: Console) -> int:
+class ServeArguments(CommandArguments):
+    env_file: Path | None
+
+
+def run_serve(arguments: ServeArguments, console: Console) -> int:
     install_early_sighup_handler()
     for name, value in GRPC_ENVIRONMENT.items():
         os.environ.setdefault(name, value)
@@ -52,7 +57,7 @@ def run_serve(arguments: Namespace, console: Console) -> int:
     return serve(arguments.env_file, os.environ, run=run, stderr=console.stderr)
 
 
-def run_variables(_arguments: Namespace, console: Console) -> int:
+def run_variables(_arguments: CommandArguments, console: Console) -> int:
     from kvorum.settings import describe_variables
 
     console.say(describe_variables())

@@ -1,12 +1,12 @@
 """The `kvorum wal-dump` command, which prints a data directory without changing or locking it."""
 
-from argparse import Namespace
 from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from pathlib import Path
 
 import msgspec
 
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import counted, json_line, printable, shortened
 from kvorum.cli.stdio import Console, Exit
 from kvorum.errors import DataDirectoryError
@@ -281,9 +281,15 @@ def _last(recovered: Recovered) -> EntryId:
 # --- The command -----------------------------------------------------------------------------
 
 
-def run_wal_dump(arguments: Namespace, console: Console) -> int:
+class WalDumpArguments(CommandArguments):
+    data_dir: Path
+    first: int
+    to: int | None
+
+
+def run_wal_dump(arguments: WalDumpArguments, console: Console) -> int:
     path, as_json = arguments.data_dir, arguments.output == "json"
-    first, last = getattr(arguments, "from"), arguments.to
+    first, last = arguments.first, arguments.to
     return dump(OsFileSystem(), path, first=first, last=last, as_json=as_json, console=console)
 
 

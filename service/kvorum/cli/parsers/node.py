@@ -69,6 +69,8 @@ def add_commands(commands: Commands) -> None:
     summary = "inspect the log and snapshots in a data directory"
     dump = commands.local("wal-dump", summary, WAL_DUMP, ".node.wal_dump:run_wal_dump")
     dump.add("DATA_DIR", "data directory of a running or stopped node", type=Path)
-    dump.add("--from INDEX", "first entry to show", type=number("log index"), default=1)
+    dump.add(
+        "--from INDEX", "first entry to show", dest="first", type=number("log index"), default=1
+    )
     dump.add("--to INDEX", "last entry to show", type=number("log index"))
     add_output(dump)

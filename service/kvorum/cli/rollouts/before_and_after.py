@@ -1,7 +1,6 @@
 """The `kvorum rollout before` and `kvorum rollout after` commands."""
 
 import os
-from argparse import Namespace
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -12,6 +11,7 @@ from msgspec.structs import replace
 
 from kvorum.cli.cluster.members import Cluster
 from kvorum.cli.cluster.view import status_call
+from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.cli.waiting import InterruptibleEvent
@@ -145,8 +145,26 @@ _READ_MEMBERS = "KVORUM_ROLLOUT_READ_MEMBERS"
 """The addresses of read replicas that an earlier revision of the release may have had."""
 
 
+class NodeSetArguments(CommandArguments):
+    replicas: int
+    members: str
+    read_replicas: int | None
+    read_members: str | None
+    timeout: float | None
+
+
+class StepArguments(ClientArguments, NodeSetArguments):
+    rest_port: int
+
+
+class BeforeArguments(StepArguments):
+    no_lead: bool
+    force: bool
+    drain: float
+
+
 @reports_errors
-def run_before(arguments: Namespace, console: Console) -> None:
+def run_before(arguments: BeforeArguments, console: Console) -> None:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     options, wanted = rollout_options(arguments), os.environ.get(_WANTED)
     is_applied = os.environ.get(_APPLIED) == wanted
@@ -170,20 +188,20 @@ def run_before(arguments: Namespace, console: Console) -> None:
 
 
 @reports_errors
-def run_after(arguments: Namespace, console: Console) -> None:
+def run_after(arguments: StepArguments, console: Console) -> None:
     options = rollout_options(arguments)
     if options.readers is None and (pattern := os.environ.get(_READ_MEMBERS)):
         options = replace(options, readers=_node_set(_READ_MEMBERS, pattern, 0))
     _phases(options, arguments, console).after(removes=_WANTED in os.environ)
 
 
-def _phases(options: RolloutOptions, arguments: Namespace, console: Console) -> Phases:
-    leader = LeaderView(options_of(arguments), arguments.rest_port)
+def _phases(options: RolloutOptions, arguments: StepArguments, console: Console) -> Phases:
+    leader = LeaderView(options_of(arguments.connection), arguments.rest_port)
     progress = ProgressLines(console, as_json=arguments.output == "json")
     return Phases(leader, options, progress, InterruptibleEvent().wait)
 
 
-def rollout_options(arguments: Namespace) -> RolloutOptions:
+def rollout_options(arguments: NodeSetArguments) -> RolloutOptions:
     """Validate the options that describe the nodes. Raises ToolError."""
     if not 1 <= arguments.replicas <= REPLICAS_MAX:
         raise InvalidOption(
@@ -194,10 +212,10 @@ def rollout_options(arguments: Namespace) -> RolloutOptions:
     return RolloutOptions(voters=voters, readers=_readers(arguments), timeout_s=arguments.timeout)
 
 
-def _readers(arguments: Namespace) -> NodeSet | None:
+def _readers(arguments: NodeSetArguments) -> NodeSet | None:
     if (arguments.read_members is None) != (arguments.read_replicas is None):
         raise InvalidOption("--read-replicas and --read-members must be given together")
-    if arguments.read_members is None:
+    if arguments.read_members is None or arguments.read_replicas is None:
         return None
     if not 0 <= arguments.read_replicas <= REPLICAS_MAX:
         raise InvalidOption(

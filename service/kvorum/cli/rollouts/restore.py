@@ -4,17 +4,22 @@ import os
 import secrets
 import signal
 import time
-from argparse import Namespace
 from collections.abc import Mapping
 from functools import partial
+from pathlib import Path
+
+from msgspec.structs import replace
 
 from kvorum.backup.archive import Users
 from kvorum.backup.files import time_text
+from kvorum.backup.location import S3Location
 from kvorum.cli.backups.point_in_time import load
+from kvorum.cli.backups.selection import BackupSelection, PointArguments
+from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.parsers.backups import BUMP
-from kvorum.cli.rollouts.before_and_after import ProgressLines, rollout_options
+from kvorum.cli.rollouts.before_and_after import NodeSetArguments, ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.cli.signals import ENDING, handling
 from kvorum.cli.stdio import Console
@@ -61,8 +66,27 @@ _JOB = "KVORUM_RESTORE_JOB"
 """The UID of the Job, which lets its next pod continue the attempt."""
 
 
+class SourceArguments(CommandArguments):
+    source: Path | S3Location | None
+    from_node: str | None
+    undo: str | None
+    until: int | None
+    until_revision: int | None
+
+
+class RestoreArguments(SourceArguments, NodeSetArguments, PointArguments):
+    from_node: str
+    wait: bool
+    standby: bool
+    request: str | None
+    bootstrap: bool
+    identity_dir: Path | None
+    users: str
+    timeout: float
+
+
 @reports_errors
-def run_restore(arguments: Namespace, console: Console) -> None:
+def run_restore(arguments: RestoreArguments, console: Console) -> None:
     settings = node_settings(None, os.environ)
     options = restore_options(arguments, os.environ, time.time())
     request, termination = options.attempt.request, Termination()
@@ -83,7 +107,7 @@ def run_restore(arguments: Namespace, console: Console) -> None:
         progress.report("note", "the private key is no longer needed, and can be deleted")
 
 
-def _role(arguments: Namespace, environment: Mapping[str, str]) -> Role:
+def _role(arguments: RestoreArguments, environment: Mapping[str, str]) -> Role:
     if not arguments.standby:
         return Role.WAIT if arguments.wait else Role.START
     if arguments.wait:
@@ -94,7 +118,7 @@ def _role(arguments: Namespace, environment: Mapping[str, str]) -> Role:
 
 
 def restore_options(
-    arguments: Namespace, environment: Mapping[str, str], now_s: float
+    arguments: RestoreArguments, environment: Mapping[str, str], now_s: float
 ) -> RestoreOptions:
     """Validate the options and variables of a Job that starts at ``now_s``. Raises ToolError."""
     nodes = rollout_options(arguments)
@@ -106,7 +130,7 @@ def restore_options(
     text = arguments.request
     attempt = Attempt(
         request=RestoreRequest.bootstrap(name)
-        if arguments.bootstrap
+        if text is None  # The parser then requires --bootstrap.
         else RestoreRequest.parse(text),
         role=_role(arguments, environment),
         name=name,
@@ -126,7 +150,7 @@ def restore_options(
     )
 
 
-def source_text(arguments: Namespace) -> str:
+def source_text(arguments: SourceArguments) -> str:
     """Describe what the options restore, as a phrase."""
     if arguments.undo:
         return f"the data that cluster {arguments.undo} had when it was replaced"
@@ -139,11 +163,14 @@ def source_text(arguments: Namespace) -> str:
     return f"the backup {arguments.source}"
 
 
-def _load(arguments: Namespace, settings: Settings, console: Console) -> tuple[Backup, int]:
+def _load(arguments: RestoreArguments, settings: Settings, console: Console) -> tuple[Backup, int]:
+    assert arguments.source is not None, "only --from loads a backup"
+    selection = BackupSelection.at_point(arguments.source, arguments)
     if (directory := arguments.identity_dir) is not None:
         keys = [file for file in sorted(directory.iterdir()) if not file.name.startswith(".")]
-        arguments.identity = [*arguments.identity, *keys]
-    loaded = load(arguments, console, _USERS[arguments.users], scratch=settings.data_dir)
+        selection = replace(selection, identity_files=[*arguments.identity, *keys])
+    users, as_json = _USERS[arguments.users], arguments.output == "json"
+    loaded = load(selection, console, users, as_json=as_json, scratch=settings.data_dir)
     for warning in limit_warnings(loaded.backup, settings):
         console.warn(f"kvorum: {warning}")
     return loaded.backup, loaded.revisions[1] if loaded.revisions else 0

@@ -5,15 +5,20 @@ import os
 import re
 import secrets
 import time
-from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
+from typing import cast
 
 from kvorum.backup.files import time_text
 from kvorum.cli.arguments import parse
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block
-from kvorum.cli.rollouts.restore import restore_options, source_text
+from kvorum.cli.rollouts.restore import (
+    RestoreArguments,
+    SourceArguments,
+    restore_options,
+    source_text,
+)
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.restore.job import RestoreOptions
@@ -34,8 +39,16 @@ from kvorum.util.reporting import InvalidOption, ToolError
 _OBJECT_NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")
 
 
+class RestoreJobArguments(SourceArguments):
+    chain: str | None
+    identity_secret: str
+    claim: str
+    users: str
+    timeout: float
+
+
 @reports_errors
-def run_restore_job(arguments: Namespace, console: Console) -> None:
+def run_restore_job(arguments: RestoreJobArguments, console: Console) -> None:
     _check_options(arguments)
     settings = node_settings(None, os.environ)
     pod, now_s = OwnPod(settings), time.time()
@@ -45,23 +58,23 @@ def run_restore_job(arguments: Namespace, console: Console) -> None:
             f"{settings.self_id} is empty, so it cannot name the data to replace",
             hint=f"Run this command in {arguments.from_node}.",
         )
-    if arguments.undo is not None:
-        arguments.undo = pod.cluster_to_bring_back(arguments.undo, node)
-    request, source = new_request(secrets.token_hex(4), node, now_s), _source(arguments)
+    undo = None if arguments.undo is None else pod.cluster_to_bring_back(arguments.undo, node)
+    request, source = new_request(secrets.token_hex(4), node, now_s), _source(arguments, undo)
     words = [*template_arguments(template), "--request", request.text, *source.arguments]
-    options = restore_options(parse(words, {}), {}, now_s)  # as the Job will
+    of_job = cast("RestoreArguments", parse(words, {}))
+    options = restore_options(of_job, {}, now_s)  # as the Job will
     job = build_job(template, request, source)
-    if arguments.undo is None:
+    if undo is None:
         pod.record_intent()
         restored = source_text(arguments)
     else:
-        restored = describe_replaced(node.history, arguments.undo)
+        restored = describe_replaced(node.history, undo)
     for line in _summary(job, options, settings.self_id, node, restored):
         console.warn(line)
     console.say(json_block(job))
 
 
-def _check_options(arguments: Namespace) -> None:
+def _check_options(arguments: RestoreJobArguments) -> None:
     of_backups = {
         "--until": arguments.until is not None,
         "--until-revision": arguments.until_revision is not None,
@@ -79,11 +92,12 @@ def _check_options(arguments: Namespace) -> None:
             raise InvalidOption(f"{option} {name!r} is not the name of a Kubernetes object")
 
 
-def _source(arguments: Namespace) -> Source:
+def _source(arguments: RestoreJobArguments, undo: str | None) -> Source:
+    """Return what the Job restores. ``undo`` is the cluster that --undo or --undo-to selects."""
     values = {
         "--from": arguments.source,
         "--from-node": arguments.from_node or None,
-        "--undo-to": arguments.undo,
+        "--undo-to": undo,
         "--until": None if arguments.until is None else time_text(arguments.until),
         "--until-revision": arguments.until_revision,
         "--chain": arguments.chain,

@@ -2,7 +2,6 @@
 
 import json
 import tracemalloc
-from argparse import Namespace
 from collections.abc import Callable
 
 import pytest
@@ -13,7 +12,7 @@ from kvorum.bulk import differences
 from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.readers import Entry
 from kvorum.cli.changes.change_set import DIFFERENCES_MAX, describe
-from kvorum.cli.shell_commands import rollback_command
+from kvorum.cli.shell_commands import Invocation
 
 PADDING = {"padding": "x" * 80}
 
@@ -143,8 +142,6 @@ def test_a_long_name_is_not_copied_for_each_difference(changed: Callable[[int], 
 
 
 def test_no_command_is_given_for_a_key_that_an_argument_cannot_hold() -> None:
-    arguments = Namespace(connection_words=[])
-    assert rollback_command(arguments, "a\0b", 1, is_prefix=False) is None
-    assert (
-        rollback_command(arguments, "a\nb", 1, is_prefix=False) == r"kvorum rollback $'a\nb' --to 1"
-    )
+    invocation = Invocation((), ())
+    assert invocation.rollback("a\0b", 1, is_prefix=False) is None
+    assert invocation.rollback("a\nb", 1, is_prefix=False) == r"kvorum rollback $'a\nb' --to 1"
