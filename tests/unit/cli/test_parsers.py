@@ -1,6 +1,7 @@
 """Loading of commands, their help and shared options, and shell completion."""
 
 import subprocess
+from argparse import SUPPRESS
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,42 @@ def test_the_code_of_a_command_exists(name: str) -> None:
 @pytest.mark.parametrize("name", COMMANDS)
 def test_help_has_examples_of_the_command(name: str) -> None:
     assert f"\n  {name}" in COMMANDS[name].format_help().partition("examples:")[2]
+
+
+CONNECTION_OPTIONS = [
+    action.option_strings[0]
+    for group in make_parser()._action_groups
+    if group.title == "connection options"
+    for action in group._group_actions
+]
+
+
+@pytest.mark.parametrize(
+    "name", [name for name, parser in COMMANDS.items() if parser.get_default("needs_cluster")]
+)
+def test_help_gives_own_options_and_then_the_connection_options_in_two_lines(name: str) -> None:
+    parser = COMMANDS[name]
+    before, after = parser.format_help().split("\nconnection options (`kvorum help`")
+    summary = after.split("\n\n")[0].splitlines()[1:]
+    assert len(summary) == 2
+    listed = [word for line in summary for word in line.split() if word.startswith("--")]
+    assert sorted(listed) == sorted(CONNECTION_OPTIONS)
+    described = {line.split()[0].rstrip(",") for line in before.splitlines() if line[:3] == "  -"}
+    shown = [action for action in parser._get_optional_actions() if action.help != SUPPRESS]
+    assert described == {action.option_strings[0] for action in shown} - set(listed)
+    assert "--cluster-uid" not in parser.format_usage()
+
+
+def test_help_has_the_default_timeout_of_its_command() -> None:
+    assert "--timeout TIME (default: 10s)" in COMMANDS["kvorum get"].format_help()
+    assert "--timeout TIME (default: 10m)" in COMMANDS["kvorum backup"].format_help()
+
+
+def test_the_main_help_describes_the_connection_options() -> None:
+    section = make_parser().format_help().partition("\nconnection options:")[2]
+    assert len(CONNECTION_OPTIONS) == 8
+    assert all(f"\n  {option} " in section for option in CONNECTION_OPTIONS)
+    assert "KVORUM_TOKEN_FILE" in section
 
 
 def test_help_lists_every_command_once_under_a_topic() -> None:
@@ -212,7 +249,7 @@ def test_commands(script: Path) -> None:
 
 
 def test_options_and_their_choices(script: Path) -> None:
-    assert {"--ttl", "--file"} <= completed(script, "put", "--")
+    assert {"--ttl", "--file", "--endpoint"} <= completed(script, "put", "--")
     assert completed(script, "get", "-o", "") >= {"json", "table", "raw"}
 
 

@@ -18,7 +18,7 @@ from argparse import (
     _StoreAction,
     _SubParsersAction,
 )
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
@@ -81,6 +81,14 @@ OUTPUTS = ("json", "table", "raw")
 _PATHS = frozenset({"FILE", "DIR", "DATA_DIR", "DEST"})
 """The metavars of arguments that are paths."""
 
+_CONNECTION_SUMMARY = """\
+connection options (`kvorum help` describes them):
+  --endpoint URL,…  --cluster-uid UID  --timeout TIME (default: {timeout})
+  --user NAME  --token-file FILE  --cacert FILE  --cert FILE  --key FILE
+
+"""
+_SUMMARIZED = frozenset(word for word in _CONNECTION_SUMMARY.split() if word.startswith("--"))
+
 
 def add_connection_options(parser: Arguments, *, default: str | None, timeout: str = "10s") -> None:
     """Add the options for endpoints, credentials, timeout and output format."""
@@ -120,7 +128,29 @@ def add_connection_options(parser: Arguments, *, default: str | None, timeout: s
     )
     summary = f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})"
     add("--timeout TIME", summary, type=duration_s)
-    add("-o --output", "output format; raw prints only the result itself", choices=OUTPUTS)
+    summary = "output format; raw prints only the result itself"
+    parser.add("-o --output", summary, choices=OUTPUTS, default=default)
+
+
+class _ClientFormatter(RawDescriptionHelpFormatter):
+    """A help formatter that omits the connection options, which the command's epilog lists.
+
+    Options with ``help=SUPPRESS`` would also be missing from shell completion.
+    """
+
+    def add_usage(
+        self, usage: str | None, actions: Iterable[Action], groups: Any, prefix: str | None = None
+    ) -> None:
+        super().add_usage(usage, self._shown(actions), groups, prefix)
+
+    def add_arguments(self, actions: Iterable[Action]) -> None:
+        super().add_arguments(self._shown(actions))
+
+    @staticmethod
+    def _shown(actions: Iterable[Action]) -> list[Action]:
+        """Return the command's own arguments, followed by --output."""
+        shown = (action for action in actions if _SUMMARIZED.isdisjoint(action.option_strings))
+        return sorted(shown, key=lambda action: "--output" in action.option_strings)
 
 
 def add_request_id(parser: Arguments) -> None:
@@ -323,7 +353,9 @@ class Commands:
         self, name: str, summary: str, about: str, run: str, timeout: str = "10s", **options: Any
     ) -> Arguments:
         """Add a command that connects to a cluster. ``timeout`` is the default in its help."""
-        command = self.local(name, summary, about, run, **{"epilog": EXIT_CODES, **options})
+        epilog = _CONNECTION_SUMMARY.format(timeout=timeout) + options.pop("epilog", EXIT_CODES)
+        options |= {"epilog": epilog, "formatter_class": _ClientFormatter}
+        command = self.local(name, summary, about, run, **options)
         add_connection_options(command, default=SUPPRESS, timeout=timeout)
         command.parser.set_defaults(needs_cluster=True)
         return command
@@ -333,7 +365,7 @@ class Commands:
         return Commands(self._parser(name, summary, about), dest=f"{name}_command", required=True)
 
     def _parser(self, name: str, summary: str, about: str, **options: Any) -> ArgumentParser:
-        options |= {"description": about, "formatter_class": RawDescriptionHelpFormatter}
+        options = {"description": about, "formatter_class": RawDescriptionHelpFormatter, **options}
         parser: ArgumentParser = self._subparsers.add_parser(name, help=summary, **options)
         return parser
 
