@@ -241,9 +241,10 @@ def _otlp(**variables: str) -> dict[str, object]:
         (_otlp(TRACES_ENDPOINT="https://otel/v1/traces", PROTOCOL="http/protobuf"), [443, 4318]),
         ({"networkPolicy.egress.otlpTo": [{"podSelector": {}}]}, [4317, 4318]),
         (_otlp(ENDPOINT="http://[$(HOST_IP)]:14317"), [14317, 4317]),
-        (_otlp(ENDPOINT="http://otel/otlp") | {"existingSecret": "own"}, [4317, 80, 4318]),
-        (_otlp(ENDPOINT="https://otel/a:1") | {"extraEnvFrom": [SECRET]}, [443, 4317, 4318]),
-        (_otlp(ENDPOINT="http://otel:81/otlp") | {"extraEnv": [PROTOCOL]}, [81, 4317, 4318]),
+        (_otlp(ENDPOINT="http://otel/otlp") | {"existingSecret": "own"}, [80, 4318]),
+        (_otlp(ENDPOINT="http://otel/") | {"existingSecret": "own"}, [4317]),
+        (_otlp(ENDPOINT="https://otel/a:1") | {"extraEnvFrom": [SECRET]}, [443, 4318]),
+        (_otlp(ENDPOINT="http://otel:81/otlp") | {"extraEnv": [PROTOCOL]}, [81, 4318]),
     ],
 )
 def test_traces_reach_a_collector_behind_a_service(

@@ -119,17 +119,16 @@ read may select it, and otherwise "grpc".
 
 {{/*
 The ports of the trace collector, separated by spaces: the one in its URL, and the protocol's default
-port, which the collector's Service may target. If the protocol is unknown, those of both protocols.
-If the URL is unknown, both default ports. urlParse is not used, because it rejects some references
-to variables.
+port, which the collector's Service may target. An unknown protocol counts as HTTP if the URL has a
+path. If the URL is unknown, both default ports. urlParse is not used, because it rejects some
+references to variables.
 */}}
 {{- define "kvorum.otlpPorts" -}}
 {{- with include "kvorum.otlpEndpoint" . | lower -}}
 {{- $protocol := include "kvorum.otlpProtocol" $ -}}
 {{- $port := regexFind "//[^/?#]*" . | regexFind ":[0-9]+$" | trimPrefix ":" | default (hasPrefix "https:" . | ternary "443" "") -}}
-{{- $ports := list -}}
-{{- if ne $protocol "http" }}{{ $ports = concat $ports (list ($port | default "4317") "4317") }}{{ end -}}
-{{- if ne $protocol "grpc" }}{{ $ports = concat $ports (list ($port | default "80") "4318") }}{{ end -}}
+{{- $isHttp := or (eq $protocol "http") (and (eq $protocol "unknown") (regexMatch "//[^/?#]*/[^?#]" .)) -}}
+{{- $ports := $isHttp | ternary (list ($port | default "80") "4318") (list ($port | default "4317") "4317") -}}
 {{- $ports | uniq | join " " -}}
 {{- else -}}
 4317 4318
