@@ -29,7 +29,7 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
     member, logged = node.member, ""
     while not member.raft.log.last_index and (why := _reason_to_wait(node, awaited, agent)):
         member.restrictions.explain(Cause.FORMATION_HELD, _explanation_for_clients(agent))
-        if not member.leadership.rejection:
+        if member.leadership.rejection in ("", logged):  # A peer's rejection says more.
             member.leadership.on_rejected(why)
         if why != logged:
             _log.info(logged := why)
@@ -47,4 +47,4 @@ def _reason_to_wait(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> 
     if why := agent.why_not_to_form():
         return why
     missing = [peer for peer in awaited if not node.transport.level_max_of(NodeId(peer))]
-    return f"a new cluster needs all its nodes; waiting for {missing[0]}" if missing else ""
+    return f"a new cluster needs all its nodes; waiting for {', '.join(missing)}" if missing else ""

@@ -44,6 +44,10 @@ def test_clients_beside_late_starts_and_other_faults(seed):
     assert report.operations
 
 
+def named(advice):
+    return advice.removeprefix("one or more of ").split(", ")
+
+
 async def require_advice(harness, waiting, to_start):
     """Require that each running node names the voters that have not joined, and those to start."""
     await harness.require_no_leader("empty voters need a confirmation")
@@ -52,7 +56,7 @@ async def require_advice(harness, waiting, to_start):
             await node.service.put("rejected", b"key", b"1")
         before, _, after = str(raised.value).partition(";")[0].partition(": start ")
         assert all(machine.name in before for machine in waiting)
-        assert {machine.name for machine in to_start} <= set(after.split(", "))
+        assert {machine.name for machine in to_start} <= set(named(after))
         overview = await node.service.overviews.collect()
         assert {member.id for member in overview.members if member.refusal} == {
             machine.member for machine in waiting
@@ -95,3 +99,63 @@ def test_a_late_voter_does_not_vote_if_nodes_wait_for_all():
         await harness.recover()
 
     play(scenario, seed=1, waits_for_all_nodes=True)
+
+
+async def advice_of(machine):
+    """Return the cause in a node's error, and the members that it asks to start."""
+    with pytest.raises(NoLeader, match=": start ") as raised:
+        await machine.node.service.put("rejected", b"key", b"1")
+    cause, _, advice = str(raised.value).partition(";")[0].partition(": start ")
+    return cause, set(named(advice))
+
+
+def test_nodes_with_data_name_an_emptied_voter_and_those_that_can_replace_it():
+    async def scenario(harness):
+        one, two, three = harness.early
+        await harness.rest(1)
+        harness.lose_disk(three)
+        harness.run_only(two, three)
+        await harness.rest(1)
+        harness.switch_on(one)
+        await harness.require_no_leader("the emptied voter cannot vote")
+        cause, to_start = await advice_of(one)
+        assert (f"{three.name} has lost its data" in cause, len(to_start)) == (True, 2)
+        harness.switch_on(harness.late[0])
+        await harness.until(lambda: harness.have_joined(one, two, harness.late[0]), "they serve")
+
+    play(scenario, seed=1)
+
+
+def test_an_empty_node_asks_only_for_members_that_may_have_data():
+    async def scenario(harness):
+        one, four, five = harness.early[0], *harness.late
+        harness.run_only(one)
+        await harness.rest(1)
+        harness.switch_on(four, five)
+        await harness.rest(2)
+        harness.run_only(five)
+        await harness.rest(3)
+        _, to_start = await advice_of(five)
+        assert (one.name in to_start, four.name in to_start, len(to_start)) == (True, False, 3)
+        await harness.recover()
+
+    play(scenario, seed=1)
+
+
+def test_a_lagging_node_does_not_blame_a_voter_that_has_joined():
+    async def scenario(harness):
+        (one, two, three), (four, five) = harness.early, harness.late
+        await harness.rest(1)
+        harness.run_only(one, two, four)
+        await harness.until(lambda: harness.have_joined(one, two, four), "the late voter joins")
+        await harness.write()
+        harness.run_only(four)
+        await harness.rest(1)
+        harness.switch_on(three, five)
+        await harness.require_no_leader("half of the registered voters confirm nothing")
+        cause, to_start = await advice_of(three)
+        assert (five.name in cause, four.name in cause) == (True, False)
+        assert to_start == {one.name, two.name}
+        await harness.recover()
+
+    play(scenario, seed=1)

@@ -10,8 +10,9 @@ from pathlib import Path
 import httpx
 import pytest
 
+from tests.support.cli.command_line import CommandLine
 from tests.support.net.dead_endpoint import dead_endpoint
-from tests.support.processes.nodes import PYTHON, SERVE, SLOW, NodeProcess
+from tests.support.processes.nodes import PYTHON, SERVE, SLOW, NodeProcess, ProcessCluster
 from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
@@ -341,3 +342,17 @@ def test_metrics_report_the_state_of_the_node(node: NodeProcess) -> None:
     ):
         assert line in shown
     assert "kvorum_wal_fsync_duration_seconds_bucket" in shown
+
+
+def test_a_cluster_that_waits_for_all_nodes_names_the_missing_one(tmp_path: Path) -> None:
+    with ProcessCluster(tmp_path, 3, WAIT_FOR_ALL_NODES="true") as cluster:
+        cluster[1].launch()
+        cluster[2].launch()
+        reason = f"waiting for {cluster[3].environ['SELF_ADDRESS']}"
+
+        def status() -> str:
+            return CommandLine(cluster[1].url)("status", "--once", code=None).out
+
+        eventually("the status names the third node", lambda: f"{reason}\n" in status())
+        assert "one more failure" not in status()
+        assert reason in cluster[1].readiness()

@@ -144,6 +144,12 @@ class SuspectPeers:
         heard = self._conditions.get(address_of(member))
         return heard is not None and heard.condition.is_empty
 
+    def last_index_of(self, member: NodeId) -> int:
+        """Return where a member's log ended when it was last heard, or 0 if that is unknown."""
+        heard = self._conditions.get(address_of(member))
+        last_entry = None if heard is None else heard.condition.last_entry
+        return 0 if last_entry is None else last_entry.index
+
     def holders_of_lost_writes(self) -> list[str]:
         conditions = self.conditions().values()
         return [condition.name for condition in conditions if Cause.LOST_WRITES in condition.causes]
