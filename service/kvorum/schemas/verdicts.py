@@ -50,7 +50,8 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     newest copy that was complete after this write. Release 0.10 wrote no field that has a default.
 
     ``rejected_revisions`` are the first revisions after ``valid_revision`` that a worker has
-    rejected, in order. Any other may have been valid. Releases up to 0.12 record none.
+    rejected, in order, except those that wrote only valid values. Any other may have been valid.
+    Releases up to 0.12 record none.
     """
 
     revision: int

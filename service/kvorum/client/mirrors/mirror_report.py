@@ -64,7 +64,7 @@ def report_of(
         warnings=warnings,
         rollback_keys=fix,
         digest=version.digest,
-        rejected_revisions=[keys.revision] if checked.problems else [],
+        rejected_revisions=[keys.revision] if _is_at_fault(keys, checked.problems, fix) else [],
     )
     if previous is not None:
         verdict = with_rejections_of(previous.verdict, verdict)
@@ -72,6 +72,16 @@ def report_of(
     if valid is None:
         return ValidationReport(verdict, None, None)
     return ValidationReport(verdict, valid, version if valid is keys else Version.of(valid))
+
+
+def _is_at_fault(keys: SavedKeys, problems: list[Remark], fix: list[str]) -> bool:
+    """Return whether ``keys`` are rejected, unless their revision has written only valid values.
+
+    A new password is not at fault for an earlier typo, so no advice may pass over it.
+    """
+    written = {item.key for item in keys.items if item.mod_revision == keys.revision}
+    rejected = {problem.key for problem in problems}.union(fix)
+    return bool(problems) and not (written and written.isdisjoint(rejected))
 
 
 def with_rejections_of(earlier: StoredVerdict, verdict: StoredVerdict) -> StoredVerdict:

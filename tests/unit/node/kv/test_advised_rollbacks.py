@@ -55,6 +55,12 @@ class Write:
     is_rejected: bool = False
     """Whether a worker has rejected exactly this revision."""
 
+    @property
+    def is_innocent(self) -> bool:
+        """Whether it wrote values, all of which are valid."""
+        written = self.keys & self.result.keys()
+        return bool(written) and written.isdisjoint(invalid_keys(self.result))
+
 
 class Advice(NamedTuple):
     """The settings after a remedy, and the changes that it names as kept."""
@@ -164,7 +170,7 @@ def check(world: World, advice: Advice | None) -> None:
     accepted = world.accepted
     writes = [write for write in world.writes if write.revision > accepted.revision]
     if advice is None:
-        assert not all(write.is_rejected for write in writes), "the workers saw every write"
+        assert any(write.is_innocent or not write.is_rejected for write in writes)
         return
     assert not invalid_keys(advice.result)
     assert advice.kept == changed_keys(accepted.result, advice.result)
@@ -175,7 +181,8 @@ def check(world: World, advice: Advice | None) -> None:
     for write in writes:
         if write.keys & restored:
             owns_a_rejected_value = any(last_write_of[key] is write for key in rejected)
-            assert owns_a_rejected_value or write.is_rejected, f"{write} is blamed"
+            is_at_fault = write.is_rejected and not write.is_innocent
+            assert owns_a_rejected_value or is_at_fault, f"{write} is blamed"
             assert invalid_keys(write.result), f"{write} was valid"
 
 
@@ -210,3 +217,12 @@ async def play(seed: int, *, stop_chance: float) -> int:
 async def test_the_advice_agrees_with_the_model(sequences: int, stop_chance: float) -> None:
     remedies = [await play(seed, stop_chance=stop_chance) for seed in range(sequences)]
     assert sum(remedies) > 5 * sequences
+
+
+async def test_a_password_that_was_changed_during_a_rejection_is_not_passed_over() -> None:
+    world = World()
+    world.write({"app/rate": "x"})
+    world.write({"app/password": 1})
+    assert world.follow(await world.verdict()).result["app/password"] == 1
+    world.write({"app/password": None})
+    assert world.follow(await world.verdict()) is None
