@@ -536,7 +536,10 @@ def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[Field
     """Repeat a validator with texts in its argument, and return whether it converts each one."""
     if () in texts:
         result, error = _attempt(validator, texts[()])
-        return {} if error is not None else {(): not _is_same_text(result, texts[()])}
+        if error is not None:
+            return {}
+        converts = not _is_same_text(result, texts[()])
+        return {(): converts or _takes_no_boolean(validator, argument)}
     texts = {path: text for path, text in texts.items() if is_at(argument, path)}
     _swap(argument, texts)
     result, error = _attempt(validator, argument)
@@ -545,6 +548,11 @@ def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[Field
     # It may also sort or rename the members, so their positions prove nothing.
     converted = Counter(_strings_in(argument)) - Counter(_strings_in(result))
     return {path: text in converted for path, text in texts.items()}
+
+
+def _takes_no_boolean(validator: _Build, rejected: object) -> bool:
+    """Return whether a validator that raised on a boolean does so for the type, not the value."""
+    return isinstance(rejected, bool) and _attempt(validator, not rejected)[1] is not None
 
 
 def _is_same_text(result: object, text: str) -> bool:

@@ -191,6 +191,14 @@ def assert_rejected(reader: str, model: Any, **texts: str) -> None:
         read(reader, model, **texts)
 
 
+@pytest.mark.parametrize("reader", READERS)
+@pytest.mark.parametrize("text", ["true", "false"])
+def test_a_validator_that_takes_no_boolean_gets_the_text(reader: str, text: str) -> None:
+    check = rejecting(lambda value: value not in ("true", "false"), ValueError)
+    model = create_model("Settings", x=(Annotated[bool, BeforeValidator(check)], ...))
+    assert read(reader, model, x=text) is (text == "true")
+
+
 def around(function: Callable[[Any], Any]) -> WrapValidator:
     return WrapValidator(lambda value, handler: handler(function(value)))
 
