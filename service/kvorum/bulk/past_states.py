@@ -280,11 +280,13 @@ def _check_order(kept: DatedChange, older: Iterator[DatedChange], time_ms: int) 
 class RevisionSummary(NamedTuple):
     """One of a revision's changes, for its time and author, and the number of each kind.
 
-    A write of the value that a key had is of the kind "unchanged".
+    A write of the value that a key had is of the kind "unchanged". If ``first_revision`` is earlier
+    than ``revision``, the counts include the revisions from that one on.
     """
 
     sample: DatedChange
     counts: Counter[str]
+    first_revision: int
 
     @property
     def revision(self) -> int:
@@ -301,7 +303,32 @@ def summarize(
             yield from first
         else:
             kinds = (_kind_of(past) for past in chain(first, revision))
-            yield RevisionSummary(first[0], Counter(kinds))
+            yield RevisionSummary(first[0], Counter(kinds), first[0].revision)
+
+
+def merge_bursts(
+    rows: Iterable[DatedChange | RevisionSummary], summaries_max: int
+) -> Iterator[DatedChange | RevisionSummary]:
+    """Merge more than ``summaries_max`` adjacent summaries that show the same time and author.
+
+    A large import writes hundreds of revisions a second. ``rows`` must be newest first.
+    """
+    for origin, adjacent in groupby(rows, key=_origin_of):
+        if origin is None:
+            yield from adjacent
+            continue
+        burst = [row for row in adjacent if isinstance(row, RevisionSummary)]
+        if len(burst) <= summaries_max:
+            yield from burst
+        else:
+            counts = sum((summary.counts for summary in burst), Counter[str]())
+            yield RevisionSummary(burst[0].sample, counts, burst[-1].revision)
+
+
+def _origin_of(row: DatedChange | RevisionSummary) -> tuple[object, ...] | None:
+    if isinstance(row, RevisionSummary):
+        return row.sample.time_text, row.sample.author, row.sample.user
+    return None
 
 
 def _kind_of(past: DatedChange) -> str:

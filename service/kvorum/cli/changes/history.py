@@ -5,7 +5,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 
 from kvorum.bulk.change_set import KINDS
-from kvorum.bulk.past_states import ChangeHistory, DatedChange, RevisionSummary, Scope, summarize
+from kvorum.bulk.past_states import (
+    ChangeHistory,
+    DatedChange,
+    RevisionSummary,
+    Scope,
+    merge_bursts,
+    summarize,
+)
 from kvorum.cli.changes.change_set import (
     ValuesArguments,
     change_fields,
@@ -110,7 +117,7 @@ def run_history(client: ToolClient, arguments: HistoryArguments, console: Consol
     more = history.has_more()
     rows: Sequence[Row] = changes
     shares_revisions = len({past.revision for past in changes}) < len(changes)
-    if more and shares_revisions and not as_json:
+    if more and shares_revisions and arguments.output in (None, "table"):
         longer = ChangeHistory(client, scope, time.time, since_ms=arguments.since)
         summarized, has_more = _read_summarized(longer, len(changes), console, values=values)
         if any(row.revision < changes[-1].revision for row in summarized):
@@ -145,7 +152,8 @@ def _read_summarized(
     """Return ``limit`` rows, with one for each large revision, and whether more exist."""
     with progress(console, "counting changes", None) as report:
         changes = _reporting(history.read(values=values, compares=True), report)
-        rows = list(islice(summarize(changes, max(_FEW_CHANGES, limit // 5)), limit + 1))
+        few = max(_FEW_CHANGES, limit // 5)
+        rows = list(islice(merge_bursts(summarize(changes, few), few), limit + 1))
     return rows[:limit], len(rows) > limit
 
 
@@ -191,11 +199,17 @@ def _table(changes: Sequence[Row], *, values: bool) -> list[str]:
             lines = describe(past.change, values=values)
         first, *details = lines
         user = past.user or _AUTHORS.get(past.author or "", "-")
-        rows.append([str(past.revision), past.time_text, user, first])
+        rows.append([_revisions_text(change), past.time_text, user, first])
         rows += (["", "", "", line] for line in details)
     if not any(_dated(change).author for change in changes):
         rows = [[revision, when, change] for revision, when, _, change in rows]
     return columns(rows)
+
+
+def _revisions_text(row: Row) -> str:
+    if isinstance(row, RevisionSummary) and row.first_revision < row.revision:
+        return f"{row.first_revision}-{row.revision}"
+    return str(row.revision)
 
 
 def _counts_text(summary: RevisionSummary) -> str:

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from msgspec.structs import replace
 
+from kvorum.bulk.past_states import DatedChange
 from kvorum.client import Client, txn
 from kvorum.client.request import Response
 from kvorum.client.wire import calls
@@ -80,6 +81,19 @@ def test_a_large_revision_does_not_hide_the_earlier_ones(
     assert "older changes" in printed.lines[6]
     assert len(kvorum(*words, "--limit", "4", "-o", "json").json["changes"]) == 4
     assert "keys:" not in kvorum(*words, "--limit", "65").out
+    assert "keys:" not in kvorum(*words, "-o", "raw").out
+
+
+def test_the_revisions_of_a_large_import_do_not_hide_the_earlier_ones(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    good = client.put(f"{own}good", 1).revision
+    revisions = [write_keys(client, f"{own}{batch}/", 11) for batch in range(60)]
+    monkeypatch.setattr(DatedChange, "time_text", "one second")  # however slow the machine is
+    _, burst, earlier, *_ = kvorum("history", "--prefix", own).lines
+    assert burst.startswith(f"{revisions[0]}-{revisions[-1]} ")
+    assert burst.endswith("660 keys: 660 added")
+    assert earlier.startswith(f"{good} ")
 
 
 def test_a_large_revision_is_listed_if_it_hides_no_other(
