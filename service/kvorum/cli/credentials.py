@@ -236,7 +236,8 @@ class Logins:
         self._kept: dict[str, str] = {}
         self.problem = ""
         try:
-            self._kept = msgspec.json.decode(self._file.read_bytes(), type=dict[str, str])
+            saved = self._file.read_bytes().strip() or b"{}"
+            self._kept = msgspec.json.decode(saved, type=dict[str, str])
         except (FileNotFoundError, NotADirectoryError):
             pass  # There has been no login.
         except OSError as error:

@@ -169,11 +169,14 @@ def _starts_with_json(text: str) -> bool:
     return False
 
 
-def parse_txn(text: str, warn: Callable[[str], None] = lambda _: None) -> Fields:
+def parse_txn(
+    text: str,
+    warn: Callable[[str], None] = lambda _: None,
+    warn_of_quotes: Callable[[str], None] = lambda _: None,
+) -> Fields:
     """Parse the line-based syntax into a `POST /txn` body. Raises :class:`TxnSyntaxError`."""
     txn: Fields = {"compare": [], "then": [], "else": []}
     branch = "then"
-    quote_warnings: list[str] = []
     for number, written in enumerate(StringIO(text, newline=None), 1):
         line = _Line(written, warn)
         if not line.rest or line.rest.startswith("#"):
@@ -184,13 +187,12 @@ def parse_txn(text: str, warn: Callable[[str], None] = lambda _: None) -> Fields
         except (ValueError, ArgumentTypeError) as error:
             raise TxnSyntaxError(f"line {number}: {error}") from error
         warn_of_file(line.value_text, "double quotes", warn)
-        quote_warnings += (_quote_warning(number, text) for text in line.misquoted)
+        for misquoted in line.misquoted:
+            warn_of_quotes(_quote_warning(number, misquoted))
     if not txn["compare"] and not txn["then"]:
         raise TxnSyntaxError("the transaction is empty; see `kvorum txn --help` for the syntax")
     if txn["else"] and not txn["compare"]:
         raise TxnSyntaxError("`else` without an `if`")
-    for warning in quote_warnings:  # They come last, so that a JSON error is alone on stderr.
-        warn(warning)
     return txn
 
 
@@ -316,10 +318,13 @@ class TxnArguments(WriteArguments):
 
 @with_client
 def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> int:
-    fields = _parse(_text(arguments, console), console)
+    quote_warnings: list[str] = []
+    fields = _parse(_text(arguments, console), console, quote_warnings.append)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
     done = client.txn(when=when, then=then, otherwise=otherwise, request_id=arguments.request_id)
+    for warning in quote_warnings:  # They come last, so that a JSON error is alone on stderr.
+        console.warn(warning)
     warn_of_replay(done, arguments, console)
     branch = then if done.succeeded else otherwise
     _show(done, branch, arguments, console.outliving_reader())
@@ -344,11 +349,11 @@ def _text(arguments: TxnArguments, console: Console) -> str:
     return text_of(read_file(arguments.file), " of the transaction")
 
 
-def _parse(text: str, console: Console) -> Mapping[str, Any]:
+def _parse(text: str, console: Console, warn_of_quotes: Callable[[str], None]) -> Mapping[str, Any]:
     """Parse a transaction in JSON or line-based syntax into ``compare``, ``then`` and ``else``."""
     try:
         if not text.lstrip().startswith("{"):
-            return parse_txn(text, console.warn)
+            return parse_txn(text, console.warn, warn_of_quotes)
         wire = msgspec.json.decode(text.encode(), type=_Wire)
     except (TxnSyntaxError, msgspec.DecodeError) as error:
         raise InvalidOption(f"invalid transaction: {error}") from error

@@ -123,6 +123,8 @@ def test_an_unreadable_login_file_is_named(node: NodeProcess, tmp_path: Path, ho
 
     file.rmdir()
     assert run("logout").out == "not logged in\n"
+    file.write_bytes(b"")
+    assert run("logout").out == "not logged in\n"
     for damaged in (b'{"http://a', b"[]", b'{"http://a": 1}', b'{"\xff": ""}'):
         file.write_bytes(damaged)
         assert f"{file} is damaged: " in run("logout", code=1).err

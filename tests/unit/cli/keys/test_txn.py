@@ -173,7 +173,7 @@ def test_syntax_errors_name_their_line(text: str, words: str) -> None:
 
 def warnings_of(text: str) -> list[str]:
     warnings: list[str] = []
-    parse_txn(text, warnings.append)
+    parse_txn(text, warnings.append, warnings.append)
     return warnings
 
 
