@@ -128,7 +128,10 @@ export function Review({ title, button, planner, onClose, children }: Properties
       progress = { ...progress, revision };
       run.value = progress;
     });
-    run.value = { ...progress, unconfirmed: [...progress.unconfirmed, ...result.unconfirmed] };
+    // This attempt has planned the keys again that an earlier, unconfirmed write did not change.
+    const planned = new Set(changes.map(({ key }) => key));
+    const earlier = progress.unconfirmed.filter(({ key }) => result.end !== "done" || !planned.has(key));
+    run.value = { ...progress, unconfirmed: [...earlier, ...result.unconfirmed] };
     phase.value = result.end;
   };
   const previewAgain = (): void => {

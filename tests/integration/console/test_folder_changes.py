@@ -134,6 +134,21 @@ def test_the_undo_of_a_stopped_import_covers_a_write_with_an_unknown_outcome(
     assert values(store, "unknown/") == {}
 
 
+def test_a_finished_import_does_not_count_a_repeated_write_twice(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    page.open("keys", "twice/")
+    choose_file(page, tmp_path, {"twice/rate": 1})
+    page.sees("Preview: 1 key added")
+    stop_without_response(page, "Import", "POST")
+    store.delete("/key/twice/rate").raise_for_status()  # as if the write had not been applied
+    page.click("Preview again")
+    page.sees("Preview: 1 key added")
+    page.click("Import")
+    page.sees("Done at revision")
+    assert "Possibly applied" not in page.text
+
+
 def test_leaving_during_an_import_needs_confirmation(page: ConsolePage, tmp_path: Path) -> None:
     page.open("keys", "leave/inner/")
     page.click("leave")
