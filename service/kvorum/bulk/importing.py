@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, Batch, batches
 from kvorum.bulk.change_set import KeyChange, count_of
+from kvorum.bulk.covering import Cover
 from kvorum.bulk.import_batches import (
     FAILURES_KEPT,
     SUFFIX,
@@ -22,7 +23,7 @@ from kvorum.bulk.import_batches import (
     load_state,
     save_state,
 )
-from kvorum.bulk.journal import Journal, Undo, covering_prefix, current_revision
+from kvorum.bulk.journal import Journal, Undo, current_revision
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.reconciling import Plan, Reconciler
@@ -86,21 +87,6 @@ class SentKeys:
             self.rest_prefix = common_prefix((self.rest_prefix, key))
 
 
-class _Span:
-    """The first and the last of some keys, which have the same common start as all of them."""
-
-    def __init__(self) -> None:
-        self._ends: tuple[str, str] | None = None
-
-    def add(self, key: str) -> None:
-        first, last = self._ends or (key, key)
-        self._ends = min(first, key), max(last, key)
-
-    def prefix(self, folder: str) -> str:
-        """Return a narrow prefix of the keys, which are known to start with ``folder``."""
-        return max(folder, covering_prefix(self._ends or ()), key=len)
-
-
 class ImportResult(NamedTuple):
     """``changes`` is None unless the file was compared with the cluster.
 
@@ -154,7 +140,7 @@ class FileImport:
         self._skipped = Skipped()
         self._invalid = 0
         self._failures: list[Failure] = []  # the first of the invalid entries
-        self._span = _Span()
+        self._cover = Cover()
         self._sent = SentKeys()
         self._has_warned_of_state_file = False
 
@@ -188,12 +174,12 @@ class FileImport:
             return self._load(client, total)
 
     def _survey(self) -> int:
-        """Note the span of the file's keys, and return the number of its entries."""
+        """Note the prefixes of the file's keys, and return the number of its entries."""
         total = 0
         for entry in self._source.entries():
             total += 1
             if isinstance(entry, Entry) and not _is_skipped(entry):
-                self._span.add(entry.key)
+                self._cover.add(entry.key)
         return total
 
     def _validate(self, settings_types: Mapping[str, type]) -> None:
@@ -357,7 +343,8 @@ class FileImport:
                 importer.run(remaining, on_progress)
         finally:
             if journal.undo and self._source.is_stream:  # Its keys are known only now.
-                journal.undo = journal.undo._replace(prefix=self._span.prefix(self._source.folder))
+                prefixes = self._cover.within(self._source.folder)
+                journal.undo = journal.undo._replace(prefixes=prefixes)
         journal.is_complete = True
         if not self._source.is_stream:
             self._remove_state()
@@ -377,11 +364,10 @@ class FileImport:
         for batch in remaining:
             if self._journal.undo is None:
                 revision = current_revision(client, batch.entries[0].key)
-                prefix = source.folder if source.is_stream else self._span.prefix(source.folder)
-                self._journal.begin(Undo(revision, prefix))
+                self._journal.begin(Undo(revision, self._cover.within(source.folder)))
             if source.is_stream:
-                self._span.add(min(batch.keys))
-                self._span.add(max(batch.keys))
+                for key in batch.keys:
+                    self._cover.add(key)
             yield batch
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:

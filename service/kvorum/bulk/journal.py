@@ -4,7 +4,7 @@ Every such command sends each write inside :meth:`Journal.sending`. A write coun
 from before it is sent until the cluster has applied or rejected it, so the record errs only
 towards "may have been applied", wherever a signal or an error stops the command::
 
-    journal.begin(Undo(revision, prefix="app/"))
+    journal.begin(Undo(revision, prefixes=["app/"]))
     journal.announce()
     for batch in batches:
         with journal.sending():
@@ -14,7 +14,7 @@ towards "may have been applied", wherever a signal or an error stops the command
 :mod:`kvorum.cli.multi_write` turns the record into the command's report and exit code.
 """
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from threading import Lock
 from typing import NamedTuple
@@ -29,17 +29,16 @@ from kvorum.client.errors import (
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete
 from kvorum.client.wire import calls
-from kvorum.util.text import common_prefix
 
 
 class Undo(NamedTuple):
-    """A rollback to ``revision`` of ``prefix``, or else of ``keys``, that undoes the writes.
+    """A rollback to ``revision`` of ``prefixes``, or else of ``keys``, that undoes the writes.
 
     It has neither if they went to another store. ``fits`` promises that one transaction is enough.
     """
 
     revision: int
-    prefix: str | None = None
+    prefixes: Sequence[str] = ()
     keys: Sequence[str] = ()
     fits: bool = False
 
@@ -114,12 +113,6 @@ def _shows_no_effect(error: Exception, rejections: tuple[type[Exception], ...]) 
     if isinstance(cause, ClientError):
         return not isinstance(cause, OutcomeUnknown)
     return isinstance(error, rejections)
-
-
-def covering_prefix(keys: Collection[str]) -> str:
-    """Return the innermost folder that has all keys, or else their common start."""
-    start = common_prefix(keys).partition("\0")[0]  # A command's argument ends at a NUL.
-    return start[: start.rfind("/") + 1] or start
 
 
 def current_revision(client: ToolClient, key: str) -> int:

@@ -274,7 +274,7 @@ class Reconciler:
 
     def _undo(self, revision: int, *, fits: bool) -> Undo:
         if self.scope.is_prefix:
-            return Undo(revision, self.scope.name, fits=fits)
+            return Undo(revision, [self.scope.name], fits=fits)
         return Undo(revision, keys=[self.scope.name])
 
     def _undo_fits(self) -> bool:

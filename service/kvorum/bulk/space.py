@@ -46,8 +46,10 @@ class Space(NamedTuple):
 
     def shortage(self, changes: Iterable[KeyChange]) -> str:
         """Describe why the store does not accept these changes in any order."""
-        needed = size_text(self.used_bytes + sum(map(growth_bytes, changes)))
-        text = f"the result does not fit the store: it needs {needed}"
+        needed_bytes = self.used_bytes + sum(map(growth_bytes, changes))
+        text = f"the result does not fit the store: it needs {size_text(needed_bytes)}"
+        if needed_bytes > self.quota_bytes:
+            text += f", which is {size_text(needed_bytes - self.quota_bytes)} too much"
         text += f", and the quota is {size_text(self.quota_bytes)}"
         if self.is_full:
             return f"{text}. The store is full until at most {FULL_MIN:.0%} of that is used"

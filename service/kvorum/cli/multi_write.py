@@ -170,9 +170,11 @@ def undo_fields(undo: Undo | None, invocation: Invocation) -> dict[str, object]:
 
 
 def _undo_command(undo: Undo, invocation: Invocation) -> str | None:
-    if undo.prefix is not None:
-        return invocation.rollback(undo.prefix, undo.revision, is_prefix=True, fits=undo.fits)
-    commands = [invocation.rollback(key, undo.revision, is_prefix=False) for key in undo.keys]
+    commands = [
+        invocation.rollback(prefix, undo.revision, is_prefix=True, fits=undo.fits)
+        for prefix in undo.prefixes
+    ]
+    commands += (invocation.rollback(key, undo.revision, is_prefix=False) for key in undo.keys)
     # Not &&, because the rollback of a key that did not exist fails.
     return "; ".join(filter(None, commands)) or None
 
@@ -182,10 +184,10 @@ def _undo_warning(undo: Undo, command: str | None) -> str:
         return (
             f"No command undoes this. Before this run, the keys were at revision {undo.revision}."
         )
-    if undo.prefix is None:
+    if undo.keys:
         scope = "the key" if len(undo.keys) == 1 else "the keys"
     else:
-        scope = printable(undo.prefix) or "the whole store"
+        scope = printable(", ".join(undo.prefixes)) or "the whole store"
     return (
         f"The undo returns {scope} to the start of this run, so it also reverts other clients' "
         "later writes."

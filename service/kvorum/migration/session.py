@@ -88,7 +88,7 @@ class Migration:
             copied=self._report_copied,
             reached=self._report_reached,
             after_first_copy=after_first_copy,
-            undo_of=partial(Undo, prefix=undone_prefix),
+            undo_of=partial(Undo, prefixes=() if undone_prefix is None else [undone_prefix]),
         )
         self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks, self._journal)
         follows, replaces = not self._options.once, self._options.replace

@@ -86,14 +86,17 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
 
 
 def _marking_failure(file: str, console: Console) -> AbstractContextManager[None]:
-    """Mark a failure on standard output, even one before the first key. A terminal needs none."""
+    """Mark a failure in a pipe on standard output, even one before the first key.
+
+    A redirected file gets no mark, because a script may append a second attempt to it.
+    """
 
     def write(line: bytes) -> None:
         with suppress(Unprintable):  # The first error is the one to report.
             console.write(line)
 
-    is_read = file in STANDARD_OUTPUTS and not console.stdout.isatty()
-    return marking_failure(write) if is_read else nullcontext()
+    is_piped = file in STANDARD_OUTPUTS and _is_pipe(file, console)
+    return marking_failure(write) if is_piped else nullcontext()
 
 
 def _check_comparison(arguments: ExportArguments, form: str) -> None:

@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from kvorum.bulk.journal import Undo, covering_prefix, current_revision
+from kvorum.bulk.covering import Cover, range_prefix
+from kvorum.bulk.journal import Undo, current_revision
 from kvorum.cli.declarations import WriteArguments
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
@@ -26,7 +27,7 @@ from kvorum.util.text import ELLIPSIS
 DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
 UNDONE_SINGLY_MAX = 10
-"""The most keys whose undo names each of them. That of more keys names their folder."""
+"""The most keys whose undo names each of them. That of more keys names their prefixes."""
 
 
 class _Range(NamedTuple):
@@ -43,7 +44,7 @@ class _Range(NamedTuple):
     @property
     def undo_prefix(self) -> str:
         """A prefix that contains the range. `rollback` takes no other bounds."""
-        return self.prefix or covering_prefix([self.start or "", self.end or ""])
+        return self.prefix or range_prefix(self.start or "", self.end or "")
 
 
 class _Options(NamedTuple):
@@ -230,7 +231,7 @@ class _KeysDeletion(MultiWrite):
 
 def _undo_of(keys: Sequence[str], revision: int) -> Undo:
     if len(keys) > UNDONE_SINGLY_MAX:
-        return Undo(revision, prefix=covering_prefix(keys))
+        return Undo(revision, prefixes=Cover(keys).prefixes)
     return Undo(revision, keys=keys)
 
 
@@ -252,12 +253,12 @@ class _RangeDeletion(MultiWrite):
         selected = self._selected
         journal = self.journal
         revision = current_revision(client, selected.prefix or selected.start or "")
-        journal.begin(Undo(revision, selected.undo_prefix))
+        journal.begin(Undo(revision, [selected.undo_prefix]))
         if self._is_large(client):
             journal.announce()
         first = last = self._delete_part(client, request_id)
         if first.deleted and (first.replayed or not journal.is_announced):
-            journal.undo = Undo(first.revision - 1, selected.undo_prefix)
+            journal.undo = Undo(first.revision - 1, [selected.undo_prefix])
         while last.more:
             journal.announce()
             last = self._delete_part(client, "")

@@ -16,7 +16,6 @@ import pytest
 from msgspec import Struct
 
 from kvorum.backup.files import File, files_of, time_text
-from kvorum.bulk.readers import INCOMPLETE
 from kvorum.client import Client
 from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.following import Follower, await_revision, exported, following, offline
@@ -424,7 +423,7 @@ def test_a_missing_or_damaged_segment_is_reported(
     assert cause in offline("snapshot", "status", str(copy), code=1).err
     for until in ((), ("--until-revision", str(third)), ("--until", recorded.times[2])):
         ran = offline("export", "--from", str(copy), *until, code=1)
-        assert (cause in ran.err, ran.out.strip()) == (True, INCOMPLETE)
+        assert (cause in ran.err, ran.out) == (True, "")
     assert exported(copy, "--until-revision", str(first)) == {"k": 0}
 
 

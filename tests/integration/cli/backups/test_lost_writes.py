@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from kvorum.backup.keys import BackupKeys
-from kvorum.bulk.readers import INCOMPLETE
 from kvorum.client import Client
 from kvorum.client.wire import history_calls
 from kvorum.client.wire.calls import read_call
@@ -179,4 +178,4 @@ def test_permission_to_read_the_prefix_is_enough(node: NodeProcess) -> None:
     kvorum("auth", "enable", "--open-peers", stdin=password.read_bytes())
     kvorum.environ |= {"KVORUM_USER": "reader", "KVORUM_PASSWORD_FILE": str(password)}
     assert kvorum(*export, "--prefix=up").json_lines == [{"key": "updated", "value": 1}]
-    assert kvorum(*export, code=1).out.strip() == INCOMPLETE
+    assert kvorum(*export, code=1).out == ""

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
+from io import StringIO
 from pathlib import Path
 
 import pytest
@@ -17,11 +18,13 @@ from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.import_batches import SUFFIX, ImportState, job_of, save_state
 from kvorum.bulk.readers import INCOMPLETE, Entry
 from kvorum.bulk.space import growth_bytes
-from kvorum.cli.stdio import Exit
+from kvorum.cli.arguments import parse
+from kvorum.cli.parsers.common import load as load_command
+from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import calls
-from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, ended, pasted
 from tests.support.processes.nodes import NodeProcess
 
 
@@ -61,6 +64,26 @@ class TestDel:
         kvorum(*pasted(ran.json["undo"]))
         assert stored(kvorum, own) == values
 
+    def test_the_undo_of_a_folder_spares_its_neighbours(
+        self, kvorum: CommandLine, own: str
+    ) -> None:
+        folder = own.replace("/", "-")
+        kvorum("put", f"{folder}/a", "1")
+        printed = kvorum("del", "--start", f"{folder}/", "--end", f"{folder}0").err
+        kvorum("put", f"{folder}-admin/a", "2")
+        undo(kvorum, printed)
+        assert stored(kvorum, folder) == {f"{folder}/a": 1, f"{folder}-admin/a": 2}
+
+    def test_the_undo_of_many_keys_names_each_folder(self, kvorum: CommandLine, own: str) -> None:
+        name = own.replace("/", "-")
+        keys = [f"{name}{folder}/{number}" for folder in "ab" for number in range(6)]
+        kvorum("import", "-", stdin=lines(dict.fromkeys(keys, 1)))
+        printed = kvorum("del", *keys).err
+        kvorum("put", f"{name}c/1", "2")
+        for command in printed.rpartition("To undo it: ")[2].splitlines()[0].split("; "):
+            kvorum(*pasted(command))
+        assert stored(kvorum, name) == dict.fromkeys(keys, 1) | {f"{name}c/1": 2}
+
     def test_a_dry_run_deletes_nothing(
         self, kvorum: CommandLine, own: str, values: dict[str, object]
     ) -> None:
@@ -97,14 +120,24 @@ class TestFailedExport:
         kvorum("import", "-", stdin=lines(dict(values)))
         export = ("export", "--prefix", own, "--strip", "--format", form)
         whole = kvorum(*export).raw
-        ending = kvorum(*export, "--revision", "99999999", code=Exit.FAILED).raw
-        assert ending.decode().splitlines()[-1] == INCOMPLETE
+        with kvorum.started(*export, "--revision", "99999999") as piped:
+            code, ending, _ = ended(piped)
+        assert (code, ending.splitlines()[-1]) == (Exit.FAILED, INCOMPLETE)
         size = {"nothing": 0, "whole lines": whole.index(b"\n", 3), "a cut line": 8}[written]
         load = ("import", "-", "--prefix", own, "--format", form, "--replace")
-        kvorum(*load, stdin=whole[:size] + ending, code=Exit.FAILED)
+        kvorum(*load, stdin=whole[:size] + ending.encode(), code=Exit.FAILED)
         assert stored(kvorum, own) == values
         kvorum(*load, stdin=whole)
         assert stored(kvorum, own) == values
+
+    def test_leaves_a_redirected_file_for_another_attempt(
+        self, kvorum: CommandLine, tmp_path: Path
+    ) -> None:
+        arguments = parse(["export", "--revision", "99999999"], kvorum.environ)
+        with (tmp_path / "keys.jsonl").open("w") as file:
+            console = Console(StringIO(), file, StringIO())
+            assert load_command(arguments.run)(arguments, console) == Exit.FAILED
+        assert (tmp_path / "keys.jsonl").read_bytes() == b""
 
     def test_marks_a_named_pipe(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
         kvorum("put", f"{own}A", "1")
