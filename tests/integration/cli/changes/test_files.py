@@ -208,7 +208,7 @@ class TestImport:
         as_json = kvorum("import", "-", "--prefix", own, "-o", "json", stdin=text.encode(), code=1)
         assert sorted(failure["line"] for failure in as_json.json["failures"]) == [2, 3, 5]
         printed = [json.loads(line) for line in as_json.err.splitlines()]
-        assert sorted(line["line"] for line in printed if "undo" not in line) == [2, 3, 5]
+        assert sorted(line["line"] for line in printed if "beforeWrites" not in line) == [2, 3, 5]
 
     @pytest.mark.parametrize(
         "key", ["_locks/a/b", "_elections/a/b", ""], ids=["lock", "election", "empty"]
