@@ -302,7 +302,8 @@ class Settings(BaseSettings):
     """Number of log entries after which a snapshot is taken."""
     snapshot_bytes: int = Field(64 * MIB, ge=1, le=1 << 40)
     """Bytes of log after which a snapshot is taken. For a larger store, the threshold is the size
-    of the last snapshot, or of the next one if that would be smaller."""
+    of the last snapshot, or of the next one if that would be smaller. Each voter uses 75 to 100 %
+    of that size, so that they take snapshots at different times."""
     snapshot_keep_entries: int = Field(10_000, ge=0, le=1_000_000_000)
     """Maximum log entries kept before a snapshot, so that slightly lagging nodes can catch up
     without one."""

@@ -49,6 +49,8 @@ QUIET_S: Final = 10.0
 QUIET_ENTRIES: Final = 20
 EARLY_SHARE: Final = 4
 """An idle node takes a snapshot once the log reaches 1/``EARLY_SHARE`` of the usual size."""
+STAGGER_MIN: Final = 0.75
+"""The voters' size limits are spread between this part of a large store's size and all of it."""
 OUTCOME_BYTES: Final = 64
 """The approximate size of one command's outcome in a snapshot."""
 SHARE: Final = 8
@@ -105,6 +107,18 @@ class _Component:
 # --- Taking snapshots -------------------------------------------------------------------------
 
 
+def staggered_share(node: NodeId, voters: Sequence[NodeId]) -> float:
+    """Return the part of a large store's size at which a node's log is due for a snapshot.
+
+    After a snapshot, a node deletes old files, which can stall its log. All logs grow alike, so
+    with one limit all nodes would stall at once. With different ones, a quorum hides each stall.
+    The steps are geometric, because the multiples of even steps would coincide regularly.
+    """
+    if node not in voters:
+        return 1.0
+    return float(STAGGER_MIN ** (sorted(voters).index(node) / len(voters)))
+
+
 class SnapshotTaker(_Component):
     """Takes a snapshot when the log has grown enough, and calls ``taken`` once it is durable.
 
@@ -129,6 +143,7 @@ class SnapshotTaker(_Component):
         self.log_bytes = 0  # applied since the last snapshot
         self._retry_s = 0.0  # no snapshot starts before this time
         self._last_attempted = Index(0)  # the index of the last attempt, even if it failed
+        self._share = self._current_share()  # updated with each snapshot, not for each entry
 
     def applied(self, index: Index, size_bytes: int) -> None:
         """Add an applied entry's size to the log size, and start a snapshot if one is due."""
@@ -142,6 +157,10 @@ class SnapshotTaker(_Component):
     def restored(self) -> None:
         """Reset the count of log bytes since the last snapshot, after installing the leader's."""
         self.log_bytes = 0
+
+    def _current_share(self) -> float:
+        state = self._core.state
+        return staggered_share(state.node, state.membership.voters)
 
     def request_snapshot(self, min_index: Index) -> None:
         """Start a snapshot now, because one that covers ``min_index`` is needed.
@@ -158,16 +177,16 @@ class SnapshotTaker(_Component):
     def _is_due(self, *, early: bool = False) -> bool:
         """Return whether a snapshot is due, because the log has reached its entry or size limit.
 
-        The size limit is at least the size of the state, so that a snapshot costs no more than
-        writing the log did (``EARLY_SHARE`` times that, if ``early``). After large deletes the
-        limit shrinks with the state, which frees the disk space of old snapshots sooner.
+        The size limit is at least this node's share of the size of the state, so that a snapshot
+        costs about as much as writing the log did (``EARLY_SHARE`` times that, if ``early``). After
+        large deletes the limit shrinks with the state, which frees old snapshots' space sooner.
         """
         newest, machine = self._store.newest, self._machine
         covered, size_bytes = (newest.last.index, newest.size_bytes) if newest else (0, 0)
         entries = machine.applied_index - covered
         state_bytes = machine.size_bytes + machine.history_bytes
         state_bytes += OUTCOME_BYTES * machine.outcome_count
-        bytes_max = max(self._options.snapshot_bytes, min(size_bytes, state_bytes))
+        bytes_max = max(self._options.snapshot_bytes, self._share * min(size_bytes, state_bytes))
         if early:
             is_due = self.log_bytes * EARLY_SHARE >= bytes_max
         else:
@@ -205,6 +224,7 @@ class SnapshotTaker(_Component):
     async def _take(self) -> bool:
         last = last_applied(self._core, self._machine)
         self._last_attempted = last.index
+        self._share = self._current_share()
         started_s, log_bytes = self._clock.monotonic_s(), self.log_bytes
         try:
             snapshot = await self._write(last)

@@ -99,6 +99,21 @@ async def test_deleted_data_soon_leaves_the_disk() -> None:
 
 
 @in_virtual_time
+async def test_the_voters_of_a_large_store_take_snapshots_at_different_times() -> None:
+    async with cluster_of(3, snapshot_bytes=20_000, history_bytes_max=1) as cluster:
+        leader = await cluster.leader()
+        taken: set[tuple[int, NodeId]] = set()
+        for number in range(600):
+            await write(
+                cluster, leader, b"%d" % (number % 100), b'"%s"' % (b"x" * 2000), f"{number}"
+            )
+            await asyncio.sleep(0.05)  # Snapshots are written in the background.
+            if number > 200:
+                taken |= {(cluster[node].snapshots.newest.last.index, node) for node in cluster.ids}
+        assert len({index for index, _ in taken}) == len(taken) >= 9
+
+
+@in_virtual_time
 async def test_no_idle_snapshot_is_taken_while_writes_continue() -> None:
     async with cluster_of(3, snapshot_bytes=20_000, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
