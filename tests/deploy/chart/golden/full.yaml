@@ -82,8 +82,6 @@ spec:
     - ports:
         - port: 4317
           protocol: TCP
-        - port: 4318
-          protocol: TCP
       to:
         - namespaceSelector:
             matchLabels:
