@@ -8,7 +8,7 @@ value is validated with its own annotation.
 
 Text must not get a value past the application's own code. An ``AttributeError`` or a ``TypeError``
 means that the code wants text. Any other error is a rejection, unless the code converts the text
-when it is repeated, or the field's type itself needs the text. A validator's ``ValueError`` for the
+when it is repeated, or it or the field's type takes only text. A validator's ``ValueError`` for the
 number of a numeric field is always a rejection.
 
 While one field is invalid, a validator that reads it from ``info.data`` fails too. So each text is
@@ -533,13 +533,15 @@ def _needs_for_text(
 
 
 def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[FieldPath, bool]:
-    """Repeat a validator with texts in its argument, and return whether it converts each one."""
+    """Repeat a validator with texts in its argument, and return whether it needs each one."""
     if () in texts:
         result, error = _attempt(validator, texts[()])
         if error is not None:
             return {}
         converts = not _is_same_text(result, texts[()])
-        return {(): converts or _takes_no_boolean(validator, argument)}
+        return {
+            (): converts or _takes_no_boolean(validator, argument) or _takes_only_text(validator)
+        }
     texts = {path: text for path, text in texts.items() if is_at(argument, path)}
     _swap(argument, texts)
     result, error = _attempt(validator, argument)
@@ -547,7 +549,24 @@ def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[Field
         return {}
     # It may also sort or rename the members, so their positions prove nothing.
     converted = Counter(_strings_in(argument)) - Counter(_strings_in(result))
-    return {path: text in converted for path, text in texts.items()}
+    needs = {path: text in converted for path, text in texts.items()}
+
+    def with_members(member: object) -> object:
+        _swap(argument, dict.fromkeys(texts, member))
+        return validator(exact_json.plain(argument))
+
+    if all(needs.values()) or _takes_only_text(with_members):
+        return dict.fromkeys(texts, True)
+    return needs
+
+
+def _takes_only_text(validator: _Build) -> bool:
+    """Return whether a validator rejects the type of a number, and not its value.
+
+    A check of the value accepts one of these samples, or raises another error on the last one.
+    """
+    errors = [_attempt(validator, sample)[1] for sample in (0, 1, object())]
+    return errors[0] is not None and all(type(error) is type(errors[0]) for error in errors)
 
 
 def _takes_no_boolean(validator: _Build, rejected: object) -> bool:

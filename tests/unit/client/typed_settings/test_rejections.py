@@ -214,6 +214,10 @@ def whole_part(value: Any, handler: Any) -> Any:
         return handler(value.partition(".")[0])
 
 
+def is_system_port(value: Any) -> bool:
+    return isinstance(value, int) and value < 1024
+
+
 AT_MOST_100 = BeforeValidator(rejecting(is_large))
 STRIPPED = BeforeValidator(str.strip)
 PASSED_ON = around(lambda value: value)
@@ -235,6 +239,10 @@ PASSED_ON = around(lambda value: value)
         (list[Annotated[int, STRIPPED, AT_MOST_100]], "[1, 500]"),
         (Annotated[list[int], BeforeValidator(rejecting(lambda ids: 0 in ids, then=set))], "[0]"),
         (Annotated[int, Field(ge=10), BeforeValidator(lambda number: number * 2)], "3"),
+        # These reject 0 and 1 too, but take other numbers.
+        (Annotated[Any, BeforeValidator(rejecting(is_system_port, ValueError))], "80"),
+        (Annotated[int, BeforeValidator(rejecting(is_system_port))], "80"),
+        (Annotated[int, BeforeValidator(rejecting(lambda n: is_no_text(n) and n < 1024))], "80"),
     ],
 )
 def test_a_validator_rejects_a_stored_value(reader: str, annotation: Any, text: str) -> None:
@@ -254,6 +262,15 @@ def test_a_validator_rejects_a_stored_value(reader: str, annotation: Any, text: 
         (Annotated[int, BeforeValidator(level), PASSED_ON], "1", 10),
         (Annotated[list[int], BeforeValidator(lambda ids: list(map(level, ids)))], "[1]", [10]),
         (Annotated[bool, BeforeValidator(rejecting(is_no_text, ValueError, len))], "1", True),
+        # These take only text, and return it.
+        (Annotated[Any, BeforeValidator(rejecting(is_no_text, ValueError))], "5", "5"),
+        (Annotated[Any, BeforeValidator(rejecting(lambda v: v not in ("1", "2")))], "1", "1"),
+        (Annotated[int, BeforeValidator(lambda name: {"1": "1", "one": "1"}[name])], "1", 1),
+        (
+            Annotated[list[Any], BeforeValidator(rejecting(lambda ids: any(map(is_no_text, ids))))],
+            "[1]",
+            ["1"],
+        ),
         # Their types need the text.
         (Annotated[str, BeforeValidator(rejecting(is_no_text))], "1", "1"),
         (Annotated[str, PlainValidator(rejecting(is_no_text))], "1", "1"),
