@@ -228,7 +228,7 @@ export function RemedyReview({ note, onClose }: { note: Note; onClose: () => voi
             ))}
           </ul>
           <p>
-            If one of these changes is part of the accident, first roll that key back to revision{" "}
+            If one of these changes was a mistake, first roll that key back to revision{" "}
             {count(note.verdict.validRevision)}.
           </p>
         </div>

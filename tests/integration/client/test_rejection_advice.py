@@ -148,9 +148,11 @@ def test_a_valid_change_stays_although_its_write_is_invalid_too(shop: Shop) -> N
 
 def test_the_rest_of_an_accident_can_be_rolled_back_first(shop: Shop) -> None:
     valid = shop.delete_all().split()[-1]
-    hint = f"part of the accident, first roll that key back to revision {valid}."
+    hint = f"was a mistake, first roll that key back to revision {valid}."
     assert hint in shop.put("password", "new")
-    assert hint in shop.cli("status", "--once").out
+    status = shop.cli("status", "--once").out
+    steps = [f"rejects the settings below {shop.folder}", "also takes", hint, "kvorum rollback"]
+    assert sorted(steps, key=status.index) == steps
     shop.cli("rollback", f"{shop.folder}rate", "--to", valid)
     warning = shop.cli("rollback", f"{shop.folder}maintenance", "--to", valid).err
     assert f"also takes these changes: {shop.folder}password (changed)\n" in warning

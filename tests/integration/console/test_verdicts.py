@@ -106,7 +106,7 @@ def test_a_rejected_edit_is_rolled_back_and_silence_is_no_acceptance(
     page.click("Roll back…")
     page.sees(f"Roll back 1 key in {FOLDER}", '"5O" 50')
     page.sees("shop v42 also takes these changes", f"{FOLDER}password (added)")
-    page.sees("is part of the accident, first roll that key back to revision")
+    page.sees("was a mistake, first roll that key back to revision")
     page.click("Roll back")
     page.wait("the acceptance", lambda: "shop v42 accepts" in page.find("dialog").text)
     assert raw(root, KEY) == "50"

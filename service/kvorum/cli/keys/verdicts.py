@@ -117,10 +117,10 @@ def _rejection_notes(verdict: Verdict, name: str, invocation: Invocation) -> lis
     command = _command(remedy, verdict.valid_revision, invocation)
     if command is None:
         return [". ".join([note, *_history_advice(verdict, invocation)])]
-    advice = f"{note}. {_purpose(remedy)}: {command}"
+    advice = f"{_purpose(remedy)}: {command}"
     if not remedy.kept:
-        return [advice]
-    return [_rest_of_accident(verdict), _kept_changes(remedy, name), advice]
+        return [f"{note}. {advice}"]
+    return [note, _kept_changes(remedy, name), _mistakes_first(verdict), advice]
 
 
 def _read(
@@ -199,7 +199,7 @@ def _describe_rejection(
         return
     if remedy.kept:
         yield f"warning: {_kept_changes(remedy, name)}"
-        yield _rest_of_accident(verdict)
+        yield _mistakes_first(verdict)
     if remedy.kept or not (is_cause and _is_last_change(verdict)):
         yield f"{_purpose(remedy)}: {command}"
     elif write.is_within(verdict.prefix):
@@ -256,14 +256,14 @@ def _purpose(remedy: Remedy) -> str:
 
 
 def _kept_changes(remedy: Remedy, name: str) -> str:
-    """Name every change that a remedy releases, because it may be a part of the accident."""
+    """Name every change that a remedy releases, because it may have been a mistake too."""
     changes = ", ".join(f"{kept.key} ({kept.change})" for kept in remedy.kept)
     return f"after the following rollback, {name} also takes these changes: {changes}"
 
 
-def _rest_of_accident(verdict: Verdict) -> str:
+def _mistakes_first(verdict: Verdict) -> str:
     return (
-        "If one of the listed changes is part of the accident, first roll that key back to "
+        "If one of the listed changes was a mistake, first roll that key back to "
         f"revision {verdict.valid_revision}."
     )
 
