@@ -11,7 +11,7 @@ import sys
 
 from tools.generated_files import ROOT, bring_up_to_date
 
-PAGES = ("docs/**/*.md", "deploy/**/README.md")
+PAGES = ("docs/**/*.md", "deploy/**/README.md", "SECURITY.md")
 COPY = ROOT / "service" / "kvorum" / "rest" / "console_files" / "runbooks.json"
 
 
@@ -24,8 +24,8 @@ def runbooks_json() -> str:
     """Return a JSON object with the Markdown of each page, by its name in console/src/manual.ts."""
     texts = {}
     for path in sorted(console_pages()):
-        name = path.removeprefix("docs/runbooks/").removesuffix(".md")
-        texts[name] = (ROOT / path).read_text(encoding="utf-8")
+        name = path.removeprefix("docs/runbooks/") if "/" in path else f"./{path}"
+        texts[name.removesuffix(".md")] = (ROOT / path).read_text(encoding="utf-8")
     return json.dumps(texts, ensure_ascii=False, indent=0) + "\n"
 
 

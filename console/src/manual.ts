@@ -2,7 +2,7 @@
  * Resolves links between the manual's pages.
  *
  * A runbook is named by its file, as in "member-down", and any other page by its path in the
- * repository, as in "docs/how-to/restore". Names have no extension.
+ * repository, as in "docs/how-to/restore" or "./SECURITY". Names have no extension.
  */
 
 const RUNBOOKS = "docs/runbooks/";
@@ -15,7 +15,9 @@ export interface Place {
 
 /** Return the name of the page at a path in the repository. */
 export function nameOf(path: string): string {
-  return (path.startsWith(RUNBOOKS) ? path.slice(RUNBOOKS.length) : path).replace(/\.md$/, "");
+  const name = path.replace(/\.md$/, "");
+  if (name.startsWith(RUNBOOKS)) return name.slice(RUNBOOKS.length);
+  return name.includes("/") ? name : `./${name}`;
 }
 
 /** Return where a relative link on the page `from` leads. */

@@ -52,6 +52,14 @@ def test_every_link_of_a_runbook_opens_its_section(page: ConsolePage, pattern: s
         visit(page, address, file, section)
 
 
+def test_a_top_level_page_is_not_taken_for_a_runbook(page: ConsolePage) -> None:
+    page.open("cluster", runbook="docs/getting-started/install")
+    await_place(page, ROOT / "docs/getting-started/install.md")
+    assert not [link for link in page.browser.execute_script(_LINKS) if "runbook=README" in link]
+    page.click("Verify their signatures")
+    await_place(page, ROOT / "SECURITY.md", "verify-a-release")
+
+
 def test_the_quarantine_runbook_leads_to_the_rare_cases_of_a_restore(page: ConsolePage) -> None:
     page.emulate(390)
     page.open("cluster", runbook="quarantined")
