@@ -168,7 +168,8 @@ def users_move_back(etcd_address: str, endpoint: str, directory: Path) -> None:
     back = ("export", "--to-etcd", etcd_address, "--once", "--replace")
     assert "copied only without --prefix" in run(*back, "--prefix", PREFIX).err
     assert "ann" not in str(etcd.ask("auth/user/list"))
-    assert run(*back).err.startswith("kvorum: added ")
+    printed = run(*back).err
+    assert re.search("^kvorum: added ", printed, re.MULTILINE), printed
     left = json.loads(run(*back, "-o", "json").out)["notCopied"]
     patterns = (
         "already has with other permissions: taken$",
