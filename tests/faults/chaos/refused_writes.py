@@ -15,6 +15,8 @@ from tests.support.wait import eventually_async
 SEGMENT_BYTES = 4 << 20
 UNDER_WAY_BYTES = 256 << 10
 """More than a node can be writing at the moment when it is paused."""
+ROOM_BYTES = 1 << 20
+"""What a segment must have left, so that a part of it can be made to fail."""
 GROWTH_MIB = 96
 """The space for what one node writes during a step."""
 SEGMENT_SETTING = "WAL_SEGMENT_BYTES"
@@ -65,8 +67,9 @@ async def _suffer(arena: Arena, nodes: Sequence[int], volume: Volume) -> None:
     await _long_logs(arena, nodes)
     processes.pause(nodes)
     logs = [_newest_log(arena, node) for node in nodes]
-    used_bytes = max(len(log.read_bytes().rstrip(b"\0")) for log in logs)
-    volume.run_out(logs, begin_bytes=used_bytes + UNDER_WAY_BYTES)
+    begin_bytes = max(map(_used_bytes, logs)) + UNDER_WAY_BYTES
+    assert begin_bytes < SEGMENT_BYTES, "a segment is too full for any write to fail"
+    volume.run_out(logs, begin_bytes=begin_bytes)
     processes.go_on(nodes)
     for node in nodes:
         await stops_for(arena, node, os.strerror(errno.ENOSPC))
@@ -86,13 +89,23 @@ async def _suffer(arena: Arena, nodes: Sequence[int], volume: Volume) -> None:
 
 
 async def _long_logs(arena: Arena, nodes: Sequence[int]) -> None:
-    """Wait until each node is writing to a segment of at least ``SEGMENT_BYTES``."""
+    """Wait until each node is writing to a segment of ``SEGMENT_BYTES`` that has room left.
 
-    async def are_long() -> bool:
-        logs = [_newest_log(arena, node) for node in nodes]
-        return all(log.stat().st_size >= SEGMENT_BYTES for log in logs)
+    A node can still be writing to the segment of an earlier step, which may be almost full.
+    """
 
-    await eventually_async("the nodes have started longer segments", are_long)
+    def is_suitable(log: Path) -> bool:
+        is_long = log.stat().st_size >= SEGMENT_BYTES
+        return is_long and _used_bytes(log) <= SEGMENT_BYTES - ROOM_BYTES
+
+    async def are_suitable() -> bool:
+        return all(is_suitable(_newest_log(arena, node)) for node in nodes)
+
+    await eventually_async("the nodes have started longer segments", are_suitable)
+
+
+def _used_bytes(log: Path) -> int:
+    return len(log.read_bytes().rstrip(b"\0"))
 
 
 def _newest_log(arena: Arena, node: int) -> Path:
