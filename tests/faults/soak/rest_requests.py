@@ -83,6 +83,10 @@ async def repeat_rest(endpoint: Endpoint, unique: str, sent: set[tuple[str, str]
         for request in rest.replayable:
             await abandon(endpoint, request)
         await rest("DELETE /keys?prefix=r/")
+        # An abandoned request can declare the retention again, without the next one removing it.
+        removal = await http.send("DELETE", f"/retention?prefix=kept/{unique}/")
+        if removal.status != 404:
+            check_status("DELETE /retention", removal, 200)
 
 
 async def fill_recent_reads(endpoint: Endpoint) -> None:
