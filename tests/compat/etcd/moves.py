@@ -169,7 +169,9 @@ def users_move_back(etcd_address: str, endpoint: str, directory: Path) -> None:
     assert "copied only without --prefix" in run(*back, "--prefix", PREFIX).err
     assert "ann" not in str(etcd.ask("auth/user/list"))
     printed = run(*back).err
-    assert re.search("^kvorum: added ", printed, re.MULTILINE), printed
+    # The announcement appears only if the export needs several transactions.
+    announcement = "kvorum: this takes several transactions\n  No command undoes this.*\n"
+    assert re.match(f"({announcement})?kvorum: added ", printed), printed
     left = json.loads(run(*back, "-o", "json").out)["notCopied"]
     patterns = (
         "already has with other permissions: taken$",
