@@ -16,10 +16,10 @@ V_0_1, V_0_3, V_0_4 = HERE / "0.1.0", HERE / "0.3.0", HERE / "0.4.0"
 V_0_5, AFTER_0_5 = HERE / "0.5.0", HERE / "after-0.5.0"
 V_0_6, V_0_7, AFTER_0_7 = HERE / "0.6.0", HERE / "0.7.0", HERE / "after-0.7.0"
 V_0_8, V_0_9, V_0_10 = HERE / "0.8.0", HERE / "0.9.0", HERE / "0.10.0"
-V_0_11, V_0_12 = HERE / "0.11.0", HERE / "0.12.0"
+V_0_11, V_0_12, V_0_13 = HERE / "0.11.0", HERE / "0.12.0", HERE / "0.13.0"
 COMMITS = (
     *(V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7),
-    *(V_0_8, V_0_9, V_0_10, V_0_11, V_0_12),
+    *(V_0_8, V_0_9, V_0_10, V_0_11, V_0_12, V_0_13),
 )
 """The oldest first."""
 COMMIT_OF = {
@@ -36,12 +36,15 @@ COMMIT_OF = {
     "0.10.0": "6eb12323",
     "0.11.0": "74d653df",
     "0.12.0": "bb435e41",
+    "0.13.0": "b12328d4",
 }
-"""The commit of each record, which also names its directory in the shared archives."""
-PEERS = (V_0_8, V_0_9, V_0_10, V_0_11, V_0_12)
+"""The commit of each record, which also names its directory in the archives."""
+IN_SHARED_ARCHIVES = COMMITS[: COMMITS.index(V_0_13)]
+"""The records that have no archives of their own."""
+PEERS = (V_0_8, V_0_9, V_0_10, V_0_11, V_0_12, V_0_13)
 """The releases that can be in one cluster with this code."""
 PACKAGES = (V_0_1, V_0_3, AFTER_0_7, *PEERS)
-"""The commits whose package is still in ``programs.tar.xz``, the oldest first."""
+"""The commits whose package is archived, the oldest first."""
 ACCEPTED = tomllib.loads((HERE / "accepted_differences.toml").read_text())
 """The results of recorded programs that differ on purpose."""
 
@@ -68,6 +71,7 @@ LEVELS = {
     V_0_10.name: PROGRESS_LEVEL,
     V_0_11.name: RETENTION_LEVEL,
     V_0_12.name: RETENTION_LEVEL,
+    V_0_13.name: RETENTION_LEVEL,
 }
 
 
@@ -82,10 +86,16 @@ def unpack(archive: Path, directory: Path, only: str = "") -> Path:
     return directory
 
 
+def _unpack_commit(record: Path, archive: str, directory: Path) -> Path:
+    """Extract a record's commit from the archive with this name, and return its directory."""
+    commit = COMMIT_OF[record.name]
+    location = HERE if record in IN_SHARED_ARCHIVES else record
+    return unpack(location / archive, directory, commit) / commit
+
+
 def unpack_program(name: str, directory: Path) -> Released:
     """Unpack a released package, which runs against the currently installed dependencies."""
-    commit = COMMIT_OF[name]
-    path = unpack(HERE / "programs.tar.xz", directory, commit) / commit
+    path = _unpack_commit(HERE / name, "programs.tar.xz", directory)
     assert path.is_dir(), "without the release, Python would import today's package"
     return Released(path.rename(directory / name), LEVELS[name])
 
@@ -98,8 +108,7 @@ def with_bytecode(released: Released) -> Released:
 
 def unpack_documents(commit: Path, directory: Path) -> Path:
     """Unpack a release's OpenAPI document and chart, and return their root directory."""
-    name = COMMIT_OF[commit.name]
-    return unpack(HERE / "documents.tar.xz", directory, name) / name
+    return _unpack_commit(commit, "documents.tar.xz", directory)
 
 
 def decompress(file: Path, directory: Path) -> Path:

@@ -21,6 +21,7 @@ from tests.compat.released.kept import (
     V_0_10,
     V_0_11,
     V_0_12,
+    V_0_13,
     read,
     unpack,
 )
@@ -29,8 +30,8 @@ from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.processes.ports import shipped_ports
 from tests.support.sampling import sampled
 
-WITH_A_BACKUP = (AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10, V_0_11, V_0_12)
-IN_CI = (AFTER_0_5, V_0_12)
+WITH_A_BACKUP = (AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10, V_0_11, V_0_12, V_0_13)
+IN_CI = (AFTER_0_5, V_0_13)
 """One release for each format of the backup."""
 
 

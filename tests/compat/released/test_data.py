@@ -42,6 +42,7 @@ MEMBERS = {
     "level-10": 1,
     "0.11.0": 1,
     "0.12.0": 1,
+    "0.13.0": 1,
 }
 """The number of data directories in each data set."""
 
