@@ -10,7 +10,7 @@ from argparse import (
 )
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from kvorum.cli.credentials import Connection, ConnectionOptions, login_warning
+from kvorum.cli.credentials import Connection, ConnectionOptions
 from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
@@ -200,8 +200,6 @@ def run_with_warnings(
 ) -> int:
     """Run a command, and name each option that was given different values, which can be secrets.
 
-    An unreadable login file gets a warning too.
-
     With ``-o json``, programs parse stderr if it has an error, or the result of an export whose
     keys go to stdout. The warnings then wait for the exit code, and are omitted in those cases.
     """
@@ -209,8 +207,6 @@ def run_with_warnings(
         f"{name} is given more than once with different values; only the last one is used"
         for name in overridden_options(arguments.given_options)
     ]
-    if warning := login_warning(arguments.connection):
-        warnings.append(warning)
     if arguments.output != "json":
         for warning in warnings:
             console.warn(f"warning: {warning}")

@@ -134,7 +134,7 @@ def token_file_of(connection: Connection | None) -> str | None:
 def login_warning(connection: Connection | None) -> str:
     """Return a warning if the command would use a saved login, but their file cannot be read.
 
-    The command still runs, because the cluster may require no login.
+    It explains why the cluster refused a request. Other commands work without the file.
     """
     if connection is None or connection.is_signing_in:
         return ""

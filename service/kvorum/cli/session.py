@@ -10,7 +10,7 @@ from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import report
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
-from kvorum.client.errors import ClientError
+from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import RangeDeleted, TxnResult, Written
 from kvorum.client.tool_client import ToolClient
 from kvorum.errors import ConfigurationError, KvorumError
@@ -58,13 +58,16 @@ def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Decla
             cause = error if isinstance(error, ClientError) else error.__cause__
             if isinstance(cause, ClientError):
                 warn_of_replay(cause, arguments, console)
+            warning = login_warning(arguments.connection) if _is_access_denied(error) else ""
+            if warning and not as_json:
+                console.warn(f"warning: {warning}")
             return report(
                 error,
                 console,
                 as_json=as_json,
                 takes_request_id=arguments.request_id is not None,
                 token_file=token_file_of(arguments.connection),
-                warning=login_warning(arguments.connection),
+                warning=warning,
             )
         except KvorumError as error:  # of settings, data directories and backups
             kind = InvalidOption if isinstance(error, ConfigurationError) else ToolError
@@ -74,6 +77,13 @@ def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Decla
             return report(unreadable, console, as_json=as_json)
 
     return run
+
+
+def _is_access_denied(error: BaseException | None) -> bool:
+    """Return whether an error, or one of its causes, is the cluster's refusal of the caller."""
+    while error is not None and not isinstance(error, NotSignedIn | PermissionDenied):
+        error = error.__cause__
+    return error is not None
 
 
 def warn_of_replay(

@@ -98,7 +98,9 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     anonymous("get", "jobs/1")
 
 
-def test_an_unreadable_login_file_is_named(node: NodeProcess, tmp_path: Path, home: Path) -> None:
+def test_an_unreadable_login_file_is_named_only_where_it_matters(
+    node: NodeProcess, tmp_path: Path, home: Path
+) -> None:
     node.start()
     roots = secret(tmp_path, "root", ROOT)
     run = command_line(node)
@@ -111,11 +113,14 @@ def test_an_unreadable_login_file_is_named(node: NodeProcess, tmp_path: Path, ho
             return ended(process)
 
     code, _, err = in_process("put", "a", "1")
-    assert (code, err) == (0, f"warning: {problem}. No saved login is used\n")
+    assert (code, err) == (0, "")
+    assert run("get", "b", code=3).err == "kvorum: key not found: b\n"
+    assert "warning" not in json.loads(run("get", "b", "-o", "json", code=3).err)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
     run("auth", "enable", "--open-peers", stdin=ROOT.encode())
-    code, _, err = in_process("status", "--once")
-    assert (code, problem in err) == (1, True)
+    for line in ("get a", "status --once", "member list", "del a b", "export", "selftest"):
+        refused = run(*line.split(), code=1).err
+        assert refused.count(f"warning: {problem}. No saved login is used\n") == 1, line
     error = json.loads(in_process("get", "a", "-o", "json")[2])
     assert (error["kind"], problem in error["warning"]) == ("not-signed-in", True)
     assert in_process("get", "a", KVORUM_USER="root", KVORUM_PASSWORD_FILE=roots) == (0, "1\n", "")
