@@ -343,3 +343,13 @@ def selector(
         return {"prefix": ""}
     given = {"key": key, "prefix": prefix, "start": start, "end": end}
     return {name: without_bytes(value, name) for name, value in given.items() if value is not None}
+
+
+def delete_selector(*, prefix: str | None, start: str | None, end: str | None) -> Mapping[str, str]:
+    """Like :func:`selector`, but reject an empty ``end``, which older nodes read as no bound."""
+    selected = selector(prefix=prefix, start=start, end=end)
+    if selected.get("end") == "":
+        raise InvalidRequest(
+            "end is empty: specify the end of the range, or omit end to select all later keys"
+        )
+    return selected

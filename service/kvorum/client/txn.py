@@ -25,7 +25,14 @@ from msgspec import Raw
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration, Leased
-from kvorum.client.request import json_text, lifetime_fields, selector, value_fields, without_bytes
+from kvorum.client.request import (
+    delete_selector,
+    json_text,
+    lifetime_fields,
+    selector,
+    value_fields,
+    without_bytes,
+)
 
 _PLACES = 400
 """More decimal places than any float has."""
@@ -234,11 +241,11 @@ def delete_range(
     """Build an operation that deletes all keys with ``prefix``, or from ``start`` to ``end``.
 
     ``end`` is exclusive, and ``prefix=""`` selects all keys. Raises ``InvalidRequest`` if no range
-    is given.
+    is given, or if ``end`` is empty; omit it to select all later keys.
     """
     if prefix is start is end is None:
         raise InvalidRequest('specify prefix, or start and end; prefix="" selects all keys')
-    return Delete(selector(prefix=prefix, start=start, end=end))
+    return Delete(delete_selector(prefix=prefix, start=start, end=end))
 
 
 def get(key: str) -> Get:

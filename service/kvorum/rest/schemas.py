@@ -411,7 +411,8 @@ class PutOperation(PutBody, frozen=True, kw_only=True):
 class DeleteOperation(KeySelector, frozen=True):
     """Delete the keys selected by `key`, by `prefix`, or by `start` and `end`.
 
-    An empty `prefix`, or an empty `start` without `end`, deletes every key.
+    An empty `prefix`, or an empty `start` without `end`, deletes every key. An empty `end` is
+    rejected; omit it to select all later keys.
     """
 
     limit: Annotated[

@@ -30,7 +30,7 @@ from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_value, new_value, valid_lease, value_bytes
 from kvorum.rest.schemas import PAGE_LIMIT, common_fields
 from kvorum.rest.types import RestOptions, Selection, TxnRequest
-from kvorum.rest.urls import SELECTORS, check_length, select
+from kvorum.rest.urls import SELECTORS, check_length, empty_end_error, select
 
 # Enum members are looked up once, because that costs more than reading a constant.
 _EQUAL: Final = Relation.EQUAL
@@ -171,6 +171,8 @@ def _operation(operation: schemas.WriteOperation, path: str, options: RestOption
         return PutOp(key, new.value, new.lease, new.ttl_ms, new.content_type)
     if delete is not UNSET:
         selection = select_fields(delete, f"{path}.delete.", options.key_bytes_max)
+        if delete.end == "":
+            raise empty_end_error(f"{path}.delete.")
         limit = _limit(delete.limit, 0, f"{path}.delete.limit", DELETE_KEYS_MAX)
         return DeleteOp(selection.range.start, selection.end, limit)
     assert get is not UNSET, "one of the three is set"

@@ -224,3 +224,11 @@ def select(
     if end and (start or b"") >= end:
         raise InvalidRequest(f"{path}start is not before {path}end, so the range is empty")
     return Selection(KeyRange(start or b"", end or None))
+
+
+def empty_end_error(path: str = "") -> InvalidRequest:
+    """Return the error for a delete with an empty ``end``, which an unset variable can cause."""
+    return InvalidRequest(
+        f"{path}end is empty, so nothing was deleted; give the end of the range, or omit end to "
+        "select all later keys"
+    )

@@ -288,6 +288,16 @@ async def test_keys_alone_have_no_value(kind: str) -> None:
             found.value  # noqa: B018  # reading it is the point
 
 
+async def test_a_delete_with_an_empty_end_is_not_sent(kind: str) -> None:
+    """An older node would delete all later keys."""
+    log = Log(lambda _: ok(deleted=3, more=False, revision=5, requestId="r"))
+    async with entered(make_client(kind, log)) as client:
+        with pytest.raises(InvalidRequest, match="omit end to select all later keys"):
+            await settled(client.delete_range(start="a", end=""))
+        await settled(client.delete_range(start="a"))
+    assert [request.url.query for request in log.requests] == [b"start=a"]
+
+
 async def test_deleting_all_keys_must_be_explicit(kind: str) -> None:
     log = Log(lambda _: ok(deleted=3, more=False, revision=5, requestId="r"))
     async with entered(make_client(kind, log)) as client:

@@ -83,6 +83,12 @@ def test_deleting_all_keys_needs_an_explicit_empty_prefix() -> None:
         delete_range(prefix=None)
 
 
+@pytest.mark.parametrize("end", ["", b""])
+def test_a_delete_with_an_empty_end_is_rejected(end: Any) -> None:
+    with pytest.raises(InvalidRequest, match="omit end to select all later keys"):
+        delete_range(start="a", end=end)
+
+
 def test_bytes_are_the_text_that_they_encode() -> None:
     """Bytes keys are UTF-8, as in single-key calls, and not Base64."""
     name: Any = "größe".encode()

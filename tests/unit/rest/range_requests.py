@@ -86,6 +86,8 @@ PLAIN = (
 SPECIAL = (
     _txn(200, {"then": [{"get": {"prefix": "c"}}]}),
     _txn(200, {"else": [], "then": [{"delete": {"start": "a", "end": "d"}}]}),
+    _txn(400, {"then": [{"delete": {"start": "a", "end": ""}}]}),
+    _batch(400, {"delete": {"start": "a", "end": ""}}),
     _txn(400, {"then": [_put()]}, (b"idempotency-key", b"a b")),
     _txn(400, {}),
     _txn(400, b""),

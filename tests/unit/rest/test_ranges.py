@@ -329,6 +329,22 @@ async def test_the_whole_store_is_not_deleted_by_mistake(app: ASGIApp, query: by
     assert await names(app) == ["a"]
 
 
+@pytest.mark.parametrize("query", [b"?start=b&end=", b"?start=b&end", b"?end=&start=b&limit=1"])
+async def test_a_delete_with_an_empty_end_is_rejected(app: ASGIApp, query: bytes) -> None:
+    await fill(app, "a", "b", "c")
+    reply = await delete(app, query)
+    assert reply.status == 400
+    assert "omit end to select all later keys" in reply.json["detail"]
+    assert await names(app) == ["a", "b", "c"]
+    assert (await delete(app, b"?start=b")).status == 200
+    assert await names(app) == ["a"]
+
+
+async def test_all_confirms_a_delete_with_empty_bounds(app: ASGIApp) -> None:
+    await fill(app, "a")
+    assert (await delete(app, b"?start=&end=&all=true")).json["deleted"] == 1
+
+
 async def test_conflicting_delete_parameters_are_rejected(app: ASGIApp) -> None:
     assert (await delete(app, b"?all=true&prefix=a")).status == 400
     assert (await delete(app, b"?prefix=a&reverse=true")).status == 400

@@ -311,6 +311,8 @@ WRONG: list[tuple[Any, str]] = [
     ({"then": [put("a", lease="a", ttlSeconds=5)]}, "then[0].put.lease and then[0].put.ttl"),
     ({"then": [{"put": {"key": "a", "valueBase64": "?"}}]}, "then[0].put.valueBase64"),
     ({"then": [{"delete": {}}]}, "then[0].delete selects no keys"),
+    ({"else": [{"delete": {"start": "a", "end": ""}}]}, "else[0].delete.end is empty"),
+    ({"then": [{"delete": {"end": ""}}]}, "omit end to select all later keys"),
     ({"then": [{"delete": {"key": ""}}]}, "then[0].delete.key is empty"),
     ({"then": [{"delete": {"key": "a", "prefix": "a"}}]}, "then[0].delete selects keys in several"),
     ({"then": [{"delete": {"prefix": "a", "limit": 0}}]}, "then[0].delete.limit must be 1 to"),
@@ -489,7 +491,7 @@ def test_no_key_is_written_twice(spans: list[tuple[str, str | None]]) -> None:
     operations = [
         {"put": {"key": start, "value": 1}}
         if end is None
-        else {"delete": {"start": start, "end": end}}
+        else {"delete": {"start": start, "end": end} if end else {"start": start}}
         for start, end in wanted
     ]
     if not operations:

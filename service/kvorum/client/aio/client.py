@@ -527,7 +527,7 @@ class AsyncClient(OldClientNames):
 
         At most ``limit`` keys are deleted; ``more`` in the result says whether any remain. To
         delete all keys, pass ``everything=True`` and no range. An empty or omitted range alone
-        raises ``InvalidRequest``.
+        raises ``InvalidRequest``. So does an empty ``end``; omit it to select all later keys.
         """
         call = calls.delete_range(Range(prefix, start, end), limit, everything, request_id)
         return await self._executor.run(call, timeout_s)

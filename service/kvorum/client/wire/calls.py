@@ -48,6 +48,7 @@ from kvorum.client.request import (
     Response,
     WireKeyValue,
     decoded,
+    delete_selector,
     encode,
     flag,
     json_text,
@@ -342,14 +343,15 @@ def delete_range(
     keys: Range, limit: int | None, everything: bool, request_id: str
 ) -> Call[RangeDeleted]:
     """Build a range delete. Deleting all keys requires ``everything``."""
-    is_whole = keys.selected == (("prefix", ""),)
+    selected = tuple(delete_selector(prefix=keys.prefix, start=keys.start, end=keys.end).items())
+    is_whole = selected == (("prefix", ""),)
     if is_whole is not everything:
         raise InvalidRequest(
             "this would delete every key: pass everything=True to confirm"
             if is_whole
             else "everything=True cannot be combined with prefix, start or end"
         )
-    query = flag("all", True) if everything else keys.selected
+    query = flag("all", True) if everything else selected
     if limit is not None:
         query += (("limit", str(limit)),)
 

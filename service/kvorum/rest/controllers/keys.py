@@ -99,7 +99,7 @@ from kvorum.rest.types import (
     Selection,
     TxnRequest,
 )
-from kvorum.rest.urls import SELECTORS, check_length
+from kvorum.rest.urls import SELECTORS, check_length, empty_end_error
 from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.rest")
@@ -496,6 +496,10 @@ Contains = Annotated[
     ),
 ]
 IgnoreCase = Annotated[bool, in_query("Ignore case when matching `contains`.", "ignoreCase")]
+DeleteEnd = Annotated[
+    str | None,
+    in_query("End of the range, exclusive. Omit it to select all later keys; it cannot be empty."),
+]
 DeleteLimit = Annotated[
     int | None,
     in_query(
@@ -586,7 +590,7 @@ class RangeController(Controller):
         key: SelectKey = None,
         prefix: SelectPrefix = None,
         start: SelectStart = None,
-        end: SelectEnd = None,
+        end: DeleteEnd = None,
         limit: DeleteLimit = None,
         everything: DeleteAll = False,
     ) -> Response[schemas.KeysDeletedResponse]:
@@ -602,6 +606,8 @@ class RangeController(Controller):
             raise InvalidRequest(
                 f"this would delete every key; give {SELECTORS}, or confirm with all=true"
             )
+        if not everything and end == "":
+            raise empty_end_error()
         operation = DeleteOp(selection.range.start, selection.end, limit or 0)
         outcome = await kv.write(request_id, (), (operation,))
         if outcome.status is Status.TOO_MANY:
