@@ -7,13 +7,14 @@ from difflib import get_close_matches
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 from pydantic import ValidationError
 
 from kvorum.errors import ConfigurationError
 from kvorum.settings.model import FIELDS, Settings
 from kvorum.settings.tracing import ENDPOINT, HEADERS, SWITCHES, take_tracing
-from kvorum.util.addresses import collide, without_credentials
+from kvorum.util.addresses import collide, is_host, without_credentials
 from kvorum.util.env_files import assignments
 from kvorum.util.saved_text import decoded, expand_path
 
@@ -279,7 +280,7 @@ def load_settings(
     settings = _validate(values, problems)
     if problems:
         raise configuration_error(str(env_file or "environment"), problems)
-    settings = settings.with_warnings(notes)
+    settings = settings.with_warnings([*notes, *_origin_warnings(settings.allowed_origins)])
     if env_file is None:
         return settings
     # Paths must not depend on the working directory, or the node could start without its data.
@@ -293,6 +294,16 @@ def load_settings(
 def _shown(name: str, value: str) -> str:
     """Return a variable's value for the log, without secrets."""
     return "…" if name == HEADERS else without_credentials(value)
+
+
+def _origin_warnings(origins: Sequence[str]) -> list[str]:
+    """Warn of each allowed origin that no browser can send, such as a pattern."""
+    return [
+        f"ALLOWED_ORIGINS has {origin}, which never matches: list each origin in full, without "
+        "patterns, and with a non-ASCII name in its xn-- form"
+        for origin in origins
+        if not is_host(urlsplit(origin).hostname or "")
+    ]
 
 
 def _missing(values: Mapping[str, str]) -> Iterator[Problem]:

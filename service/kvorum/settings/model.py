@@ -224,7 +224,7 @@ class Settings(BaseSettings):
     """Host names accepted in HTTP requests, besides the node's own, localhost and IP addresses. *:
     any. Empty: any, unless REST_ADDRESS is reachable only from this machine."""
     allowed_origins: Origins = Field((), examples=["https://console.example"])
-    """Comma-separated origins whose web pages may use this node (CORS)."""
+    """Comma-separated origins whose web pages may use this node (CORS). Patterns never match."""
     auth_setup_dir: OptionalPath = Field(None, examples=["/etc/kvorum/users"])
     """Directory with the initial users of a new cluster: one file per user, containing the
     password. root is required; jobs may change members and take backups."""

@@ -130,6 +130,11 @@ def is_ip_address(host: str) -> bool:
     return parse_ip(host) is not None
 
 
+def is_host(text: str) -> bool:
+    """Return whether ``text`` is a host name or an IP address."""
+    return _HOST_NAME.fullmatch(text) is not None or is_ip_address(text)
+
+
 def is_loopback(host: str) -> bool:
     return host == "localhost" if (ip := parse_ip(host)) is None else ip.is_loopback
 

@@ -592,3 +592,12 @@ def test_a_path_with_env_file_syntax_is_used_only_if_it_exists(
 
 def test_a_path_may_contain_spaces_and_punctuation() -> None:
     assert load(DATA_DIR="/ann's data/node#1").data_dir == Path("/ann's data/node#1")
+
+
+@pytest.mark.parametrize(
+    "origin", ["https://*.app.test", "http://*:8080", "https://.app.test", "https://bücher.test"]
+)
+def test_an_origin_that_never_matches_is_warned_of(origin: str) -> None:
+    valid = "https://App.test:8443,http://[::1],http://10.0.0.1,https://xn--bcher-kva.test"
+    (warning,) = load(ALLOWED_ORIGINS=f"{valid},{origin}").warnings
+    assert warning.startswith(f"ALLOWED_ORIGINS has {origin}, which never matches")
