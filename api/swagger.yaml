@@ -935,7 +935,7 @@ paths:
       - name: end
         in: query
         required: false
-        description: End of the range, exclusive.
+        description: End of the range, exclusive. Omit it to select all later keys; it cannot be empty.
         schema:
           type: string
       - name: limit
@@ -6334,7 +6334,8 @@ components:
       description: 'Delete the keys selected by `key`, by `prefix`, or by `start` and `end`.
 
 
-        An empty `prefix`, or an empty `start` without `end`, deletes every key.'
+        An empty `prefix`, or an empty `start` without `end`, deletes every key. An empty `end` is rejected;
+        omit it to select all later keys.'
       type: object
       properties:
         key:
@@ -10891,7 +10892,7 @@ components:
           description: The supported schemes (RFC 9110). Scripts in web pages are not offered Basic.
           schema:
             type: string
-          example: Bearer, Basic realm="kvorum", charset="UTF-8"
+          example: Basic realm="kvorum", charset="UTF-8", Bearer realm="kvorum"
     PermissionDenied:
       description: The caller lacks a required permission.
       content:

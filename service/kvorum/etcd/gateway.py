@@ -51,6 +51,7 @@ from kvorum.net.asgi import (
     metrics_response,
     on_start,
 )
+from kvorum.net.challenges import challenges_for
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.net.http2.server import format_peer
 from kvorum.net.http2.server_calls import read_timeout
@@ -630,7 +631,6 @@ _CORS = (
 )
 _HEALTH_PATHS = frozenset({*PROBES, "/health"})
 """These also run their checks for OPTIONS, which is HAProxy's default method."""
-_CHALLENGE = ((b"www-authenticate", b'Bearer, Basic realm="kvorum", charset="UTF-8"'),)
 
 
 def _path_of(scope: HTTPScope) -> str:
@@ -736,6 +736,7 @@ class EtcdHttp:
         except (CallFailed, KvorumError) as error:
             rejection = error_response(failure(error))
             if rejection.status in (400, 401):  # missing credentials are INVALID_ARGUMENT in gRPC
-                return replace(rejection, status=401, headers=_CHALLENGE)
+                challenges = challenges_for(dict(scope["headers"]))
+                return replace(rejection, status=401, headers=((b"www-authenticate", challenges),))
             return rejection
         return None

@@ -14,6 +14,7 @@ from kvorum.rest.middleware import (
     Backend,
     BrowserMiddleware,
     ClusterMiddleware,
+    CorsMiddleware,
     HttpApp,
     LoadMiddleware,
     MetricsMiddleware,
@@ -58,7 +59,7 @@ class RestApp:
         api = create_api()
         self._find_route = route_finder(api)
         stack: HttpApp = ClusterMiddleware(BrowserMiddleware(AuthMiddleware(api)))
-        stack = LoadMiddleware(stack)
+        stack = LoadMiddleware(CorsMiddleware(stack))
         if observer is not None:
             stack = MetricsMiddleware(stack, observer)
         self._stack = stack if spans is None else TracingMiddleware(stack, spans)

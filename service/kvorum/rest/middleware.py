@@ -20,12 +20,14 @@ from kvorum.net.asgi import (
     CLIENT_CLOSED_REQUEST,
     BodyReader,
     EncodedResponse,
+    Headers,
     HTTPScope,
     Receive,
     Scope,
     Send,
     on_start,
 )
+from kvorum.net.challenges import challenges_for
 from kvorum.node.api import (
     Authenticator,
     Caller,
@@ -56,6 +58,8 @@ OTHER: Final = "other"
 _METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
 _UNTRACED: Final = PROBE_PATHS | {"/swagger", "/swagger/{asset}", "/"}
 _UNACCOUNTED: Final = PROBE_PATHS | {"/cluster/info"}  # `kvorum dev` polls it to find the leader.
+_EXPOSED: Final = (b"etag", b"idempotent-replayed", b"location", b"retry-after")
+"""The response headers that other origins may read, besides kvorum's own."""
 _LEADER_HIDDEN: Final = Leadership(False, "")
 
 
@@ -174,9 +178,9 @@ class AuthMiddleware(Struct):
                 )
             except (InvalidRequest, Rejected) as error:
                 response = error_response(scope, error)
-                if isinstance(error, Unauthenticated) and not _is_script(dict(scope["headers"])):
-                    challenge = b'Bearer, Basic realm="kvorum", charset="UTF-8"'
-                    response = replace(response, headers=((b"www-authenticate", challenge),))
+                if isinstance(error, Unauthenticated):
+                    challenges = challenges_for(dict(scope["headers"]))
+                    response = replace(response, headers=((b"www-authenticate", challenges),))
                 await response(scope, receive, send)
                 return
             if left_s := context.kv.expires_in_s:
@@ -220,23 +224,43 @@ async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
         return auth.anonymous
 
 
-def _is_script(headers: dict[bytes, bytes]) -> bool:
-    """Return whether a web page's script sent the request.
-
-    A Basic authentication challenge would then make the browser open a login dialog.
-    """
-    mode = headers.get(b"sec-fetch-mode")  # Sent only over trusted connections.
-    if mode is not None:
-        return mode != b"navigate"
-    is_browser = headers.get(b"user-agent", b"").startswith(b"Mozilla/")
-    return is_browser and b"text/html" not in headers.get(b"accept", b"")
-
-
 # --- Browsers --------------------------------------------------------------------------
 
 
+class CorsMiddleware(Struct):
+    """Let the pages of allowed origins read each response, with all of its ``Kvorum-`` headers.
+
+    It must wrap every middleware that adds such a header or responds on its own.
+    """
+
+    app: HttpApp
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        if origin := _allowed_origin(scope):
+            send = on_start(send, lambda _, sent: sent.extend(_cors_headers(origin, sent)))
+        await self.app(scope, receive, send)
+
+
+def _allowed_origin(scope: HTTPScope) -> bytes:
+    """Return the request's Origin header if ALLOWED_ORIGINS lists it, and otherwise b""."""
+    rules = context_of(scope).backend.options.browsers
+    if not rules.origins:
+        return b""
+    origin = next((value for name, value in scope["headers"] if name == b"origin"), b"")
+    return origin if rules.allows(origin) else b""
+
+
+def _cors_headers(origin: bytes, sent: list[tuple[bytes, bytes]]) -> Headers:
+    own = [name for name, _ in sent if name.startswith(b"kvorum-")]
+    return (
+        (b"access-control-allow-origin", origin),
+        (b"access-control-expose-headers", b", ".join([*_EXPOSED, *own])),
+        (b"vary", b"origin"),
+    )
+
+
 class BrowserMiddleware(Struct):
-    """Enforce the :class:`~kvorum.rest.browser.BrowserRules`, and do CORS for allowed origins.
+    """Enforce the :class:`~kvorum.rest.browser.BrowserRules`, and answer CORS preflight requests.
 
     A browser that opens ``/`` is redirected to the console, which needs no credentials to load.
     """
@@ -251,18 +275,9 @@ class BrowserMiddleware(Struct):
             await error_response(scope, error)(scope, receive, send)
             return
         app: HttpApp = _TO_CONSOLE if scope["path"] == "/" and _opens_page(scope) else self.app
-        headers = dict(reversed(list(scope["headers"]))) if rules.origins else {}
-        if rules.allows(origin := headers.get(b"origin", b"")):
-            cors = (
-                (b"access-control-allow-origin", origin),
-                (
-                    b"access-control-expose-headers",
-                    b"etag, idempotent-replayed, location, retry-after",
-                ),
-                (b"vary", b"origin"),
-            )
-            send = on_start(send, lambda _, sent: sent.extend(cors))
-            if scope["method"] == "OPTIONS" and b"access-control-request-method" in headers:
+        if scope["method"] == "OPTIONS" and _allowed_origin(scope):
+            headers = dict(reversed(list(scope["headers"])))
+            if b"access-control-request-method" in headers:
                 app = _preflight(headers.get(b"access-control-request-headers", b""))
         await app(scope, receive, send)
 

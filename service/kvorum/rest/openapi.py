@@ -20,6 +20,7 @@ from litestar.routes import HTTPRoute
 from litestar.typing import FieldDefinition
 from msgspec import Struct
 
+from kvorum.net.challenges import FOR_PROGRAMS
 from kvorum.rest.errors import (
     BY_STATUS,
     INTERNAL,
@@ -440,7 +441,7 @@ def _shared_responses(schemas: Json) -> Json:
         if problem_type is UNAUTHENTICATED:
             headers["WWW-Authenticate"] = _header(
                 "The supported schemes (RFC 9110). Scripts in web pages are not offered Basic.",
-                'Bearer, Basic realm="kvorum", charset="UTF-8"',
+                FOR_PROGRAMS.decode(),
             )
         schema = {"$ref": _SCHEMAS + "Problem"}
         example = _example(schema, schemas) | {

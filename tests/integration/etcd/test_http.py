@@ -3,6 +3,7 @@
 import json
 import re
 import ssl
+import urllib.request
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -26,8 +27,9 @@ WATCH = '{"create_request": {"key": "YQ=="}}'
 class Port:
     """The etcd port of a secured node, and a token of its user root."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, rest_address: str) -> None:
         self.address = address
+        self.rest_address = rest_address
         self.http = httpx.Client(base_url=f"http://{address}", timeout=10, verify=NO_TLS)
         login = {"name": "root", "password": PASSWORD}
         self.token: str = self.http.post("/v3/auth/authenticate", json=login).json()["token"]
@@ -45,7 +47,7 @@ def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Port]:
     node, address = NodeProcess(directory), f"localhost:{free_port()}"
     try:
         node.start(ETCD_ADDRESS=address, ALLOWED_ORIGINS=ORIGIN, AUTH_SETUP_DIR=str(users))
-        port = Port(address)
+        port = Port(address, node.environ["REST_ADDRESS"])
         with closing(port.http):
             yield port
         with websocket.connect(address, "/v3/watch", subprotocols=("Bearer", port.token)) as socket:
@@ -113,7 +115,21 @@ def test_a_401_has_a_challenge(port: Port) -> None:
     response = port.http.post("/v3/kv/range", json={"key": "Yg=="}, headers={"authorization": "x"})
     challenge = response.headers["www-authenticate"]
     assert (response.status_code, challenge) == (401, "etcdserver: invalid auth token")
-    assert "Basic" in port.http.get("/metrics").headers["www-authenticate"]
+
+
+@pytest.mark.parametrize("api", ["rest", "etcd"])
+def test_urllib_sends_its_password_after_a_401(port: Port, api: str) -> None:
+    """With a Digest handler, as in Ansible's ``uri``, urllib rejects an unknown first scheme."""
+    url = f"http://{port.rest_address if api == 'rest' else port.address}/metrics"
+    passwords = urllib.request.HTTPPasswordMgrWithDefaultRealm()
+    passwords.add_password(None, url, "root", PASSWORD)
+    opener = urllib.request.build_opener(
+        urllib.request.ProxyHandler({}),
+        urllib.request.HTTPBasicAuthHandler(passwords),
+        urllib.request.HTTPDigestAuthHandler(passwords),
+    )
+    with opener.open(url, timeout=30) as response:
+        assert response.status == 200
 
 
 def test_grpc_metadata_headers_become_metadata(port: Port) -> None:

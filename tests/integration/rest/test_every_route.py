@@ -260,17 +260,22 @@ async def test_order_of_request_checks() -> None:
 
 
 @in_virtual_time
-async def test_basic_is_offered_only_to_browser_navigations() -> None:
-    """A Basic challenge opens a login dialog, which suits navigation but not a page's script."""
+async def test_basic_is_offered_first_to_programs_and_never_to_a_pages_script() -> None:
+    """Some programs read only the first challenge, and a browser opens a dialog for Basic."""
+    program = b'Basic realm="kvorum", charset="UTF-8", Bearer realm="kvorum"'
+    navigation = b'Bearer, Basic realm="kvorum", charset="UTF-8"'
+    browser = (b"user-agent", b"Mozilla/5.0")
+    powershell = b"Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1.19041.1"
+    winhttp = b"Mozilla/4.0 (compatible; Win32; WinHttp.WinHttpRequest.5)"
     async with fronted() as front:
-        browser = (b"user-agent", b"Mozilla/5.0")
-        for headers, has_basic in (
-            ((), True),
-            (((b"sec-fetch-mode", b"navigate"), browser), True),
-            (((b"sec-fetch-mode", b"cors"), browser), False),
-            ((browser, (b"accept", b"text/html,*/*;q=0.8")), True),
-            ((browser, (b"accept", b"*/*")), False),
+        for headers, challenges in (
+            ((), program),
+            (((b"user-agent", powershell),), program),
+            (((b"user-agent", winhttp), (b"accept", b"*/*")), program),
+            (((b"sec-fetch-mode", b"navigate"), browser), navigation),
+            (((b"sec-fetch-mode", b"cors"), browser), b"Bearer"),
+            ((browser, (b"accept", b"text/html,*/*;q=0.8")), navigation),
+            ((browser, (b"accept", b"*/*")), b"Bearer"),
         ):
             response = await front.ask(Row("GET", "/swagger", headers=headers))
-            basic = b', Basic realm="kvorum", charset="UTF-8"' if has_basic else b""
-            assert response.headers[b"www-authenticate"] == b"Bearer" + basic
+            assert response.headers[b"www-authenticate"] == challenges, headers

@@ -130,6 +130,26 @@ async def test_a_site_that_was_named_may_read_and_write() -> None:
             assert "access-control-allow-credentials" not in one.headers
 
 
+@pytest.mark.parametrize(
+    ("header", "status", "expected"),
+    [
+        ({"accept": "application/octet-stream"}, 200, "kvorum-mod-revision"),
+        ({"x-kvorum-cluster": "another"}, 421, "kvorum-cluster"),
+    ],
+)
+async def test_an_allowed_origin_may_read_every_header_of_kvorum(
+    header: dict[str, str], status: int, expected: str
+) -> None:
+    async with client(OPEN) as http:
+        await http.put("/key/k", json={"value": 1})
+        response = await http.get("/key/k", headers={"origin": "https://console.example", **header})
+    assert response.status_code == status
+    own = {name for name in response.headers if name.startswith("kvorum-")}
+    exposed = set(response.headers["access-control-expose-headers"].split(", "))
+    assert expected in own
+    assert exposed == own | {"etag", "idempotent-replayed", "location", "retry-after"}
+
+
 async def test_a_local_node_serves_only_its_own_host_names() -> None:
     async with client(LOCAL) as http:
         for host in ("localhost", "127.0.0.1:8081", "[::1]:1", "a.localhost", "Node-1.Example."):
