@@ -8,10 +8,10 @@ from typing import TypeVar
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import report
+from kvorum.cli.replays import is_replay, replayed_failure, warn_of_replay
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
-from kvorum.client.model import RangeDeleted, TxnResult, Written
 from kvorum.client.tool_client import ToolClient
 from kvorum.errors import ConfigurationError, KvorumError
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -56,13 +56,15 @@ def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Decla
             return work(arguments, console) or Exit.DONE
         except (ClientError, ToolError) as error:
             cause = error if isinstance(error, ClientError) else error.__cause__
-            if isinstance(cause, ClientError):
+            failure = error
+            if isinstance(cause, ClientError) and is_replay(cause, arguments):
                 warn_of_replay(cause, arguments, console)
+                failure = replayed_failure(error, cause)
             warning = login_warning(arguments.connection) if _is_access_denied(error) else ""
             if warning and not as_json:
                 console.warn(f"warning: {warning}")
             return report(
-                error,
+                failure,
                 console,
                 as_json=as_json,
                 takes_request_id=arguments.request_id is not None,
@@ -84,24 +86,6 @@ def _is_access_denied(error: BaseException | None) -> bool:
     while error is not None and not isinstance(error, NotSignedIn | PermissionDenied):
         error = error.__cause__
     return error is not None
-
-
-def warn_of_replay(
-    result: Written | RangeDeleted | TxnResult | ClientError,
-    arguments: CommandArguments,
-    console: Console,
-) -> None:
-    """Warn if --request-id matched an earlier request, so that nothing was applied this time.
-
-    The warning is omitted for a JSON error, which must be the only output on stderr.
-    """
-    request_id = arguments.request_id
-    is_json_alone = isinstance(result, ClientError) and arguments.output == "json"
-    if request_id and result.replayed and not is_json_alone:
-        console.warn(
-            f"kvorum: request ID {request_id} was already used: this is the result of the earlier "
-            "request, and nothing was changed now"
-        )
 
 
 def connection_of(connection: Connection) -> ClientOptions:

@@ -132,7 +132,7 @@ def test_the_increment_command(url: str, other: Client, name: str) -> None:
     shown = CommandLine(url).shown
     assert shown("increment", name) == ("1\n", 0)
     printed, _ = shown("increment", name, "--by", "-5", "-o", "json")
-    assert json.loads(printed) == {"key": name, "value": -4}
+    assert json.loads(printed) == {"key": name, "value": -4, "replayed": False}
     assert shown("increment", name, "--ttl", "1m") == ("-3\n", 0)
     assert other.increment(name, ttl_s=timedelta(hours=1)) == -2
     assert other.leases.show(other.get(name).lease).ttl_s == 60

@@ -35,7 +35,8 @@ from kvorum.cli.output import (
     shortened,
     value_text,
 )
-from kvorum.cli.session import warn_of_replay, with_client
+from kvorum.cli.replays import is_replay, replay_text, send, warn_of_replay
+from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import key_warning, prefix_warning, warn_of_wildcard, warning_if_empty
@@ -48,7 +49,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.calls import read_call, reader
+from kvorum.client.wire.calls import compact, increment, read_call, reader
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option_text
 from kvorum.util.text import prefix_end
@@ -140,11 +141,13 @@ class IncrementArguments(WriteArguments):
 
 @with_client
 def run_increment(client: ToolClient, arguments: IncrementArguments, console: Console) -> None:
-    value = client.increment(
+    call = increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
-    is_json = arguments.output == "json"
-    console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
+    reply = send(client, call)
+    warn_of_replay(reply, arguments, console)
+    fields = {"key": arguments.key, "value": reply.value, "replayed": is_replay(reply, arguments)}
+    console.say(json_block(fields) if arguments.output == "json" else str(reply.value))
     show_verdicts(client, arguments.invocation, console, keys=[arguments.key])
 
 
@@ -158,6 +161,7 @@ def show_written(
     wants_previous: bool,
 ) -> None:
     warn_of_replay(written, arguments, console)
+    replayed = is_replay(written, arguments)
     before = None
     try:
         before = written.previous
@@ -166,14 +170,22 @@ def show_written(
         wants_previous = False
     match arguments.output:
         case "json":
-            fields = {"key": key, "revision": written.revision, "requestId": written.request_id}
+            fields: dict[str, object] = {
+                "key": key,
+                "revision": written.revision,
+                "requestId": written.request_id,
+                "replayed": replayed,
+            }
             if wants_previous:
                 fields["previous"] = as_fields(before) if before else None
             console.say(json_block(fields))
         case "raw":
             console.say(str(written.revision))
         case _:
-            console.say(f"{verb} {printable(key)} at revision {written.revision}")
+            revision = f"revision {written.revision}"
+            console.say(
+                replay_text(revision) if replayed else f"{verb} {printable(key)} at {revision}"
+            )
             if wants_previous:
                 console.say(f"before: {_before(before)}")
 
@@ -557,12 +569,16 @@ class CompactArguments(WriteArguments):
 
 @with_client
 def run_compact(client: ToolClient, arguments: CompactArguments, console: Console) -> None:
-    oldest = client.cluster.compact(
+    call = compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )
+    reply = send(client, call)
+    warn_of_replay(reply, arguments, console)
+    oldest, replayed = reply.value, is_replay(reply, arguments)
+    outcome = f"the oldest available revision is {oldest}"
     console.print_result(
         arguments.output,
-        json=json_block({"compactedRevision": oldest}),
+        json=json_block({"compactedRevision": oldest, "replayed": replayed}),
         raw=str(oldest),
-        text=f"compacted; the oldest available revision is {oldest}",
+        text=replay_text(outcome) if replayed else f"compacted; {outcome}",
     )

@@ -12,7 +12,8 @@ from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_writ
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
 from kvorum.cli.output import LISTED_MAX, counted, json_block, json_block_with_list, printable
-from kvorum.cli.session import warn_of_replay, with_client
+from kvorum.cli.replays import warn_of_replay
+from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.cli.wildcards import warn_of_wildcard

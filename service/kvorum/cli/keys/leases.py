@@ -16,6 +16,7 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.values import TextArguments, from_word
 from kvorum.cli.output import columns, counted, json_block, json_line, printable
+from kvorum.cli.replays import is_replay, replay_text, send, warn_of_replay
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.waiting import InterruptibleEvent
@@ -31,7 +32,7 @@ from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, P
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.calls import Kind, queue_key
+from kvorum.client.wire.calls import Kind, grant_lease, queue_key, revoke_lease
 from kvorum.util.reporting import InvalidOption, ToolError
 
 
@@ -125,14 +126,16 @@ class GrantArguments(WriteArguments):
 
 @with_client
 def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -> None:
-    lease = client.leases.grant(
-        arguments.ttl, lease_id=arguments.id, request_id=arguments.request_id
-    )
+    reply = send(client, grant_lease(arguments.ttl, arguments.id, request_id=arguments.request_id))
+    warn_of_replay(reply, arguments, console)
+    lease, replayed = reply.value, is_replay(reply, arguments)
+    ttl = _seconds(lease.ttl_s)
+    state = f"has a TTL of {ttl}, from an earlier request" if replayed else f"expires in {ttl}"
     console.print_result(
         arguments.output,
-        json=json_block({"id": lease.id, "ttlSeconds": lease.ttl_s}),
+        json=json_block({"id": lease.id, "ttlSeconds": lease.ttl_s, "replayed": replayed}),
         raw=lease.id,
-        text=f"lease {lease.id} expires in {_seconds(lease.ttl_s)}",
+        text=f"lease {lease.id} {state}",
     )
 
 
@@ -207,12 +210,16 @@ class RevokeArguments(WriteArguments):
 
 @with_client
 def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> None:
-    deleted = client.leases.revoke(arguments.id, request_id=arguments.request_id)
+    reply = send(client, revoke_lease(arguments.id, request_id=arguments.request_id))
+    warn_of_replay(reply, arguments, console)
+    deleted, replayed = reply.value, is_replay(reply, arguments)
+    keys = counted(deleted, "key")
+    text = f"revoked lease {arguments.id}; deleted {keys}"
     console.print_result(
         arguments.output,
-        json=json_block({"id": arguments.id, "deleted": deleted}),
+        json=json_block({"id": arguments.id, "deleted": deleted, "replayed": replayed}),
         raw=str(deleted),
-        text=f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}",
+        text=replay_text(f"{keys} changed") if replayed else text,
     )
 
 

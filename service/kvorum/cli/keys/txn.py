@@ -24,7 +24,8 @@ from kvorum.cli.keys.values import (
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, shortened, value_text
 from kvorum.cli.parsers.common import duration_s
-from kvorum.cli.session import warn_of_replay, with_client
+from kvorum.cli.replays import is_replay, replay_text, warn_of_replay
+from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import ClientError
@@ -382,16 +383,20 @@ def _show(
     for operation, result in pairs:
         if "prefix" in operation.fields and not (result.deleted or result.items):
             warn_of_wildcard(_decoded(operation.fields["prefix"]), console)
+    replayed = is_replay(done, arguments)
     if arguments.output == "json":
-        head = {"succeeded": done.succeeded, "revision": done.revision}
+        head = {"succeeded": done.succeeded, "revision": done.revision, "replayed": replayed}
         shown = [_result_fields(operation, result) for operation, result in pairs]
         console.say(json_block({**head, "requestId": done.request_id, "results": shown}))
         return
     branch = "the conditions hold" if done.succeeded else "the conditions do not hold"
+    summary = f"{branch}; revision {done.revision}"
     if arguments.output != "raw":
-        console.say(f"{branch}; revision {done.revision}")
+        console.say(replay_text(summary) if replayed else summary)
+    # In a replay, the node counts the keys that this request selects, not those that were deleted.
+    shows_counts = not replayed or arguments.output == "raw"
     for operation, result in pairs:
-        if isinstance(operation, Delete):
+        if isinstance(operation, Delete) and shows_counts:
             console.say(f"deleted {result.deleted}")
         elif isinstance(operation, Get):
             for item in result.items:

@@ -1,6 +1,7 @@
 """The CLI handles habits that users bring from other stores and tools."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -41,6 +42,7 @@ class TestRequestId:
             "del {own}a",
             "del --prefix {own}",
             "txn {file}",
+            "increment {own}a",
             "lease grant 1h --id {id}",
         ],
     )
@@ -51,12 +53,52 @@ class TestRequestId:
         file.write_text(f"if {own}a = 1\nput {own}a 2\n")
         kvorum("put", own + "a", "1")
         words = line.format(own=own, file=file, id=name).split()
-        first, again = (kvorum(*words, "--request-id", name) for _ in range(2))
+        first, again = (kvorum(*words, "--request-id", name, "-o", "raw") for _ in range(2))
         assert again.out == first.out
         assert "already used" not in first.err
         assert bool(first.err) is (words[:2] == ["del", "--prefix"])  # its undo
         warning = f"kvorum: request ID {name} was already used: this is the result of the earlier"
-        assert again.err.startswith(warning) is (words[0] != "lease")
+        assert again.err.startswith(warning)
+
+    @pytest.mark.parametrize(
+        ("line", "text"),
+        [
+            ("put {own}a 2", r"result of an earlier request: revision \d+"),
+            ("cas {own}a 1 2", r"result of an earlier request: revision \d+"),
+            ("del {own}a", r"result of an earlier request: revision \d+"),
+            ("txn {file}", r"result of an earlier request: the conditions hold; revision \d+"),
+            ("increment {own}a", "2"),
+            ("lease grant 1h", r"lease \S+ has a TTL of 3600 s, from an earlier request"),
+            ("lease revoke {id}", "result of an earlier request: 1 key changed"),
+            ("compact {revision}", r"result of an earlier request: the oldest .* is \d+"),
+        ],
+    )
+    def test_a_replay_is_marked_and_names_no_key(
+        self, kvorum: CommandLine, own: str, tmp_path: Path, line: str, text: str
+    ) -> None:
+        file, name = tmp_path / "txn", own.rstrip("/")
+        file.write_text(f"delete {own}a\n")
+        kvorum("lease", "grant", "1h", "--id", name)
+        revision = kvorum("put", own + "a", "1", "--lease", name, "-o", "raw").out
+        words = line.format(own=own, file=file, id=name, revision=revision).split()
+        once = (*words, "--request-id", name)
+        first = kvorum(*once, "-o", "json").json
+        assert first["replayed"] is False
+        assert kvorum(*once, "-o", "json").json == first | {"replayed": True}
+        again = kvorum(*once)
+        assert re.fullmatch(text, again.out.strip())
+        assert "was already used" in again.err
+
+    def test_a_replayed_rejection_names_no_key(self, kvorum: CommandLine, own: str) -> None:
+        kvorum("put", own + "a", "1")
+        kvorum("put", own + "b", "2")
+        for key, code, outcome in (("a", 4, "value mismatch"), ("missing", 3, "not found")):
+            once = ("2", "3", "--request-id", own + key)
+            assert own + key in kvorum("cas", own + key, *once, code=code).err
+            again = kvorum("cas", own + "b", *once, code=code).err
+            assert again.endswith(f"kvorum: result of an earlier request: {outcome}\n")
+            error = json.loads(kvorum("cas", own + "b", *once, "-o", "json", code=code).err)
+            assert error["replayed"] is True
 
     def test_a_replayed_rejection_is_reported_as_a_replay(
         self, kvorum: CommandLine, own: str
@@ -66,7 +108,8 @@ class TestRequestId:
         assert "was already used" not in kvorum(*words, code=4).err
         kvorum("del", own)
         assert "was already used" in kvorum(*words, code=4).err
-        assert json.loads(kvorum(*words, "-o", "json", code=4).err)["exitCode"] == 4
+        error = json.loads(kvorum(*words, "-o", "json", code=4).err)
+        assert (error["kind"], error["replayed"]) == ("precondition-failed", True)
 
     def test_several_keys_have_no_common_one(self, kvorum: CommandLine) -> None:
         assert "requires a single KEY" in kvorum("del", "a", "b", "--request-id", "x", code=2).err

@@ -38,7 +38,8 @@ def test_grant_show_renew_and_revoke(kvorum: CommandLine, own: str, lease: str) 
 
 def test_the_node_makes_an_id(kvorum: CommandLine) -> None:
     made = kvorum("lease", "grant", "60s", "-o", "raw").out.strip()
-    assert kvorum("lease", "revoke", made, "-o", "json").json == {"id": made, "deleted": 0}
+    revoked = kvorum("lease", "revoke", made, "-o", "json").json
+    assert revoked == {"id": made, "deleted": 0, "replayed": False}
     assert kvorum("lease", "grant", "60s", "-o", "json").json["ttlSeconds"] == 60
 
 

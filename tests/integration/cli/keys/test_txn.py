@@ -75,6 +75,7 @@ def test_a_replay_after_compaction_has_no_results(kvorum: CommandLine, own: str)
     once = ("txn", "--request-id", own.rstrip("/"), "-o", "json")
     text = f"get {own}a\nput {own}b 1\n".encode()
     first = kvorum(*once, stdin=text).json
+    first |= {"replayed": True}
     assert kvorum(*once, stdin=text).json == first
     kvorum("put", own + "a", "2")
     kvorum("compact", "--keep", "1")
