@@ -138,14 +138,21 @@ references to variables.
 {{/* Warnings for the notes about each $(NAME) in config that stays as it is. */}}
 {{- define "kvorum.referenceWarnings" -}}
 {{- $expanded := list "REST_URL" "OTEL_RESOURCE_ATTRIBUTES" "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" -}}
-{{- $defined := include "kvorum.configData" . | fromYaml | keys -}}
-{{- range include "kvorum.nodeVariables" . | fromYamlArray }}{{ $defined = append $defined .name }}{{ end -}}
+{{- $settings := include "kvorum.configData" . | fromYaml -}}
+{{- $positions := dict -}}
+{{- range $position, $variable := include "kvorum.nodeVariables" . | fromYamlArray }}{{ $_ := set $positions .name $position }}{{ end -}}
 {{- range $name, $value := .Values.config -}}
-{{- range regexFindAll "\\$\\(\\w+\\)" (toString $value) -1 | uniq -}}
+{{- range include "kvorum.references" $value | fromJsonArray -}}
 {{- if not (has $name $expanded) }}
-- config.{{ $name }} contains {{ . }}, which is not expanded there. Move the setting to extraEnv.
-{{- else if not (or (has (regexFind "\\w+" .) $defined) $.Values.existingSecret $.Values.extraEnvFrom) }}
-- config.{{ $name }} contains {{ . }}, but the chart does not define that variable.
+- config.{{ $name }} contains $({{ . }}), which is not expanded there. Move the setting to extraEnv.
+{{- else if hasKey $settings . }}
+{{- else if hasKey $positions . }}
+{{- if gt (get $positions .) (get $positions $name) }}
+- config.{{ $name }} contains $({{ . }}), which is defined too late to be expanded. In extraEnv, put {{ . }}
+  first, before any variable that refers to $({{ $name }}).
+{{- end -}}
+{{- else if not (or $.Values.existingSecret $.Values.extraEnvFrom) }}
+- config.{{ $name }} contains $({{ . }}), but the chart does not define that variable.
 {{- end -}}
 {{- end -}}
 {{- end -}}

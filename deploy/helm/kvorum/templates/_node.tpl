@@ -1,7 +1,64 @@
 {{/* The settings and credentials of a node, which its pod shares with the pods of a restore. */}}
 
-{{/* The variables of a node, as a YAML list. */}}
+{{/*
+The variables of a node, as a YAML list with one entry for each name. Kubernetes expands $(NAME) only
+in env, and only if NAME is defined earlier, so the order matters.
+*/}}
 {{- define "kvorum.nodeVariables" -}}
+{{- $variables := include "kvorum.uniqueVariables" (include "kvorum.variableDefinitions" . | fromYamlArray) -}}
+{{- range $name := list "REST_URL" "OTEL_RESOURCE_ATTRIBUTES" -}}
+{{- if contains "$(" (get ($.Values.config | default dict) $name | toString) -}}
+{{- $variables = include "kvorum.movedAfterReferences" (list $ $name (fromYamlArray $variables)) -}}
+{{- end -}}
+{{- end -}}
+{{- $variables -}}
+{{- end -}}
+
+{{/*
+Move a variable after those that it refers to, and return the YAML list. Takes (list $ name variables).
+
+References that Kubernetes already expands keep their values. The variable therefore never passes one
+that refers to it, or one that overrides a value which it takes from the ConfigMap.
+*/}}
+{{- define "kvorum.movedAfterReferences" -}}
+{{- $name := index . 1 -}}
+{{- $settings := include "kvorum.configData" (first .) | fromYaml -}}
+{{- $before := list -}}
+{{- $moved := list -}}
+{{- $after := list -}}
+{{- $needed := list -}}
+{{- $isBlocked := false -}}
+{{- range $variable := last . -}}
+{{- $references := include "kvorum.references" .value | fromJsonArray -}}
+{{- if eq .name $name -}}
+{{- $moved = list $variable -}}
+{{- $needed = $references -}}
+{{- else if not $moved -}}
+{{- $before = append $before $variable -}}
+{{- else -}}
+{{- $after = append $after $variable -}}
+{{- $isNeeded := has .name $needed -}}
+{{- $isBlocked = or $isBlocked (has $name $references) (and $isNeeded (hasKey $settings .name)) -}}
+{{- if and $isNeeded (not $isBlocked) -}}
+{{- $before = concat $before $after -}}
+{{- $after = list -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml (concat $before $moved $after) -}}
+{{- end -}}
+
+{{/* The names that a value refers to as $(NAME), as a JSON list. $$ is an escaped dollar sign. */}}
+{{- define "kvorum.references" -}}
+{{- $names := list -}}
+{{- range without (regexFindAll "\\$\\$|\\$\\([^)]+\\)" (toString .) -1) "$$" -}}
+{{- $names = append $names (trimPrefix "$(" . | trimSuffix ")") -}}
+{{- end -}}
+{{- toJson (uniq $names) -}}
+{{- end -}}
+
+{{/* The chart's variables for a node and those of extraEnv, as a YAML list that may repeat a name. */}}
+{{- define "kvorum.variableDefinitions" -}}
 - name: POD_NAME
   valueFrom:
     fieldRef:
@@ -50,7 +107,7 @@
 {{- end }}
 {{- toYaml (list $variable) | nindent 0 }}
 {{- end }}
-{{- /* Kubernetes expands $(NAME) only in env, and only if NAME is defined earlier. */}}
+{{- /* In the ConfigMap, Kubernetes would not expand these. */}}
 {{- range $name, $url := pick (.Values.config | default dict) "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" }}
 {{- if contains "$(" (toString $url) }}
 - name: {{ $name }}

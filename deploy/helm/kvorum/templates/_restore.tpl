@@ -58,7 +58,7 @@ optionally env.
 {{- $args := list "rollout" "restore" "--timeout" (printf "%ds" (int .timeoutSeconds)) -}}
 {{- $args = concat $args (list "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root)) -}}
 {{- if $root.Values.readReplicas }}{{ $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}{{ end -}}
-{{- $env := include "kvorum.uniqueVariables" (include "kvorum.nodeVariables" $root | fromYamlArray) | fromYamlArray -}}
+{{- $env := include "kvorum.nodeVariables" $root | fromYamlArray -}}
 {{- $container := merge (include "kvorum.containerBasics" $root | fromYaml) (dict
   "name" "restore"
   "args" (concat $args .args)

@@ -90,7 +90,7 @@ spec:
           {{- include "kvorum.containerBasics" . | nindent 10 }}
           args: [serve]
           env:
-            {{- include "kvorum.uniqueVariables" (include "kvorum.nodeVariables" . | fromYamlArray) | nindent 12 }}
+            {{- include "kvorum.nodeVariables" . | nindent 12 }}
             {{- if $.isReadReplica }}
             - name: READ_REPLICA
               value: "true"
