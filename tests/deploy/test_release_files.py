@@ -1,5 +1,6 @@
 """The packaged chart and the client's wheel, as `make release` builds them."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -9,11 +10,12 @@ from importlib.metadata import version
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.compat.installs import application
 from tests.compat.installs.environment import BIN, Environment, run
-from tests.deploy.chart.helm import CHART, ROOT, helm
-from tools.release.chart import package_chart
+from tests.deploy.chart.helm import ROOT, helm
+from tools.release.chart import default_repository, package_chart
 
 IMPORT = "import sys; sys.path[:0] = sys.argv[1:]; import kvorum.client as c; print(c.__file__)"
 
@@ -61,10 +63,31 @@ def test_the_client_sdist_builds_the_same_wheel(
 
 
 def test_the_packaged_chart_runs_the_released_image(tmp_path: Path) -> None:
-    package = package_chart(CHART, tmp_path, "1.2.0", "registry.example:5000/team/kvorum")
+    package = package_chart(tmp_path, "1.2.0", "registry.example:5000/team/kvorum", "")
     lines = helm("template", "kvorum", str(package)).splitlines()
     images = {line.split()[-1] for line in lines if line.lstrip().startswith("image:")}
     assert images == {'"registry.example:5000/team/kvorum:1.2.0"'}
+    assert default_repository(package) == "registry.example:5000/team/kvorum"
+    assert "](../" not in helm("show", "readme", str(package))
+
+
+def test_the_packaged_chart_links_to_the_repository(tmp_path: Path) -> None:
+    home = "https://source.example/Team/kvorum"
+    files = f"{home}/blob/0123abcd/"
+    package = str(package_chart(tmp_path, "1.2.0", "kvorum", files.rstrip("/")))
+    metadata = yaml.safe_load(helm("show", "chart", package))
+    assert (metadata["home"], metadata["sources"]) == (home, [home])
+
+    options = ("--dry-run=client", "--set=monitoring.rules.enabled=true")
+    rendered, _, notes = helm("install", "kvorum", package, *options).partition("\nNOTES:")
+    for urls in (
+        re.findall(r"runbook_url: (\S+)", rendered),
+        re.findall(r"[^\s(]*docs/[\w/-]+(?:\.md)?", notes),
+        re.findall(r"\]\(([^)#]+)", helm("show", "readme", package)),
+    ):
+        assert urls
+        assert [url for url in urls if not url.startswith(files)] == []
+        assert [url for url in urls if not (ROOT / url.removeprefix(files)).exists()] == []
 
 
 def test_the_client_wheel_shares_no_module_with_the_full_package(client_wheel: Path) -> None:

@@ -56,7 +56,7 @@ def build_files(destination: Path, version: str, repository: str, source_url: st
 
     say("building the wheels, the sdists, the chart and the SBOM")
     build_packages(destination, source_url)
-    package_chart(ROOT / "deploy/helm/kvorum", destination, version, repository)
+    package_chart(destination, version, repository, source_url)
     write_sbom(destination / f"kvorum-{version}.cdx.json", version)
 
 

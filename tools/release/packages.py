@@ -10,7 +10,28 @@ from tools.release.markdown import relink
 
 PACKAGES = ("kvorum", "kvorum-client")
 SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "service", "client")
-READMES = ("README.md", "client/README.md")
+INSTALL_SERVER = """\
+## Install
+
+```sh
+pip install kvorum
+kvorum dev 3    # starts three nodes on this machine; Ctrl-C stops them
+```
+
+An application needs only the client: `pip install kvorum-client`.
+The `make` commands and the scripts below need a checkout of the repository.
+"""
+INSTALL_CLIENT = """\
+## Install
+
+```sh
+pip install kvorum-client
+```
+
+## Usage
+"""
+READMES = {"README.md": INSTALL_SERVER, "client/README.md": INSTALL_CLIENT}
+"""The page of each package on PyPI, and the text that is added after its first paragraph."""
 
 
 def build_packages(destination: Path, source_url: str) -> None:
@@ -22,14 +43,15 @@ def build_packages(destination: Path, source_url: str) -> None:
 
 
 def copy_sources(copy: Path, source_url: str) -> None:
-    """Copy both projects, and replace their READMEs' relative links, which would break on PyPI."""
+    """Copy both projects. Their READMEs get instructions for pip, and lose their relative links."""
     listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard", *SOURCES)
     for name in listed.split("\0"):
         if (ROOT / name).is_file():  # A development build may have uncommitted deletions.
             (copy / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / name, copy / name)
-    for name in READMES:
-        text = (ROOT / name).read_text(encoding="utf-8")
+    for name, instructions in READMES.items():
+        title, summary, rest = (ROOT / name).read_text(encoding="utf-8").split("\n\n", 2)
+        text = f"{title}\n\n{summary}\n\n{instructions}\n{rest}"
         text = relink(text, name, root=ROOT, kept=(), source_url=source_url)
         (copy / name).write_text(text, encoding="utf-8")
 

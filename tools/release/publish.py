@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tools.release.build import CHECKSUMS, SIGNATURE, verify
-from tools.release.chart import package_chart
+from tools.release.chart import default_repository
 from tools.release.common import BIN, ReleaseError, output, run, say
 from tools.release.image import find_engine, image_archives
 
@@ -19,20 +19,22 @@ def publish(dist: Path, version: str, registry: str, *, plain_http: bool, sign: 
     archives = image_archives(dist, version)
     if not archives:
         raise ReleaseError(f"{dist} has no image; run `make release` with a container engine")
+    repository, charts = f"{registry}/kvorum", f"{registry}/charts"
+    chart = dist / f"kvorum-{version}.tgz"  # Packaging it again would change its checksum.
+    if (built_for := default_repository(chart)) != repository:
+        raise ReleaseError(
+            f"{chart.name} runs the image {built_for}, not {repository}; "
+            f"run: make release REGISTRY={registry}"
+        )
     if sign and shutil.which("cosign") is None:
         raise ReleaseError("SIGN=1 needs cosign on the PATH")
     if sign:  # This comes first, so that nothing is pushed if signing does not work.
         run("cosign", "sign-blob", "--yes", f"--bundle={dist / SIGNATURE}", dist / CHECKSUMS)
-    repository, charts = f"{registry}/kvorum", f"{registry}/charts"
     digest = push_images(archives, f"{repository}:{version}", plain_http=plain_http)
     if sign:
         run("cosign", "sign", "--yes", "--recursive", f"{repository}@{digest}")
     options = ["--plain-http"] if plain_http else []
-    with tempfile.TemporaryDirectory() as scratch:
-        # The release may have been built for another registry, or for none.
-        run("tar", "-xzf", dist / f"kvorum-{version}.tgz", "-C", scratch)
-        chart = package_chart(Path(scratch) / "kvorum", Path(scratch), version, repository)
-        chart_digest = push_chart(chart, charts, options)
+    chart_digest = push_chart(chart, charts, options)
     if sign:
         run("cosign", "sign", "--yes", f"{charts}/kvorum@{chart_digest}")
     say(f"published {repository}:{version} ({digest}) and its chart ({chart_digest})")

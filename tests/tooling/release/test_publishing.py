@@ -1,6 +1,7 @@
 """What a release signs and uploads, with the external programs replaced by a list of commands."""
 
 import re
+import tarfile
 from pathlib import Path
 
 import pytest
@@ -21,24 +22,61 @@ def commands(monkeypatch: pytest.MonkeyPatch) -> list[list[str]]:
     return ran
 
 
-def test_the_checksums_the_image_and_the_chart_are_signed(
-    commands: list[list[str]], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for name in ("kvorum-1.2.0.tgz", "kvorum-1.2.0-linux-amd64.oci.tar"):
-        (tmp_path / name).touch()
-    (tmp_path / CHECKSUMS).write_text(checksums(tmp_path))
+@pytest.fixture
+def dist(commands: list[list[str]], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Build a release for registry.example, and record its pushes in ``commands``."""
+    dist, chart = tmp_path / "dist", tmp_path / "kvorum"
+    dist.mkdir()
+    chart.mkdir()
+    (chart / "values.yaml").write_text('image:\n  repository: "registry.example/kvorum"\n')
+    with tarfile.open(dist / "kvorum-1.2.0.tgz", "w:gz") as archive:
+        archive.add(chart, "kvorum")
+    (dist / "kvorum-1.2.0-linux-amd64.oci.tar").touch()
+    (dist / CHECKSUMS).write_text(checksums(dist))
+
+    def push_images(_archives: object, image: str, **_options: object) -> str:
+        commands.append(["buildah", image])
+        return IMAGE_DIGEST
+
+    def helm(_program: Path, *words: object) -> str:
+        commands.append(["helm", *map(str, words)])
+        return f"Pushed: chart\nDigest: {CHART_DIGEST}\n"
+
     monkeypatch.setattr("shutil.which", str)
-    monkeypatch.setattr(publish, "push_images", lambda *_, **__: IMAGE_DIGEST)
-    monkeypatch.setattr(publish, "package_chart", lambda *_: tmp_path)
-    monkeypatch.setattr(publish, "output", lambda *_: f"Pushed: chart\nDigest: {CHART_DIGEST}\n")
-    publish.publish(tmp_path, "1.2.0", "registry.example", plain_http=False, sign=True)
+    monkeypatch.setattr(publish, "push_images", push_images)
+    monkeypatch.setattr(publish, "output", helm)
+    return dist
+
+
+def test_the_pushed_chart_is_the_file_that_the_checksums_list(
+    commands: list[list[str]], dist: Path
+) -> None:
+    publish.publish(dist, "1.2.0", "registry.example", plain_http=False, sign=False)
+    assert commands == [
+        ["buildah", "registry.example/kvorum:1.2.0"],
+        ["helm", "push", str(dist / "kvorum-1.2.0.tgz"), "oci://registry.example/charts"],
+    ]
+
+
+def test_nothing_is_pushed_if_the_chart_was_built_for_another_registry(
+    commands: list[list[str]], dist: Path
+) -> None:
+    with pytest.raises(ReleaseError, match=r"run: make release REGISTRY=other\.example$"):
+        publish.publish(dist, "1.2.0", "other.example", plain_http=False, sign=True)
+    assert commands == []
+
+
+def test_the_checksums_the_image_and_the_chart_are_signed(
+    commands: list[list[str]], dist: Path
+) -> None:
+    publish.publish(dist, "1.2.0", "registry.example", plain_http=False, sign=True)
     assert [command[-1] for command in commands if command[0] == "cosign"] == [
-        str(tmp_path / CHECKSUMS),
+        str(dist / CHECKSUMS),
         f"registry.example/kvorum@{IMAGE_DIGEST}",
         f"registry.example/charts/kvorum@{CHART_DIGEST}",
     ]
-    (tmp_path / SIGNATURE).touch()
-    verify(tmp_path, "1.2.0")  # Later steps accept the signature among the files.
+    (dist / SIGNATURE).touch()
+    verify(dist, "1.2.0")  # Later steps accept the signature among the files.
 
 
 @pytest.mark.parametrize(
@@ -70,9 +108,11 @@ def test_the_notes_send_users_to_pypi_only_if_the_release_is_there(is_on_pypi: b
     assert ("pip install kvorum==1.2.0" in notes) == is_on_pypi
 
 
-def test_the_readmes_on_pypi_have_no_relative_links(tmp_path: Path) -> None:
+def test_the_pages_on_pypi_say_how_to_install_and_have_no_relative_links(tmp_path: Path) -> None:
     packages.copy_sources(tmp_path, "https://source.example")
-    for name in packages.READMES:
-        addresses = re.findall(r"\]\(([^)]*)\)", (tmp_path / name).read_text(encoding="utf-8"))
+    for package, name in zip(packages.PACKAGES, packages.READMES, strict=True):
+        page = (tmp_path / name).read_text(encoding="utf-8")
+        assert page.split("```")[1].startswith(f"sh\npip install {package}\n")
+        addresses = re.findall(r"\]\(([^)]*)\)", page)
         assert addresses
         assert [address for address in addresses if not address.startswith(("https:", "#"))] == []
