@@ -24,7 +24,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 .DEFAULT_GOAL := help
 .PHONY: compiled-package programs runtime run-tiers types rules
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores generated-clients
-.PHONY: gate ci test-changed check-workflows release release-image release-image-test site publish pypi github-release audit
+.PHONY: gate ci test-changed check-workflows release release-image release-image-test site check-unpublished publish pypi github-release audit
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 ##@ Everyday targets
@@ -199,6 +199,9 @@ release-image-test: ## start a node from the image's archive in dist/ (needs pod
 
 site: ## build the manual as a static site in build/site; fails on broken links
 	@$(RELEASE) site
+
+check-unpublished: ## fail if this version has a GitHub release or, with PYPI=1, is on PyPI (needs gh)
+	@$(RELEASE) unpublished $(if $(filter 1,$(PYPI)),--pypi)
 
 publish: setup $(filter release,$(MAKECMDGOALS)) ## push the image and the chart in dist/ to REGISTRY=host/path (SIGN=1, PLAIN_HTTP=1)
 	@$(RELEASE) publish $(if $(filter 1,$(SIGN)),--sign) $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)

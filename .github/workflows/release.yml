@@ -17,7 +17,7 @@ env:
   RELEASE_TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
   SOURCE: ${{ github.server_url }}/${{ github.repository }}
   REGISTRY: ${{ vars.REGISTRY_HOST }}/${{ github.repository }}
-  PYPI: ${{ vars.PYPI }}
+  PYPI: ${{ vars.PYPI == '1' && '1' || '0' }}
 
 jobs:
   image:
@@ -48,6 +48,9 @@ jobs:
       contents: read
       id-token: write # to sign without a key
       packages: write # to push the images and the chart
+    outputs:
+      # The signed notes say whether the release is on PyPI, and the variable can change before a re-run.
+      pypi: ${{ env.PYPI }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -65,6 +68,11 @@ jobs:
           registry: ${{ vars.REGISTRY_HOST }}
           username: ${{ github.actor }}
           password: ${{ github.token }}
+      # This check belongs in the job that pushes, because a re-run can start with any job.
+      - run: make check-unpublished
+        if: github.event_name == 'push'
+        env:
+          GH_TOKEN: ${{ github.token }}
       - run: make publish SIGN=1
         if: github.event_name == 'push'
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
@@ -76,7 +84,7 @@ jobs:
   pypi:
     name: Upload ${{ matrix.package }} to PyPI
     needs: publish
-    if: github.event_name == 'push' && vars.PYPI == '1'
+    if: github.event_name == 'push' && needs.publish.outputs.pypi == '1'
     strategy:
       fail-fast: false
       matrix:
@@ -106,7 +114,7 @@ jobs:
     needs: [publish, pypi]
     if: >-
       !cancelled() && github.event_name == 'push' && needs.publish.result == 'success'
-      && (needs.pypi.result == 'success' || needs.pypi.result == 'skipped')
+      && (needs.pypi.result == 'success' || needs.publish.outputs.pypi == '0')
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -20,6 +20,7 @@ from tools.release.build import (
 )
 from tools.release.chart import parse_registry
 from tools.release.common import ROOT, ReleaseError, build_version, git, program, run, say, tool
+from tools.release.existing import check_unpublished
 from tools.release.image import build_image, find_engine, image_archives, image_name, native_archive
 from tools.release.packages import upload
 from tools.release.publish import publish
@@ -93,6 +94,11 @@ def run_site(_arguments: argparse.Namespace, version: str) -> None:
     say("to read the manual: python3 -m http.server --bind 127.0.0.1 --directory build/site")
 
 
+def run_unpublished(arguments: argparse.Namespace, version: str) -> None:
+    check_unpublished(version, uses_pypi=arguments.pypi)
+    say(f"{version} is not published yet")
+
+
 def run_publish(arguments: argparse.Namespace, version: str) -> None:
     registry = parse_registry(arguments.registry)
     ensure_helm()
@@ -128,6 +134,7 @@ STEPS = {
     "image": run_image,
     "smoke": run_smoke,
     "site": run_site,
+    "unpublished": run_unpublished,
     "publish": run_publish,
     "pypi": run_pypi,
     "github": run_github,

@@ -40,11 +40,19 @@ def run(*command: str | Path, env: Mapping[str, str] | None = None) -> None:
 
 def output(*command: str | Path) -> str:
     """Run a command, and return both of its output streams. Raises ReleaseError if it fails."""
-    done = subprocess.run(
-        command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
-    )
+    name = Path(command[0]).name
+    try:
+        done = subprocess.run(
+            command,
+            cwd=ROOT,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+    except FileNotFoundError as error:
+        raise ReleaseError(f"{name} is not installed") from error
     if done.returncode != 0:
-        name = Path(command[0]).name
         raise ReleaseError(f"{name} exited with {done.returncode}: {done.stdout.strip()}")
     return done.stdout
 
