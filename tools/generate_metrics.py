@@ -41,7 +41,7 @@ therefore start at 0. For requests, these are {REQUEST_SERIES} series, and
 first event.
 
 Setting `ETCD_ADDRESS` also adds 200 to 250 `etcd_*` and `grpc_server_*` series, with the [names
-that etcd's dashboards use](../how-to/migrate-from-etcd.md#dashboards-and-alerts). Each etcd method
+that etcd's dashboards use](migration.md#dashboards-and-alerts). Each etcd method
 in use adds up to 40 more.
 
 The Prometheus client library adds its usual `process_*` and `python_*` metrics.

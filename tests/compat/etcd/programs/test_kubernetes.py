@@ -37,7 +37,7 @@ def kubernetes(
 def test_certificate_authentication(
     cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """The setup in docs/how-to/migrate-from-etcd.md works, with compaction. Must run first."""
+    """The setup in docs/reference/migration.md works, with compaction. Must run first."""
     directory = tmp_path_factory.mktemp("secured")
     files = cluster.authority.user("kube")
     with cluster.secured():
