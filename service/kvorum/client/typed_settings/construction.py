@@ -6,7 +6,8 @@ from the inside out. msgspec converts everything else, and leaves finished insta
 
 An attrs converter gets the value as the field's type. If that fails, it gets the stored value, and
 must return that type. If it raises on that and on the value's text, the value is kept without it,
-provided that it raised only ``AttributeError`` or ``TypeError``. Any other error is a rejection.
+provided that it raised only ``AttributeError`` or ``TypeError``. Any other error is a rejection,
+unless the converter accepts a string that was parsed for it; see ``stored_strings``.
 
 A constructor cannot skip a converter, or take a value for an ``init=False`` field. In those two
 cases :func:`_assemble` takes the steps of the generated constructor instead.
@@ -20,11 +21,11 @@ These functions raise the exceptions of msgspec, pydantic and the application's 
 quote the values.
 """
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import MISSING, dataclass, is_dataclass
-from functools import lru_cache, reduce
+from functools import lru_cache, partial, reduce
 from operator import or_
 from typing import Annotated, Any, NamedTuple, get_args, get_origin
 
@@ -66,6 +67,17 @@ class Unconverted:
     value: Any
 
 
+class WithFallback(NamedTuple):
+    """The value of a field whose converter needs the instance, and so cannot be tried ahead.
+
+    If the converter rejects it, ``fallback`` gets the converter, and returns another argument for
+    it, or None.
+    """
+
+    value: Any
+    fallback: Callable[[Callable[[Any], object]], object]
+
+
 def build_settings(values: Any, kind: Any) -> Any:
     """Return plain values as ``kind``. Text converts to numbers and booleans where needed.
 
@@ -81,7 +93,7 @@ def build_settings(values: Any, kind: Any) -> Any:
 def check_member(value: Any, annotation: Any) -> None:
     """Raise if a field or an item with this annotation would reject a plain value."""
     argument = _build(value, annotation)
-    converted = _converter_of(annotation)
+    converted = converter_of(annotation)
     if converted is not None and not isinstance(value, Unconverted):
         _apply(converted, argument)
 
@@ -89,7 +101,9 @@ def check_member(value: Any, annotation: Any) -> None:
 def _build(value: Any, annotation: Any) -> Any:
     if isinstance(value, Unconverted):
         return _build_annotated(value.value, without_converter(annotation))
-    if (converted := _converter_of(annotation)) is not None:
+    if isinstance(value, WithFallback):
+        return value._replace(value=_build(value.value, annotation))
+    if (converted := converter_of(annotation)) is not None:
         return _converter_input(value, annotation, converted)
     return _build_annotated(value, annotation)
 
@@ -312,12 +326,16 @@ def _call_constructor(kind: Any, arguments: dict[str, Any], unconverted: dict[st
     if unconverted:
         return _assemble(kind, arguments, unconverted)
     try:
-        return kind(**arguments)
+        return kind(**{name: _first_choice(value) for name, value in arguments.items()})
     except Exception:
         untried = (_is_untried(attribute, arguments) for attribute in attributes_of(kind) or ())
         if not (any(untried) and can_assemble(kind)):
             raise
     return _assemble(kind, arguments, {})
+
+
+def _first_choice(argument: object) -> object:
+    return argument.value if isinstance(argument, WithFallback) else argument
 
 
 def _assemble(kind: Any, arguments: dict[str, Any], finished: dict[str, Any]) -> object:
@@ -352,11 +370,14 @@ def _initial_value(attribute: Attribute, arguments: dict[str, Any], instance: ob
         value = _default(attribute.definition, instance)
     if attribute.converted is None:
         return value
+    converter = partial(run_converter, attribute.converted, instance=instance)
     try:
-        return _run(attribute.converted, value, instance)
+        return converter(_first_choice(value))
     except Exception as error:
         if _is_untried(attribute, arguments) and wants_text(error):
-            return value
+            return _first_choice(value)
+        if isinstance(value, WithFallback) and (stored := value.fallback(converter)) is not None:
+            return converter(stored)
         raise
 
 
@@ -377,14 +398,14 @@ def _default(field: Any, instance: object) -> object:
 # --- The converters of attrs -----------------------------------------------------------------
 
 
-def _converter_of(annotation: Any) -> Converted | None:
+def converter_of(annotation: Any) -> Converted | None:
     marker = getattr(annotation, "__metadata__", (None,))[-1]
     return marker if isinstance(marker, Converted) else None
 
 
 def without_converter(annotation: Any) -> Any:
     """Return the type of a field, which is the same object if the field has no converter."""
-    if (converted := _converter_of(annotation)) is None:
+    if (converted := converter_of(annotation)) is None:
         return annotation
     inner, *metadata = get_args(annotation)[:-1]
     if inner is Any and not isinstance(converted.field.type, str | None):
@@ -402,7 +423,7 @@ def converter_rejection(annotation: Any, value: Any, text: str | None = None) ->
 
     The value must have the field's type. The text of ``1.0`` for an ``int`` field is ``"1"``.
     """
-    converted = _converter_of(annotation)
+    converted = converter_of(annotation)
     assert converted is not None, "the caller has checked that the field has a converter"
     typed = _build_annotated(deepcopy(value), annotation)
     readings = [typed, deepcopy(value)]
@@ -420,7 +441,7 @@ def converter_rejection(annotation: Any, value: Any, text: str | None = None) ->
 
 def converter_result(value: Any, annotation: Any) -> object:
     """Return what a field's converter makes of a plain value. Raises if it rejects the value."""
-    converted = _converter_of(annotation)
+    converted = converter_of(annotation)
     assert converted is not None, "the caller has checked that the field has a converter"
     return _apply(converted, _build(value, annotation))
 
@@ -429,19 +450,19 @@ def _is_untried(attribute: Attribute, arguments: dict[str, Any]) -> bool:
     """Return whether an attribute has a converter that cannot run ahead of the constructor."""
     if attribute.converted is None:
         return False
-    return attribute.parameter not in arguments or _needs_instance(attribute.converted)
+    return attribute.parameter not in arguments or needs_instance(attribute.converted)
 
 
-def _needs_instance(converted: Converted) -> bool:
+def needs_instance(converted: Converted) -> bool:
     return bool(getattr(converted.field.converter, "takes_self", False))
 
 
 def _apply(converted: Converted, value: object) -> object:
     """Run a converter ahead of the constructor, unless it needs the instance."""
-    return value if _needs_instance(converted) else _run(converted, value, None)
+    return value if needs_instance(converted) else run_converter(converted, value, None)
 
 
-def _run(converted: Converted, value: object, instance: object) -> object:
+def run_converter(converted: Converted, value: object, instance: object) -> object:
     converter = converted.field.converter
     if not hasattr(converter, "takes_field"):
         return converter(value)
@@ -477,6 +498,10 @@ def _evades(error: Exception, stored: Any, result: object, annotation: Any) -> b
     if isinstance(stored, str):
         is_rejection = not (wants_text(error) or isinstance(error, UndefinedType))
         return is_rejection and type(result) is str and result == stored
-    # Otherwise the field would get plain objects in place of the instances that failed to build.
+    return is_left_unbuilt(stored, result, annotation)
+
+
+def is_left_unbuilt(stored: Any, result: object, annotation: Any) -> bool:
+    """Return whether a converter's result has plain objects where the field needs instances."""
     members = list(result) if isinstance(result, tuple) else result
     return _needs_constructor(annotation) and members == stored

@@ -85,10 +85,12 @@ class _Location(NamedTuple):
     stored: FieldPath = ()
     coerces_numbers: bool = False
     """Whether the type would accept a number for a text field here, and format it itself."""
+    is_converted: bool = False
+    """Whether the value, or one that contains it, is for an attrs converter."""
 
     def below(self, parent: object, field: str | int, stored: str | int) -> "_Location":
         inner = self.stored if isinstance(parent, _Split) else (*self.stored, stored)
-        return _Location((*self.field, field), inner, self.coerces_numbers)
+        return self._replace(field=(*self.field, field), stored=inner)
 
 
 class Matcher:
@@ -104,6 +106,7 @@ class Matcher:
         declared: The stored names that are those of fields, and therefore no secrets.
         optional: The annotation of each matched field whose value the class may do without.
         positions: The position of each stored name in its object, starting at 1.
+        strings: The stored string of each value that was parsed for an attrs converter.
     """
 
     def __init__(self, kind: Any, *, has_one_attempt: bool = False) -> None:
@@ -113,6 +116,7 @@ class Matcher:
         self.declared: set[FieldPath] = set()
         self.positions: dict[FieldPath, int] = {}
         self.optional: dict[FieldPath, Any] = {}
+        self.strings: dict[FieldPath, str] = {}
         self._kind = kind
         self._has_one_attempt = has_one_attempt
         self._is_settings = is_settings(kind)
@@ -140,6 +144,8 @@ class Matcher:
         used = self.sources.setdefault(at.field, at.stored)
         if _coerces_numbers(variants):
             at = at._replace(coerces_numbers=True)
+        if _has_converter(variants):
+            at = at._replace(is_converted=True)
         value = self._adapted(value, variants, at, is_lax=is_lax)
         is_in_list = any(isinstance(step, int) for step in at.field)
         if used != at.stored and not (isinstance(value, dict) or is_in_list):  # Mappings merge.
@@ -160,7 +166,10 @@ class Matcher:
             with suppress(UnicodeDecodeError):
                 value = value.decode()
         if isinstance(value, str):
-            value = _with_text(self._parsed(value, variants, is_lax=is_lax), value, variants)
+            parsed = self._parsed(value, variants, is_lax=is_lax)
+            if at.is_converted and parsed is not value and self.sources[at.field] == at.stored:
+                self.strings[at.field] = value
+            value = _with_text(parsed, value, variants)
         if isinstance(value, dict):
             return self._mapping(value, variants, at, is_lax=is_lax)
         if isinstance(value, list):

@@ -13,6 +13,8 @@ from kvorum.client.request import to_text
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.construction import build_settings
 from kvorum.client.typed_settings.field_matching import FieldPath, Matcher
+from kvorum.client.typed_settings.redaction import texts_of
+from kvorum.client.typed_settings.stored_strings import StoredStrings
 from kvorum.client.typed_settings.validation import (
     drop_invalid,
     failures_as_given,
@@ -226,8 +228,16 @@ class Fields:
         matcher = Matcher(kind)
         values = matcher.match(self._nested(is_exact=True))
         wording = Wording(self.prefix, self._values, matcher)
+        strings = StoredStrings(matcher.strings)
+        for path, annotation in matcher.optional.items():
+            strings.offer(values, annotation, path)
         drop_invalid(values, matcher.optional)
-        value, failures = validate(values, kind, validation.build, wording.private_names(values))
+        private = [*wording.private_names(values)]
+        value, failures = validate(values, kind, validation.build, private)
+        if failures:
+            private += texts_of([values, list(matcher.strings.values())])
+            if strings.offer(values, kind):
+                value, failures = validate(values, kind, validation.build, private)
         for path in matcher.optional:
             if not is_at(values if failures else validation.arguments, path):  # It was dropped.
                 matcher.unknown.append((matcher.sources[path], ()))

@@ -120,6 +120,11 @@ def drop_invalid(values: dict[str, Any], optional: dict[FieldPath, Any]) -> None
                 del parent[path[-1]]
 
 
+def check_value(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
+    """Return a copy of a value as an annotation accepts it, and the failures that remain."""
+    return _check(deepcopy(value), annotation)
+
+
 def fitted_to_types(values: dict[str, Any], check_types: _Build) -> dict[str, Any]:
     """Return matched values for a ``BaseSettings`` class, without running its validators.
 
@@ -540,7 +545,7 @@ def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[Field
             return {}
         converts = not _is_same_text(result, texts[()])
         return {
-            (): converts or _takes_no_boolean(validator, argument) or _takes_only_text(validator)
+            (): converts or _takes_no_boolean(validator, argument) or takes_only_strings(validator)
         }
     texts = {path: text for path, text in texts.items() if is_at(argument, path)}
     _swap(argument, texts)
@@ -548,19 +553,19 @@ def _conversions(validator: _Build, argument: Any, texts: _ByPath) -> dict[Field
     if error is not None:
         return {}
     # It may also sort or rename the members, so their positions prove nothing.
-    converted = Counter(_strings_in(argument)) - Counter(_strings_in(result))
+    converted = Counter(strings_in(argument)) - Counter(strings_in(result))
     needs = {path: text in converted for path, text in texts.items()}
 
     def with_members(member: object) -> object:
         _swap(argument, dict.fromkeys(texts, member))
         return validator(exact_json.plain(argument))
 
-    if all(needs.values()) or _takes_only_text(with_members):
+    if all(needs.values()) or takes_only_strings(with_members):
         return dict.fromkeys(texts, True)
     return needs
 
 
-def _takes_only_text(validator: _Build) -> bool:
+def takes_only_strings(validator: _Build) -> bool:
     """Return whether a validator rejects the type of a number, and not its value.
 
     A check of the value accepts one of these samples, or raises another error on the last one.
@@ -578,10 +583,10 @@ def _is_same_text(result: object, text: str) -> bool:
     return type(result) is str and result == text
 
 
-def _strings_in(value: object) -> Iterator[str]:
+def strings_in(value: object) -> Iterator[str]:
     if isinstance(value, dict | list | tuple | set | frozenset):
         for member in value.values() if isinstance(value, dict) else value:
-            yield from _strings_in(member)
+            yield from strings_in(member)
     elif type(value) is str:
         yield value
 

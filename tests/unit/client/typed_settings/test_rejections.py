@@ -1,7 +1,9 @@
 """Neither a value's text nor a skipped converter gets it past the application's own checks."""
 
+import ast
+import json
 from collections.abc import Callable
-from dataclasses import make_dataclass
+from dataclasses import field, make_dataclass
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
@@ -89,8 +91,17 @@ def region(name: str) -> str:
     return {"eu": "eu-west"}[name]
 
 
+def on_or_off(text: str) -> bool:
+    return {"on": True, "off": False}[text]
+
+
+def with_instance(converter: Callable[[Any], Any]) -> Any:
+    return attrs.Converter(lambda value, _self: converter(value), takes_self=True)
+
+
 absolute = rejecting(lambda text: not text.startswith("/"), then=Path)
 Site = with_converter(str, region)
+Cache = with_converter(bool, on_or_off)
 
 
 @pytest.mark.parametrize(
@@ -115,6 +126,17 @@ Site = with_converter(str, region)
         (int | str, rejecting(is_empty), "0"),
         (Decimal, rejecting(is_empty), '"0"'),
         (tuple[Site, ...], tuple, '[{"x": "ue"}]'),
+        # These reject the stored string too.
+        (bool, on_or_off, '"yes"'),
+        (bool, with_instance(on_or_off), '"yes"'),
+        (list[bool], lambda texts: list(map(on_or_off, texts)), '["on", "yes"]'),
+        # The stored string would get past their check.
+        (int, rejecting(is_empty), '"0"'),
+        (int, rejecting(is_empty, then=int), '"0"'),
+        (int, with_instance(rejecting(is_empty)), '"0"'),
+        (tuple[str, ...], rejecting(is_empty, then=tuple), '"[]"'),
+        (list[int], rejecting(lambda numbers: not all(numbers)), '["0"]'),
+        (list[Site], json.loads, json.dumps('[{"x": "ue"}]')),
     ],
 )
 def test_a_converter_rejects_a_value(annotation: Any, converter: Any, text: str) -> None:
@@ -144,6 +166,44 @@ def test_a_converter_still_gets_its_text(
     annotation: Any, converter: Any, text: str, expected: object
 ) -> None:
     assert repr(value_of(stored(x=text), with_converter(annotation, converter)).x) == repr(expected)
+
+
+@pytest.mark.parametrize(
+    ("annotation", "converter", "text", "expected"),
+    [
+        (bool, on_or_off, '"on"', True),
+        (bool, on_or_off, r'"off\n"', False),
+        (bool, rejecting(is_no_text, ValueError, on_or_off), '"on"', True),
+        (bool, lambda text: {"on": True, "1": True}[str(text)], '"on"', True),
+        (bool, with_instance(on_or_off), '"off"', False),
+        (bool | None, attrs.converters.optional(on_or_off), '"on"', True),
+        (int, lambda level: {"1": 10}[level], '"1"', 10),
+        (int, lambda agent: {"007": 7}[agent], '"007"', 7),
+        (float, lambda version: {"1.10": 110.0}[version], '"1.10"', 110.0),
+        (list[int], ast.literal_eval, '"[1, 2]"', [1, 2]),
+        (list[bool], lambda texts: list(map(on_or_off, texts)), '["on", "off"]', [True, False]),
+        (list[bool], lambda texts: list(map(on_or_off, texts)), json.dumps('["on"]'), [True]),
+        (dict[str, bool], lambda texts: {"a": on_or_off(texts["a"])}, '{"a": "on"}', {"a": True}),
+        (tuple[Cache, ...], tuple, '[{"x": "on"}]', (Cache("on"),)),
+    ],
+)
+def test_a_converter_gets_the_stored_string_before_a_rejection(
+    annotation: Any, converter: Any, text: str, expected: object
+) -> None:
+    kind = with_converter(annotation, converter)
+    assert repr(value_of(stored(x=text), kind).x) == repr(expected)
+    assert validate(kind, "app/", stored(x=text), []) == []
+
+
+@pytest.mark.parametrize("options", [{}, {"init": False, "default": None}])
+def test_a_nested_converter_gets_the_stored_string(options: dict[str, Any]) -> None:
+    kind = make_dataclass("Outer", [("cache", Cache | None, field(**options))])
+    assert value_of(stored(**{"cache/x": '"on"'}), kind).cache == Cache("on")
+
+
+def test_a_field_whose_string_is_accepted_is_not_listed_with_an_invalid_one() -> None:
+    kind = make_dataclass("Outer", [("cache", Cache), ("rate", int)])
+    assert problems(kind, **{"cache/x": '"on"', "rate": '"fast"'}).keys() == {"app/rate"}
 
 
 def test_the_error_is_the_converters_rejection_of_the_text() -> None:
