@@ -367,8 +367,11 @@ def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None
             f"{given.member_id}. A member keeps its address: set it back. To move a node, run "
             "`etcdctl member update` and set LISTEN_ADDRESS, or "
             "add it at its new address with a new DATA_DIR and promote it, then remove this member."
-            " If it is the only member and its old address is unreachable, save a backup and "
-            "restore it into a new DATA_DIR on every node of the new cluster before any starts."
+            " Both need a quorum. If too few members can keep their addresses, stop all nodes, and "
+            "find the one for which `kvorum snapshot status DATA_DIR` shows the highest term and "
+            "then the highest index. There, run `kvorum snapshot save FILE --from DATA_DIR`. Then "
+            "run `kvorum snapshot restore FILE --replace` with the new settings, and follow its "
+            "instructions for the other nodes."
         )
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import resource
 import signal
 import socket
@@ -12,7 +13,14 @@ import pytest
 
 from tests.support.cli.command_line import CommandLine
 from tests.support.net.dead_endpoint import dead_endpoint
-from tests.support.processes.nodes import PYTHON, SERVE, SLOW, NodeProcess, ProcessCluster
+from tests.support.processes.nodes import (
+    PYTHON,
+    SERVE,
+    SLOW,
+    NodeProcess,
+    ProcessCluster,
+    kill_together,
+)
 from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
@@ -264,6 +272,40 @@ def test_another_address_is_rejected(node: NodeProcess) -> None:
     output = node.refuses_to_start(SELF_ADDRESS="localhost:1", LISTEN_ADDRESS="localhost:1")
     assert "SELF_ADDRESS is localhost:1" in output
     assert "set it back" in output
+
+
+def test_the_advice_for_changed_addresses_needs_no_quorum(tmp_path: Path) -> None:
+    backup, command_line = str(tmp_path / "moved.snapshot"), CommandLine("")
+    with ProcessCluster(tmp_path) as cluster:
+        cluster.start_all()
+        source = cluster.leader()
+        assert source.put("kept", 1).status_code == 200
+        kill_together(cluster.nodes)
+        addresses = [f"localhost:{free_port()}" for _ in cluster.nodes]
+        for node, address in zip(cluster.nodes, addresses, strict=True):
+            others = ",".join(other for other in addresses if other != address)
+            node.environ |= {"SELF_ADDRESS": address, "OTHER_NODES": others}
+
+        advice = re.findall(r"`kvorum (snapshot [^`]*)`", source.refuses_to_start())
+        names = {"FILE": backup, "DATA_DIR": source.environ["DATA_DIR"]}
+        status, save, restore = ([names.get(word, word) for word in one.split()] for one in advice)
+        output, code = command_line.shown(*status)
+        assert code == 0
+        assert {"term", "index"} <= set(output.split())
+        assert command_line.shown(*save)[1] == 0
+        restore_id: list[str] = []
+        for node in cluster.nodes:
+            settings = tmp_path / "node.env"
+            used = ("SELF_ID", "SELF_ADDRESS", "OTHER_NODES", "DATA_DIR")
+            settings.write_text("".join(f"{name}={node.environ[name]}\n" for name in used))
+            output, code = command_line.shown(*restore, *restore_id, "--env-file", str(settings))
+            assert code == 0, output
+            restore_id = restore_id or re.findall(r"--restore-id \S+", output)[0].split()
+
+        for node in cluster.nodes:
+            node.launch()
+        cluster.await_ready((1, 2, 3))
+        assert cluster.leader().request("GET", "/key/kept").json()["value"] == 1
 
 
 def test_a_damaged_log_is_named_and_left_alone(node: NodeProcess) -> None:
