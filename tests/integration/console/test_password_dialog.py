@@ -1,0 +1,40 @@
+"""Chromium opens no password dialog of its own on a secured node."""
+
+from pathlib import Path
+
+from tests.integration.console.console_page import ConsolePage
+from tests.integration.console.signing_in import PASSWORDS, sign_in
+from tests.support.browser import open_browser
+from tests.support.processes.nodes import NodeProcess
+
+NAME = "kvorum.example"
+"""Unlike for ``localhost``, a browser sends no ``Sec-Fetch-Mode`` to it over plain HTTP."""
+FETCH = """
+const [done] = arguments;
+fetch("/keys").then((response) => done(response.status), (error) => done(String(error)));
+"""
+
+
+def test_a_401_reaches_the_page_instead_of_a_dialog(tmp_path: Path) -> None:
+    """While a dialog is open, the page stays blank and a script's request does not end."""
+    users = tmp_path / "users"
+    users.mkdir()
+    (users / "root").write_text(PASSWORDS["root"])
+    node = NodeProcess(tmp_path)
+    try:
+        node.start(ALLOWED_HOSTS=NAME, AUTH_SETUP_DIR=str(users))
+        port = node.environ["REST_ADDRESS"].rpartition(":")[2]
+        with open_browser(tmp_path / "profile", here=NAME) as browser:
+            for host in ("localhost", NAME):
+                page = ConsolePage(browser, f"http://{host}:{port}")
+                swagger = f"http://{host}:{port}/swagger/index.html"
+                browser.get(swagger)
+                page.sees("urn:kvorum:problem:unauthenticated")
+                page.open("keys")
+                assert browser.execute_async_script(FETCH) == 401
+                sign_in(page, "root", PASSWORDS["root"])
+                page.sees("No keys yet")
+                browser.get(swagger)
+                page.find(".swagger-ui")
+    finally:
+        node.close()
