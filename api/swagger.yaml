@@ -8536,7 +8536,7 @@ components:
             format: int64
           - type: 'null'
         diskFreeBytes:
-          description: Free space for DATA_DIR.
+          description: Free space for DATA_DIR; 0 without free inodes.
           examples:
           - 9000000000
           anyOf:

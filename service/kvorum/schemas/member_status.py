@@ -117,7 +117,9 @@ class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     store: MemberStoreItem | None = None
     sync_ms: Annotated[float | None, doc("Recent duration of a log fsync.", 1.7)] = None
     memory_bytes: Annotated[int | None, doc("Memory used by the process.", 133000000)] = None
-    disk_free_bytes: Annotated[int | None, doc("Free space for DATA_DIR.", 9000000000)] = None
+    disk_free_bytes: Annotated[
+        int | None, doc("Free space for DATA_DIR; 0 without free inodes.", 9000000000)
+    ] = None
     release: Annotated[
         str | None, doc("Its kvorum version, unless too old to report it.", "0.3.0")
     ] = None

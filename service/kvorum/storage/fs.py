@@ -279,7 +279,10 @@ class FileStatus(NamedTuple):
 
 
 class Space(NamedTuple):
-    """The size of a file system, and how much of it unprivileged users can still fill."""
+    """The size of a file system, and how much of it unprivileged users can still fill.
+
+    Without a free inode nothing is free, because the log and snapshots need new files.
+    """
 
     free_bytes: int
     total_bytes: int
@@ -536,7 +539,9 @@ class OsFileSystem:
 
     def space(self, directory: Path) -> Space:
         found = os.statvfs(directory)
-        return Space(found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize)
+        counts_inodes = found.f_files > 0  # Btrfs and some others have no such limit.
+        free_blocks = 0 if counts_inodes and found.f_favail == 0 else found.f_bavail
+        return Space(free_blocks * found.f_frsize, found.f_blocks * found.f_frsize)
 
     def is_writable(self, directory: Path) -> bool:
         return os.access(directory, os.W_OK)

@@ -235,6 +235,26 @@ async def test_free_and_total_space(
     assert 0 < reported.data_free_bytes < reported.data_size_bytes
 
 
+@pytest.mark.parametrize(
+    ("inodes", "free_inodes", "free_bytes"),
+    [(200, 1, 40_960), (200, 0, 0), (0, 0, 40_960)],
+    ids=["one inode left", "no inode left", "no inode counts"],
+)
+async def test_a_disk_without_free_inodes_is_full(
+    directory: DataDirectory,
+    storage: Storage[StateMachine],
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    inodes: int,
+    free_inodes: int,
+    free_bytes: int,
+) -> None:
+    found = os.statvfs_result((4096, 4096, 20, 10, 10, inodes, free_inodes, free_inodes, 0, 255))
+    monkeypatch.setattr(os, "statvfs", lambda _path: found)
+    reported = disk_sample(directory, storage)
+    assert (reported.data_free_bytes, reported.data_size_bytes) == (free_bytes, 81_920)
+
+
 async def test_the_newest_snapshot(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:
