@@ -3,6 +3,9 @@
 The surface tests compare names, and miss a change of behaviour. Each program in ``same_results/``
 gets a key prefix as its argument. A newly recorded release is compared without a change here.
 A result may differ only as ``accepted_differences.toml`` says.
+
+A result includes whether stderr is empty. A program that runs commands prints what a script would
+see of them, such as their merged streams.
 """
 
 import os
@@ -11,6 +14,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from typing import NamedTuple
 from uuid import uuid4
 
 import pytest
@@ -22,6 +26,8 @@ from tests.compat.released.kept import (
     PEERS,
     V_0_8,
     V_0_9,
+    V_0_11,
+    V_0_13,
     Released,
     Unpacker,
 )
@@ -39,8 +45,16 @@ KNOWN_FAULTS = {
         "shared_lock",
         "start_from_a_copy",
     },
+    V_0_11: {"converter_with_a_table"},
+    V_0_13: {"converter_with_a_table", "unreadable_home"},
 }
 """The programs that a release gets wrong or cannot run. The others are their reference."""
+
+
+class Result(NamedTuple):
+    code: int
+    output: str
+    is_stderr_empty: bool
 
 
 @pytest.fixture(scope="module")
@@ -55,40 +69,44 @@ def packages(unpacked: Unpacker) -> dict[Path, Path]:
     return {release: unpacked(release).path for release in RELEASES}
 
 
-def result_of(program: Path, node: NodeProcess, **environ: str) -> tuple[int, str]:
+def result_of(program: Path, node: NodeProcess, **environ: str) -> Result:
     done = subprocess.run(
         [sys.executable, program, uuid4().hex],
         env=os.environ | {"KVORUM_ENDPOINT": node.url, **environ},
-        stdout=subprocess.PIPE,
+        capture_output=True,
         text=True,
         timeout=60,
         check=False,
     )
+    sys.stderr.write(done.stderr)  # pytest shows it if the test fails.
     assert done.stdout, "it has a result"
     assert done.returncode != 1, "it does not end with an exception"
-    return done.returncode, done.stdout
+    return Result(done.returncode, done.stdout, not done.stderr)
 
 
-def required_by(release: Path, package: Path, program: Path, node: NodeProcess) -> tuple[int, str]:
+def required_by(release: Path, package: Path, program: Path, node: NodeProcess) -> Result:
     """Run a program with a release's package, and return the result that it must have today."""
-    code, output = result_of(program, node, PYTHONPATH=str(package))
+    result = result_of(program, node, PYTHONPATH=str(package))
     difference = ACCEPTED["printed"].get(program.stem)
     if difference and COMMITS.index(release) < COMMITS.index(HERE / difference["since"]):
-        assert output.splitlines() == difference["before"]
-        output = "".join(f"{line}\n" for line in difference["now"])
-    return code, output
+        assert result.output.splitlines() == difference["before"]
+        return result._replace(output="".join(f"{line}\n" for line in difference["now"]))
+    return result
 
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda file: file.stem)
 def test_a_program_gives_the_same_result(
     program: Path, node: NodeProcess, packages: dict[Path, Path]
 ) -> None:
-    released = {
-        required_by(release, path, program, node)
-        for release, path in packages.items()
-        if program.stem not in KNOWN_FAULTS.get(release, ())
-    }
-    assert released == {result_of(program, node)}
+    today = result_of(program, node)
+    faulty = [release for release in packages if program.stem in KNOWN_FAULTS.get(release, ())]
+    assert len(faulty) < len(packages), "one release is the reference"
+    for release, path in packages.items():
+        released = required_by(release, path, program, node)
+        if release in faulty:
+            assert released != today, f"the program shows the fault of {release.name}"
+        else:
+            assert released == today, release.name
 
 
 @pytest.mark.long
