@@ -65,7 +65,7 @@ class EtcdEntry(Entry):
 
 
 class ArrayEntry(Entry):
-    """An entry of a JSON array that has only a key and a value, as in a file for Consul."""
+    """An entry of a JSON array that looks like one for Consul, but has no number in ``flags``."""
 
 
 def flattened(entry: Entry) -> Iterator[Entry]:
@@ -147,6 +147,8 @@ _NO_VALUES = (
     "put KEY ''`"
 )
 _CONSUL_FIELDS = {"Key", "Flags", "Value", "ModifyIndex"}
+_CONSUL_IMPORT_FIELDS = _BARE | {"flags", "namespace", "partition"}
+_INTEGER = re.compile(rb"-?[0-9]+")
 _ETCD_HEADER_FIELDS = {"cluster_id", "revision"}
 
 
@@ -301,13 +303,19 @@ def read_array(text: str, line: int = 1) -> Iterator[Entry | InvalidEntry]:
     for at in cursor.parts("]"):
         raw = cursor.value()
         entry = _entry(at, raw.decode())
-        is_bare = isinstance(entry, Entry) and _members_of(raw).keys() == _BARE
-        yield ArrayEntry(*entry) if is_bare else entry
+        yield ArrayEntry(*entry) if isinstance(entry, Entry) and _lacks_flags(raw) else entry
     cursor.end("array")
 
 
+def _lacks_flags(raw: bytes) -> bool:
+    """Return whether an object has only Consul's fields, but is not decoded from Base64."""
+    members = _members_of(raw)
+    has_flags = _INTEGER.fullmatch(bytes(members.get("flags", b"")))
+    return _BARE <= members.keys() <= _CONSUL_IMPORT_FIELDS and not has_flags
+
+
 class ConsulHint:
-    """Recognizes a file for `consul kv import` that omits the optional ``flags``.
+    """Recognizes a file for `consul kv import` whose optional ``flags`` are missing or null.
 
     Such a file is an array whose values are all Base64. So are words such as "true" and "prod", so
     one value must also decode to text.
@@ -331,8 +339,8 @@ class ConsulHint:
         if self._is_possible and self._line:
             warn(
                 self._line,
-                'this looks like a file for Consul, but an entry without "flags" is not decoded '
-                'from Base64. To decode the values, add "flags": 0 to each entry',
+                'this looks like a file for Consul, but an entry without a number in "flags" is '
+                'not decoded from Base64. To decode the values, give each entry "flags": 0',
             )
 
 

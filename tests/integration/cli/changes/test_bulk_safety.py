@@ -280,6 +280,25 @@ def test_a_file_for_consul_without_flags_causes_a_warning(
 
 
 @pytest.mark.parametrize(
+    ("fields", "is_decoded"),
+    [
+        ({"flags": 0}, True),
+        ({"flags": None}, False),
+        ({"flags": "0"}, False),
+        ({"flags": 0.0}, False),
+        ({"namespace": "default"}, False),
+    ],
+)
+def test_a_value_for_consul_is_decoded_or_causes_a_warning(
+    kvorum: CommandLine, own: str, fields: dict[str, object], is_decoded: bool
+) -> None:
+    encoded = b64encode(b"SGVsbG8=").decode()  # It is still Base64 after it is decoded.
+    entries = [{"key": own, **fields, "value": encoded}]
+    assert ("Base64" in kvorum("import", "-", stdin=json.dumps(entries).encode()).err) != is_decoded
+    assert kvorum("get", own).out.strip() == ("SGVsbG8=" if is_decoded else encoded)
+
+
+@pytest.mark.parametrize(
     ("line", "stdin", "code"),
     [
         ("txn -o json", "if @a missing\nput @a 1\nelse\nget @a", Exit.CONFLICT),
