@@ -8,6 +8,7 @@ from time import monotonic
 
 from kvorum.cli.stdio import Console
 from kvorum.util.reporting import Progress
+from kvorum.util.terminals import takes_escapes
 from kvorum.util.text import json_line, printable, shortened
 
 LINES_EVERY_S = 5.0
@@ -17,7 +18,7 @@ FAILURES_SHOWN_MAX = 100
 @contextmanager
 def progress(console: Console, what: str, total: int | None) -> Iterator[Progress]:
     """Show a progress bar on a terminal, or periodic lines elsewhere. ``total`` may be unknown."""
-    if not console.stderr.isatty() or find_spec("rich") is None:  # kvorum-client lacks rich
+    if not takes_escapes(console.stderr) or find_spec("rich") is None:  # not in kvorum-client
         yield _progress_lines(console, what, total)
         return
     from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import

@@ -19,6 +19,8 @@ from typing import Final, Literal, TextIO
 
 import msgspec
 
+from kvorum.util.terminals import takes_escapes
+
 Level = Literal["debug", "info", "warning", "error"]
 Format = Literal["auto", "human", "json"]
 
@@ -54,9 +56,9 @@ def configure_logs(
         handler = NonBlockingHandler(stream.fileno())
     except OSError:  # A stream in memory has no descriptor, and cannot block.
         handler = logging.StreamHandler(stream)
-    on_terminal = stream.isatty()
-    if log_format == "human" or (log_format == "auto" and on_terminal):
-        handler.setFormatter(HumanFormatter(colour=on_terminal and not os.environ.get("NO_COLOR")))
+    if log_format == "human" or (log_format == "auto" and stream.isatty()):
+        has_colour = takes_escapes(stream) and not os.environ.get("NO_COLOR")
+        handler.setFormatter(HumanFormatter(colour=has_colour))
     else:
         handler.setFormatter(JsonFormatter(fields or {}))
     root = logging.getLogger()

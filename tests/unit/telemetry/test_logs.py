@@ -69,12 +69,18 @@ def test_human_line_on_a_terminal() -> None:
 
 
 @pytest.mark.parametrize(
-    ("stream", "no_color", "coloured"),
-    [(Terminal(), "", True), (Terminal(), "1", False), (io.StringIO(), "", False)],
+    ("stream", "term", "no_color", "coloured"),
+    [
+        (Terminal(), "xterm", "", True),
+        (Terminal(), "xterm", "1", False),
+        (Terminal(), "dumb", "", False),
+        (io.StringIO(), "xterm", "", False),
+    ],
 )
 def test_colour_only_on_a_terminal_without_no_color(
-    stream: io.StringIO, no_color: str, coloured: bool, monkeypatch: pytest.MonkeyPatch
+    stream: io.StringIO, term: str, no_color: str, coloured: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv("TERM", term)
     monkeypatch.setenv("NO_COLOR", no_color)
     configure_logs("info", "human", stream)
     log.warning("peer refused")

@@ -35,6 +35,7 @@ from kvorum.schemas.health_issues import (
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from kvorum.schemas.replace_token import ReplaceToken
 from kvorum.util.sizes import duration_text, size_text
+from kvorum.util.terminals import takes_escapes
 
 # --- Matching members with endpoints ---------------------------------------------------------
 
@@ -478,7 +479,7 @@ class StatusArguments(ClientArguments):
 @with_client
 def run_status(client: ToolClient, arguments: StatusArguments, console: Console) -> int:
     timeout_s = arguments.connection.timeout_s or _TIMEOUT_S
-    if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
+    if takes_escapes(console.stdout) and not arguments.once and arguments.output in (None, "table"):
         return _show_live(client, timeout_s, arguments, console)
     overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
     text = json_block(fields(overview)) if arguments.output == "json" else plain(overview)

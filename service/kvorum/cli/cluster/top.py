@@ -20,6 +20,7 @@ from kvorum.client.wire.calls import reader
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
+from kvorum.util.terminals import takes_escapes
 
 _ORDERS: Mapping[str, Callable[[LoadRates], float]] = {
     "share": lambda row: row.share,
@@ -167,7 +168,7 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
 @with_client
 def run_top(client: ToolClient, arguments: TopArguments, console: Console) -> None:
     load = _fetch(client, arguments)
-    if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
+    if takes_escapes(console.stdout) and not arguments.once and arguments.output in (None, "table"):
         _show_live(client, load, arguments, console)
     elif arguments.output == "json":
         console.say(json_block(load))

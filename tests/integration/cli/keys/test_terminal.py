@@ -61,7 +61,9 @@ class Terminal:
 
 
 @contextmanager
-def terminal(kvorum: CommandLine, *words: str, stdin: str = "/dev/tty") -> Iterator[Terminal]:
+def terminal(
+    kvorum: CommandLine, *words: str, stdin: str = "/dev/tty", term: str = "xterm"
+) -> Iterator[Terminal]:
     master, slave = pty.openpty()
     leads = (
         "import fcntl, os, sys, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
@@ -70,7 +72,7 @@ def terminal(kvorum: CommandLine, *words: str, stdin: str = "/dev/tty") -> Itera
     )
     with subprocess.Popen(
         [sys.executable, "-c", leads, stdin, *words],
-        env={**os.environ, **kvorum.environ, "TERM": "xterm", "COLUMNS": "60"},
+        env={**os.environ, **kvorum.environ, "TERM": term, "COLUMNS": "60"},
         stdin=slave,
         stdout=slave,
         stderr=slave,
@@ -104,6 +106,15 @@ def test_a_key_ends_a_live_view(kvorum: CommandLine, command: str, shown: str, k
         screen.read_until(shown)
         screen.press(key)
         assert "Traceback" not in screen.read_all()
+        assert screen.process.wait() == 0
+
+
+@pytest.mark.parametrize(("command", "shown"), [("top", "requests/s"), ("status", "NODE")])
+def test_a_dumb_terminal_gets_no_live_view(kvorum: CommandLine, command: str, shown: str) -> None:
+    with terminal(kvorum, command, term="dumb") as screen:
+        screen.read_until(shown)
+        assert "\x1b" not in screen.shown
+        screen.read_all()
         assert screen.process.wait() == 0
 
 

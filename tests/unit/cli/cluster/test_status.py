@@ -130,6 +130,7 @@ class TestOutput:
             return samples.pop(0)
 
         monkeypatch.setattr(status, "take_sample", take_sample)
+        monkeypatch.setenv("TERM", "xterm")
         out = Terminal()
         arguments = parse(["status", "--interval", "1ms"], {})
         code = load(arguments.run)(arguments, Console(io.StringIO(), out, io.StringIO()))
