@@ -5,8 +5,8 @@ mypy checks a handler against its declaration, and these tests check the declara
 
 import inspect
 from argparse import SUPPRESS, Action, ArgumentParser, Namespace, _AppendAction
-from collections.abc import Callable
-from types import NoneType
+from collections.abc import Callable, Iterator
+from types import NoneType, UnionType
 from typing import Any, Literal, get_args, get_origin, get_type_hints
 
 import pytest
@@ -51,6 +51,28 @@ def parsed_type(action: Action) -> Any:
     return given_type(action) if is_always_set else given_type(action) | None
 
 
+def is_instance(value: object, kind: Any) -> bool:
+    """Return whether a value has a type. Unlike with isinstance, True is not an int."""
+    origin, parts = get_origin(kind), get_args(kind)
+    if origin is UnionType:
+        return any(is_instance(value, part) for part in parts)
+    if origin is list:
+        return isinstance(value, list) and all(is_instance(item, parts[0]) for item in value)
+    return isinstance(value, origin or kind) and isinstance(value, bool) == (kind is bool)
+
+
+def wrong_defaults(parser: ArgumentParser) -> Iterator[str]:
+    """Describe each default whose type is not that of a given argument."""
+    for action in parser._actions:
+        default = action.default
+        if default is None or default is SUPPRESS or action.dest in UNREAD:
+            continue
+        if isinstance(default, str) and action.type is not None:
+            default = action.type(default)  # as argparse does
+        if not is_instance(default, given_type(action)):
+            yield f"the default of {action.dest} is {default!r}, not {given_type(action)}"
+
+
 def provided_types(parser: ArgumentParser) -> dict[str, Any]:
     """Return the type of each attribute that a command's handler receives."""
     derived = parse(["status"] if parser.get_default("needs_cluster") else ["variables"], {})
@@ -73,7 +95,7 @@ def differences(handler: Callable[..., object], parser: ArgumentParser) -> list[
         return ["the handler has no declaration"]
     declared, provided = get_type_hints(declaration), provided_types(parser)
     choices = {action.dest: tuple(action.choices or ()) for action in parser._actions}
-    found = []
+    found = list(wrong_defaults(parser))
     for name, kind in declared.items():
         if name not in provided:
             found.append(f"{name} is not in the parser")
@@ -136,6 +158,24 @@ def test_a_wrong_declaration_is_found(
 
     def run(arguments: declaration, console: Console) -> None: ...
 
+    assert differences(run, parser) == expected
+
+
+@pytest.mark.parametrize(
+    ("default", "is_wrong"), [(20, False), ("20", False), (20.5, True), (True, True), ([20], True)]
+)
+def test_a_default_of_another_type_is_found(
+    parser: ArgumentParser, default: object, is_wrong: bool
+) -> None:
+    parser.add_argument("--limit", type=int, default=default)
+
+    class NapArguments(CommandArguments):
+        ttl: float | None
+        limit: int
+
+    def run(arguments: NapArguments, console: Console) -> None: ...
+
+    expected = [f"the default of limit is {default!r}, not {int}"] if is_wrong else []
     assert differences(run, parser) == expected
 
 
