@@ -76,15 +76,40 @@ def test_all_exit_codes_are_listed() -> None:
     assert all(str(int(code)) in words for code in Exit)
 
 
-def test_options_are_accepted_before_and_after_the_command() -> None:
-    before = parse(["-o", "json", "--timeout", "2s", "member", "list"], {})
-    after = parse(["member", "list", "-o", "json", "--timeout", "2s"], {})
-    assert (before.output, before.timeout) == (after.output, after.timeout) == ("json", 2.0)
+ONE_OF_EACH_GROUP = (
+    "auth status",
+    "lease list",
+    "member list",
+    "retention list",
+    "role list",
+    "rollout after --replicas 3 --members kv-{}:1",
+    "snapshot save file",
+    "token list",
+    "user list",
+)
+
+
+def test_each_group_has_an_example() -> None:
+    groups = {name.split()[1] for name in COMMANDS if len(name.split()) > 2}
+    assert groups == {line.split()[0] for line in ONE_OF_EACH_GROUP}
+
+
+@pytest.mark.parametrize("line", ONE_OF_EACH_GROUP)
+@pytest.mark.parametrize("position", range(3))
+def test_shared_options_are_accepted_at_every_position(line: str, position: int) -> None:
+    options = ["-o", "json", *(word for name in CONNECTION_OPTIONS for word in (name, "1"))]
+    options[options.index("--endpoint") + 1] = "a:1"
+    words = line.split()
+    arguments = parse([*words[:position], *options, *words[position:]], {})
+    assert (arguments.output, arguments.connection.endpoints) == ("json", ("http://a:1",))
+    assert arguments.connection == parse([*words, *options], {}).connection
 
 
 def test_an_option_after_the_command_wins() -> None:
     line = ["--endpoint", "a:1", "transfer", "--endpoint", "b:2,c:3"]
     assert parse(line, {}).connection.endpoints == ("http://b:2", "http://c:3")
+    line = ["--endpoint", "a:1", "member", "--endpoint", "b:2", "list"]
+    assert parse(line, {}).connection.endpoints == ("http://b:2",)
 
 
 def test_the_endpoint_comes_from_the_environment_else_from_the_default() -> None:

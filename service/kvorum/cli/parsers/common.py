@@ -72,8 +72,8 @@ class Arguments(NamedTuple):
 
 # --- Connection options ----------------------------------------------------------------------
 #
-# These are accepted before or after the command (``kvorum -o json get x``). If both are given, the
-# one after the command wins.
+# These are accepted before, between and after the words of a command (``kvorum -o json get x``). If
+# one is given twice, the last one wins.
 
 OUTPUTS = ("json", "table", "raw")
 
@@ -362,7 +362,10 @@ class Commands:
 
     def group(self, name: str, summary: str, about: str) -> "Commands":
         """Add a command with subcommands, such as ``lease``."""
-        return Commands(self._parser(name, summary, about), dest=f"{name}_command", required=True)
+        parser = self._parser(name, summary, about, formatter_class=_ClientFormatter)
+        commands = Commands(parser, dest=f"{name}_command", required=True)
+        add_connection_options(Arguments(parser), default=SUPPRESS)
+        return commands
 
     def _parser(self, name: str, summary: str, about: str, **options: Any) -> ArgumentParser:
         options = {"description": about, "formatter_class": RawDescriptionHelpFormatter, **options}
