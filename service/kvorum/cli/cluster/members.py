@@ -9,9 +9,10 @@ from typing import TypeVar
 import msgspec
 from msgspec.structs import replace
 
+from kvorum.cli.cluster.view import status_call
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
-from kvorum.cli.output import columns
+from kvorum.cli.output import columns, counted
 from kvorum.cli.session import Connected, Run, options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import ClientOptions
@@ -148,6 +149,14 @@ def _notes(response: Members) -> list[str]:
     return remarks
 
 
+def _voters_text(members: Members) -> str:
+    """Describe the number of voters, and how many can fail if that is known."""
+    if members.margin is not None:
+        return voters_of(members)
+    count = sum(member.role == "voter" for member in members.members)
+    return f"{counted(count, 'voter')}; `status` shows how many may fail"
+
+
 def learner_instructions(member: Member, response: Members) -> str:
     """Return the instructions to print after adding a learner."""
     promote = in_backticks("member", "promote", member.address)
@@ -229,7 +238,7 @@ def run_promote(
     promoted = arguments.id
     if member := members.member:
         promoted = f"{member.id} ({member.name})" if member.name else member.id
-    return body, f"promoted {promoted} to voter: {voters_of(members)}"
+    return body, f"promoted {promoted} to voter: {_voters_text(members)}"
 
 
 class RemoveArguments(ClientArguments):
@@ -244,8 +253,21 @@ def run_remove(cluster: Cluster, arguments: RemoveArguments, console: Console) -
         question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
         if console.ask(question).lower() not in ("y", "yes"):
             raise ToolError("nothing was removed")
+    margins = _margins_if_removed(cluster)
     body, members = cluster.send(_with_body(calls.remove_member(arguments.id)))
-    return body, f"removed {arguments.id}: {voters_of(members)}"
+    removed = margins.keys() - {member.id for member in members.members}
+    if members.margin is None and len(removed) == 1:  # The leader was removed.
+        members = replace(members, margin=margins[removed.pop()])
+    return body, f"removed {arguments.id}: {_voters_text(members)}"
+
+
+def _margins_if_removed(cluster: Cluster) -> dict[str, int | None]:
+    """Return how many voters could fail after the removal of each member, by its ID."""
+    try:
+        status = cluster.send(status_call())
+    except ToolError:  # The removal may still succeed, and reports its own error.
+        return {}
+    return {member.id: member.margin_if_removed for member in status.members} if status else {}
 
 
 class TransferArguments(ClientArguments):

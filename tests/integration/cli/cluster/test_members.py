@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.cli.arguments import parse
 from kvorum.cli.parsers.common import load
@@ -18,7 +19,7 @@ from kvorum.errors import NoLeader
 from tests.integration.rest.server import serving
 from tests.support.cli.command_line import Ran, Terminal
 from tests.support.net.dead_endpoint import dead_endpoint
-from tests.support.rest.fake_service import FakeService
+from tests.support.rest.fake_service import FakeOverviews, FakeService
 
 
 def kvorum(line: str, endpoint: str, *, stdin: io.StringIO | None = None) -> Ran:
@@ -56,6 +57,29 @@ def test_a_member_is_added_promoted_and_removed(endpoint: str, service: FakeServ
     assert removed.out == "removed localhost:8006#2: 3 voters, of which 1 may fail\n"
     assert {added.code, promoted.code, removed.code} == {0}
     assert len(service.membership.members) == 3
+
+
+@pytest.mark.parametrize(
+    ("expected", "text"),
+    [(0, "3 voters, of which 0 may fail"), (None, "3 voters; `status` shows how many may fail")],
+)
+def test_a_removal_that_leaves_no_leader_does_not_guess_the_margin(
+    endpoint: str,
+    service: FakeService,
+    monkeypatch: pytest.MonkeyPatch,
+    expected: int | None,
+    text: str,
+) -> None:
+    kvorum("member add localhost:8006", endpoint)
+    kvorum("member promote localhost:8006", endpoint)
+    status = FakeOverviews._status
+    monkeypatch.setattr(
+        FakeOverviews, "_status", lambda *given: replace(status(*given), margin_if_removed=expected)
+    )
+    monkeypatch.setattr(
+        service, "margin", lambda: 0 if len(service.membership.voters) == 4 else None
+    )
+    assert kvorum("member remove Node-1", endpoint).out == f"removed Node-1: {text}\n"
 
 
 def test_a_change_can_be_shown_as_json(endpoint: str) -> None:
