@@ -14,6 +14,7 @@ from kvorum.util.text import counted as counted
 from kvorum.util.text import json_line as json_line
 from kvorum.util.text import on_one_line
 from kvorum.util.text import printable as printable
+from kvorum.util.text import printable_key as printable_key
 from kvorum.util.text import shortened as shortened
 from kvorum.util.text import width_of as width_of
 

@@ -1,5 +1,6 @@
 """Helpers for text in messages and files: escaping, truncation, counts and JSON."""
 
+import re
 from collections.abc import Collection
 from itertools import accumulate, takewhile
 from unicodedata import category, east_asian_width
@@ -8,6 +9,8 @@ import msgspec
 
 _check = msgspec.json.Decoder(msgspec.Raw).decode
 ELLIPSIS = "…"
+_HIDDEN_SPACES = re.compile(r"^\s+|\s+\Z|[^\S \u3000]")
+"""Spaces at either end of a text, and others that look like U+0020. U+3000 is twice as wide."""
 
 
 def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
@@ -15,11 +18,18 @@ def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
     if text.isprintable():
         return text
     return "".join(
-        char
-        if char in keep or char.isprintable() or category(char) == "Zs"
-        else char.encode("unicode_escape", "backslashreplace").decode("ascii")
+        char if char in keep or char.isprintable() or category(char) == "Zs" else _escaped(char)
         for char in text
     )
+
+
+def printable_key(key: str) -> str:
+    r"""Escape what :func:`printable` does, and the spaces that hide in a key, as in ``a\x20``."""
+    return printable(_HIDDEN_SPACES.sub(lambda found: "".join(map(_escaped, found[0])), key))
+
+
+def _escaped(char: str) -> str:
+    return r"\x20" if char == " " else char.encode("unicode_escape").decode("ascii")
 
 
 def prefix_end(prefix: str) -> str | None:

@@ -12,7 +12,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.cli.errors import CommandFailed, classify, report
-from kvorum.cli.output import as_fields, columns, json_line, printable, shortened, value_text
+from kvorum.cli.output import (
+    as_fields,
+    columns,
+    json_line,
+    printable,
+    printable_key,
+    shortened,
+    value_text,
+)
 from kvorum.cli.progress import progress
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.waiting import InterruptibleEvent
@@ -177,7 +185,22 @@ def test_nothing_printable_can_command_a_terminal(text: str) -> None:
     ],
 )
 def test_control_characters_as_escapes(text: str, shown: str) -> None:
-    assert printable(text) == shown
+    assert printable(text) == printable_key(text) == shown
+
+
+@pytest.mark.parametrize(
+    ("key", "shown"),
+    [
+        ("a b", "a b"),
+        ("a\u3000b", "a\u3000b"),
+        ("a  ", r"a\x20\x20"),
+        (" a", r"\x20a"),
+        ("a\xa0b", r"a\xa0b"),
+        ("a\u202fb\u3000", r"a\u202fb\u3000"),
+    ],
+)
+def test_spaces_that_would_hide_in_a_key_are_escaped(key: str, shown: str) -> None:
+    assert printable_key(key) == shown
 
 
 def test_columns() -> None:

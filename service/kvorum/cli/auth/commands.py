@@ -18,7 +18,7 @@ from kvorum.cli.credentials import (
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.output import columns, counted, json_block, printable, printable_key
 from kvorum.cli.session import connection_of, reports_errors, with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import key_warning, prefix_warning, warning_if_missing
@@ -103,11 +103,11 @@ _VERBS = {"read": "read", "write": "write", "both": "read and write"}
 
 def _describe_keys(permission: Permission) -> str:
     if permission.key is not None:
-        return permission.key
+        return printable_key(permission.key)
     if permission.prefix is not None:
-        return f"{permission.prefix}*" if permission.prefix else "all keys"
-    end = "" if permission.end is None else f" up to {permission.end}"
-    return f"from {permission.start}{end}"
+        return f"{printable_key(permission.prefix)}*" if permission.prefix else "all keys"
+    end = "" if permission.end is None else f" up to {printable_key(permission.end)}"
+    return f"from {printable_key(permission.start or '')}{end}"
 
 
 def token_table(tokens: Sequence[Token]) -> str:

@@ -10,7 +10,7 @@ from msgspec import to_builtins
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, Line, show_live
 from kvorum.cli.declarations import ClientArguments
-from kvorum.cli.output import columns, json_block, printable, shortened, width_of
+from kvorum.cli.output import columns, json_block, printable, printable_key, shortened, width_of
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
@@ -98,7 +98,7 @@ def _client(row: LoadItem) -> str:
 
 
 def _name(name: str | None) -> str:
-    return "(hidden)" if name is None else printable(name) or "(none)"
+    return "(hidden)" if name is None else printable_key(name) or "(none)"
 
 
 def _tables(load: ClusterLoad, by: str | None) -> list[list[tuple[str, ...]]]:

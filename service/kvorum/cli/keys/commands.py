@@ -31,6 +31,7 @@ from kvorum.cli.output import (
     json_block,
     json_line,
     printable,
+    printable_key,
     printable_lines,
     shortened,
     value_text,
@@ -58,7 +59,7 @@ from kvorum.util.text import prefix_end
 
 
 def key_not_found_error(key: str, *, hint: str = "") -> CommandFailed:
-    return CommandFailed(Exit.NOT_FOUND, f"key not found: {printable(key)}", hint=hint, key=key)
+    return CommandFailed(Exit.NOT_FOUND, f"key not found: {printable_key(key)}", hint=hint, key=key)
 
 
 def prefix_hint(key: str) -> str:
@@ -125,7 +126,7 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
     except NotFound as error:
         raise key_not_found_error(arguments.key) from error
     except ValueMismatch as error:
-        text = f"{printable(arguments.key)} does not have the expected value"
+        text = f"{printable_key(arguments.key)} does not have the expected value"
         raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
     show_verdicts(
@@ -184,7 +185,7 @@ def show_written(
         case _:
             revision = f"revision {written.revision}"
             console.say(
-                replay_text(revision) if replayed else f"{verb} {printable(key)} at {revision}"
+                replay_text(revision) if replayed else f"{verb} {printable_key(key)} at {revision}"
             )
             if wants_previous:
                 console.say(f"before: {_before(before)}")
@@ -254,7 +255,7 @@ def say_key(key: str, arguments: CommandArguments, console: Console) -> None:
     use unprintable characters such as zero-width joiners.
     """
     is_plain = key.splitlines() == [key] and not console.stdout.isatty()
-    console.say(key if is_plain or arguments.output == "raw" else printable(key))
+    console.say(key if is_plain or arguments.output == "raw" else printable_key(key))
 
 
 def _visible_names(
@@ -352,7 +353,7 @@ def _get_range(client: ToolClient, arguments: GetArguments, console: Console) ->
         if arguments.output == "json":
             console.say(json_line(as_fields(item)))
         else:
-            console.say(f"{printable(item.key)} = {printable(value_text(item))}")
+            console.say(f"{printable_key(item.key)} = {printable(value_text(item))}")
 
 
 def _show_value(item: KeyValue, console: Console) -> None:
@@ -472,7 +473,7 @@ def _list(
 def _row(item: KeyValue) -> tuple[str, ...]:
     """Return a key's table cells, in the order of :data:`_HEADINGS`."""
     numbers = map(str, (item.version, item.create_revision, item.mod_revision))
-    return item.key, *numbers, item.lease or "-", value_text(item)
+    return printable_key(item.key), *numbers, item.lease or "-", value_text(item)
 
 
 def _show_table(items: Iterator[KeyValue], console: Console) -> None:
@@ -521,7 +522,7 @@ def _warn_if_missing(client: ToolClient, key: str, hint: str, console: Console) 
     try:
         client.get(key, stale=True)
     except NotFound:
-        console.warn(f"kvorum: key {printable(key)} does not exist yet\n  {hint}")
+        console.warn(f"kvorum: key {printable_key(key)} does not exist yet\n  {hint}")
 
 
 def _events(client: ToolClient, arguments: WatchArguments) -> Iterator[tuple[int, Event]]:
@@ -551,7 +552,7 @@ def _show(revision: int, event: Event, arguments: WatchArguments, console: Conso
             fields["previous"] = as_fields(event.previous) if event.previous else None
         console.say(json_line(fields))
     elif arguments.output != "raw":
-        key = printable(event.key)
+        key = printable_key(event.key)
         change = f"delete  {key}" if item is None else f"put  {key} = {printable(value_text(item))}"
         before = f"  (before: {_before(event.previous)})" if arguments.previous else ""
         console.say(f"{revision}  {change}{before}")

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.keys.commands import end_of_prefix, own_ranges
-from kvorum.cli.output import columns, printable
+from kvorum.cli.output import columns, printable, printable_key
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
 from kvorum.cli.wildcards import warn_of_wildcard
@@ -59,7 +59,10 @@ def run_du(client: ToolClient, arguments: DuArguments, console: Console) -> None
     if arguments.output == "json":
         console.say(json.dumps(to_builtins(usage)))  # Unlike msgspec, it escapes C1 controls.
         return
-    table = [("SIZE", "HISTORY", "KEYS", "NAME"), *(_cells(row, row.name) for row in usage.items)]
+    table = [
+        ("SIZE", "HISTORY", "KEYS", "NAME"),
+        *(_cells(row, printable_key(row.name)) for row in usage.items),
+    ]
     if usage.more:
         table.append(("", "", "", "(smaller ones are not shown; see --limit)"))
     for line in columns([*table, _cells(usage.total, "(total)")]):

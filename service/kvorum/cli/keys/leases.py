@@ -15,7 +15,7 @@ from kvorum.cli.declarations import ClientArguments, CommandArguments, WriteArgu
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.values import TextArguments, from_word
-from kvorum.cli.output import columns, counted, json_block, json_line, printable
+from kvorum.cli.output import columns, counted, json_block, json_line, printable, printable_key
 from kvorum.cli.replays import is_replay, replay_text, send, warn_of_replay
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
@@ -271,7 +271,7 @@ def run_show(client: ToolClient, arguments: ShowArguments, console: Console) -> 
             for key in lease.keys:
                 console.say(key)
         case _:
-            keys = [f"  {printable(key)}" for key in lease.keys]
+            keys = [f"  {printable_key(key)}" for key in lease.keys]
             console.say("\n".join([*columns([_HEADINGS, _row(lease)]), *keys]))
 
 

@@ -22,7 +22,7 @@ from kvorum.cli.keys.values import (
     warn_of_file,
 )
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.output import as_fields, json_block, printable, shortened, value_text
+from kvorum.cli.output import as_fields, json_block, printable, printable_key, shortened, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.replays import is_replay, replay_text, warn_of_replay
 from kvorum.cli.session import with_client
@@ -400,7 +400,7 @@ def _show(
             console.say(f"deleted {result.deleted}")
         elif isinstance(operation, Get):
             for item in result.items:
-                console.say(f"{printable(item.key)} = {printable(value_text(item))}")
+                console.say(f"{printable_key(item.key)} = {printable(value_text(item))}")
 
 
 def _result_fields(operation: Operation, result: OpResult) -> dict[str, object]:

@@ -115,6 +115,25 @@ class TestRequestId:
         assert "requires a single KEY" in kvorum("del", "a", "b", "--request-id", "x", code=2).err
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "ls {own}",
+        "du {own}",
+        "get --prefix {own}",
+        "watch --prefix {own} --from-revision {first} --changes 2",
+        "lease show {lease}",
+    ],
+)
+def test_listings_show_hidden_spaces_in_keys(kvorum: CommandLine, own: str, line: str) -> None:
+    lease = kvorum("lease", "grant", "1h", "-o", "raw").out.strip()
+    first = kvorum("put", f"{own}a ", "1", "--lease", lease, "-o", "raw").out
+    kvorum("put", f"{own}a\xa0", "1", "--lease", lease)
+    words = kvorum(*line.format(own=own, first=first, lease=lease).split()).out.split()
+    assert {rf"{own}a\x20", rf"{own}a\xa0"} <= set(words)
+    assert kvorum("ls", own, "--keys-only").lines == [f"{own}a ", f"{own}a\xa0"]
+
+
 def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
     """Users of ``curl -d @file`` expect the file to be read."""
     file = tmp_path / "value"
