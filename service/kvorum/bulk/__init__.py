@@ -4,6 +4,8 @@
 - ``source``: the input of an import, with its encoding, format and conversions.
 - ``importing``: the steps of an import, which ``import_batches`` or ``replacing`` then writes.
 - ``resuming``: whether an interrupted import may continue.
+- ``undoing``: the undo of a plain import.
+- ``selection``, ``lookups``: the keys that a command selects, and reading them by name.
 - ``journal``: what a command that writes more than once has written, and its undo.
 - ``space``: whether a change fits the quota.
 - ``exporting``: the selection of keys, and the output file.

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.readers import Entry
 
 OPERATIONS_MAX = 512
@@ -52,3 +53,14 @@ def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Ba
         size_bytes += entry_bytes
     if waiting:
         yield Batch(first, end, tuple(waiting), frozenset(keys), is_last=True)
+
+
+def entry_of(change: KeyChange) -> Entry:
+    """Return an entry that has the size of a change in a request."""
+    return Entry(0, change.key, b"" if change.new is None else change.new.raw)
+
+
+def change_batches(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
+    """Split changes, in their order, into lists that each fit in one request."""
+    for batch in batches(enumerate(map(entry_of, changes)), OPERATIONS_MAX):
+        yield changes[batch.first : batch.end]

@@ -76,7 +76,8 @@ class Counts(NamedTuple):
 class ImportState(Struct, frozen=True, rename="camel"):
     """The progress of an import: the first ``done`` entries have been processed.
 
-    ``revision`` is that of the last confirmed write. Releases up to 0.12 did not save it.
+    ``start_revision`` precedes the first write of the first run. Releases up to 0.13 did not save
+    it. ``revision`` is that of the last confirmed write, which only 0.13 reads.
     """
 
     job: Job
@@ -86,6 +87,7 @@ class ImportState(Struct, frozen=True, rename="camel"):
     failures: list[Failure] = []
     deleted: int = 0
     revision: int = 0
+    start_revision: int | None = None
 
     @property
     def counts(self) -> Counts:
@@ -102,6 +104,7 @@ class ImportState(Struct, frozen=True, rename="camel"):
             list(total.failures),
             total.deleted,
             max(self.revision, revision),
+            self.start_revision,
         )
 
 
@@ -128,6 +131,15 @@ def load_state(path: Path, job: Job) -> ImportState:
             f"{path} belongs to an interrupted import of another {other}. Use --again to start over"
         )
     return state
+
+
+def is_state_of(path: Path, job: Callable[[], Job]) -> bool:
+    """Return whether a readable state file belongs to a job, which is determined only if needed."""
+    try:
+        state = msgspec.json.decode(path.read_bytes(), type=ImportState)
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+        return False
+    return state.job == job()
 
 
 def _what_differs(saved: Job, job: Job) -> str:
@@ -278,7 +290,7 @@ class Importer:
             for entry in entries
         )
         try:
-            with self.journal.sending():
+            with self.journal.sending(changes=len(entries)):
                 self.journal.record(len(entries), self.client.batch(operations).revision)
         except (Full, NotSignedIn):  # not caused by any one entry
             raise

@@ -1,4 +1,4 @@
-"""An import: validate a file, write it in batches, and resume if interrupted."""
+"""An import: validate a file, write it in batches, resume it if interrupted, and undo it."""
 
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -9,9 +9,10 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec import structs
+
 from kvorum.bulk.batching import OPERATIONS_MAX, Batch, batches
 from kvorum.bulk.change_set import KeyChange, count_of
-from kvorum.bulk.covering import Cover
 from kvorum.bulk.import_batches import (
     FAILURES_KEPT,
     SUFFIX,
@@ -19,26 +20,30 @@ from kvorum.bulk.import_batches import (
     Importer,
     ImportState,
     Job,
+    is_state_of,
     job_of,
     load_state,
     save_state,
 )
-from kvorum.bulk.journal import Journal, Undo, current_revision
-from kvorum.bulk.past_states import Scope
+from kvorum.bulk.journal import Journal, Undo, cluster_uid_of, current_revision
+from kvorum.bulk.lookups import leased_count
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.reconciling import Plan, Reconciler
 from kvorum.bulk.replacing import Entries, first_overlap, replace
-from kvorum.bulk.resuming import why_not_resumable
+from kvorum.bulk.resuming import Differing, compare_written
+from kvorum.bulk.selection import Scope
 from kvorum.bulk.source import Source
 from kvorum.bulk.validating import validate_each
-from kvorum.client.errors import ClientError, Refused
+from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
-from kvorum.util.text import common_prefix, printable
+from kvorum.util.text import common_prefix, counted, printable, shortened
 
 PARALLEL_MAX = 64
 NAMED_KEYS_MAX = 1000
+_DIFFERING_SHOWN_MAX = 20
+_AGAIN = "To write all keys of the file, use --again"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -102,6 +107,9 @@ class ImportResult(NamedTuple):
     deleted: int = 0
     why_not_compared: str = ""
     written: SentKeys | None = None
+    lost_leases: int = 0  # keys with a lease among those that were compared
+    rewritten: int = 0  # keys that a dry run would write with the value that they have
+    differing: Sequence[str] = ()  # keys of an earlier run that others have changed since
 
 
 class DoubledPrefix(ToolError):
@@ -114,6 +122,17 @@ def _written(entries: Entries) -> Entries:
 
 def _is_skipped(entry: Entry) -> bool:
     return entry.had_lease or entry.is_record
+
+
+def _differing_text(differing: Differing) -> str:
+    names = [shortened(key, 80) for key in islice(differing.keys, _DIFFERING_SHOWN_MAX)]
+    if len(differing) > len(names):
+        names.append(f"and {len(differing) - len(names)} more")
+    keys = counted(len(differing), "key")
+    return (
+        f"leaving {keys} that changed after the first run, and not counting them as imported: "
+        f"{', '.join(names)}. {_AGAIN}"
+    )
 
 
 class FileImport:
@@ -140,7 +159,8 @@ class FileImport:
         self._skipped = Skipped()
         self._invalid = 0
         self._failures: list[Failure] = []  # the first of the invalid entries
-        self._cover = Cover()
+        self._differing = Differing()
+        self._earlier_start: int | None = None  # the revision before an earlier run's writes
         self._sent = SentKeys()
         self._has_warned_of_state_file = False
 
@@ -167,20 +187,29 @@ class FileImport:
         if source.is_stream and source.form != "jsonl":
             source.keep()
         # Read the whole file first, so that nothing is written if it has a fatal error.
-        total = None if source.is_stream else self._survey()
+        total = None if source.is_stream else sum(1 for _ in source.entries())
         with self._connect() as client:
             if source.is_settings and (source.flattens or source.prefix):
                 self._check_overlaps(client)
             return self._load(client, total)
 
-    def _survey(self) -> int:
-        """Note the prefixes of the file's keys, and return the number of its entries."""
-        total = 0
-        for entry in self._source.entries():
-            total += 1
-            if isinstance(entry, Entry) and not _is_skipped(entry):
-                self._cover.add(entry.key)
-        return total
+    def entries_by_key(self) -> dict[str, list[Entry]]:
+        """Return what an import of the file writes, for its undo. Raises :class:`ToolError`."""
+        entries: dict[str, list[Entry]] = {}
+        for entry in self._valid_entries():
+            entries.setdefault(entry.key, []).append(entry)
+        if not entries:
+            hint = self._source.format_hint(all_invalid=self._invalid > 0)
+            raise ToolError(
+                f"{printable(self._source.name)} has no keys to undo; nothing was changed",
+                hint=hint or "The undo needs the same input and options as the import.",
+            )
+        return entries
+
+    def forget_position(self, client: ToolClient) -> None:
+        """Remove the saved position of an import that was undone, unless it is another import's."""
+        if not self._source.is_stream and is_state_of(self._state_file, partial(self._job, client)):
+            self._remove_state()
 
     def _validate(self, settings_types: Mapping[str, type]) -> None:
         """Raise ``ToolError`` unless each type accepts the keys that the import would leave."""
@@ -221,7 +250,9 @@ class FileImport:
                 preview.compare(client, on_progress)
         except (ClientError, ToolError) as error:
             return result._replace(why_not_compared=str(error))
-        return result._replace(changes=preview)
+        return result._replace(
+            changes=preview, lost_leases=preview.lost_leases, rewritten=preview.rewritten
+        )
 
     def _check_overlaps(self, client: ToolClient) -> None:
         """Look for keys of an earlier import that a mirror would show instead of the new ones.
@@ -280,6 +311,7 @@ class FileImport:
             changes=changes,
             deleted=deleted,
             written=self._sent,
+            lost_leases=leased_count(change.old for change in changes),
         )
 
     def _check_doubling(self, entries: Entries, found: Plan) -> None:
@@ -330,45 +362,54 @@ class FileImport:
 
     def _load(self, client: ToolClient, total: int | None) -> ImportResult:
         state = self._state(client)
-        if state.done:
-            self._reporter.warn(f"continuing after the first {state.done} entries")
         parallel = self._options.parallel
         # Only the complete result was validated, so it is one transaction if it fits.
         batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
         journal = self._journal
         importer = Importer(client, state, parallel, self._report_failure, self._save, journal)
-        remaining = self._with_undo(client, batches(self._remaining(importer), batch))
-        try:
-            with self._reporter.progress("importing", total) as on_progress:
-                importer.run(remaining, on_progress)
-        finally:
-            if journal.undo and self._source.is_stream:  # Its keys are known only now.
-                prefixes = self._cover.within(self._source.folder)
-                journal.undo = journal.undo._replace(prefixes=prefixes)
-        journal.is_complete = True
+        remaining = self._with_undo(client, importer, batches(self._remaining(importer), batch))
+        with self._reporter.progress("importing", total) as on_progress:
+            importer.run(remaining, on_progress)
+        journal.mark_complete()
         if not self._source.is_stream:
             self._remove_state()
         counts = importer.total
         return ImportResult(
-            counts.imported,
+            counts.imported - self._differing.puts,
             self._skipped,
             counts.failed,
             counts.failures,
-            deleted=counts.deleted,
+            deleted=counts.deleted - self._differing.deletes,
             written=self._sent if counts.imported or counts.deleted else None,
+            differing=list(self._differing.keys),
         )
 
-    def _with_undo(self, client: ToolClient, remaining: Iterator[Batch]) -> Iterator[Batch]:
+    def _with_undo(
+        self, client: ToolClient, importer: Importer, remaining: Iterator[Batch]
+    ) -> Iterator[Batch]:
         """Yield the batches, and put their undo into the journal before the first one."""
+        first = next(remaining, None)
+        if first is None:
+            return
+        revision = importer.state.start_revision
+        if revision is None:
+            revision = current_revision(client, first.entries[0].key)
+        self._journal.begin(self._undo(client, revision))
+        if importer.state.done:
+            self._journal.announce()
+        elif self._earlier_start is None:
+            importer.state = structs.replace(importer.state, start_revision=revision)
+            if not first.is_last:  # SIGKILL may come before the first position is saved.
+                self._save_state(importer.state)
+        yield first
+        yield from remaining
+
+    def _undo(self, client: ToolClient, revision: int) -> Undo:
         source = self._source
-        for batch in remaining:
-            if self._journal.undo is None:
-                revision = current_revision(client, batch.entries[0].key)
-                self._journal.begin(Undo(revision, self._cover.within(source.folder)))
-            if source.is_stream:
-                for key in batch.keys:
-                    self._cover.add(key)
-            yield batch
+        undo = Undo(revision, cluster_uid=cluster_uid_of(client), leased=None)
+        if source.is_stream and source.folder:  # This form needs no input.
+            return undo._replace(selection=Scope(source.folder, is_prefix=True))
+        return undo._replace(repeats_import=True)
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
@@ -393,39 +434,68 @@ class FileImport:
         source = self._source
         if source.is_stream:
             return ImportState(Job(0, 0, source.prefix, source.form, ""))
-        cluster = client.cluster.members().cluster_id
-        job = job_of(source.path, prefix=source.prefix, form=source.conversion, cluster_id=cluster)
-        if self._options.again:
-            self._remove_state()
-            return ImportState(job)
-        state = load_state(self._state_file, job)
-        if reason := self._why_not_resumable(client, state):
-            self._reporter.warn(f"{reason}; starting over")
-            self._remove_state()
-            return ImportState(job)
-        return state
+        job = self._job(client)
+        if not self._options.again:
+            state = load_state(self._state_file, job)
+            if not state.done or self._may_continue(client, state):
+                self._earlier_start = state.start_revision
+                self._journal.is_start_saved = state.start_revision is not None
+                return state
+        self._remove_state()
+        return ImportState(job)
 
-    def _why_not_resumable(self, client: ToolClient, state: ImportState) -> str:
-        if not state.done:
-            return ""
+    def _job(self, client: ToolClient) -> Job:
+        source = self._source
+        cluster = client.cluster.members().cluster_id
+        return job_of(source.path, prefix=source.prefix, form=source.conversion, cluster_id=cluster)
+
+    def _may_continue(self, client: ToolClient, state: ImportState) -> bool:
+        """Decide whether to continue at a saved position, and report the decision."""
+        warn = self._reporter.warn
+        entries = f"the first {state.done} entries"
+        written = partial(self._written_entries, state)
+        try:
+            with self._reporter.progress("checking the imported keys", state.done) as on_progress:
+                differing = compare_written(client, written, state.start_revision, on_progress)
+        except (InvalidRequest, PermissionDenied) as error:
+            warn(f"continuing after {entries}")
+            warn(f"their keys may have changed, and cannot be read ({error}). {_AGAIN}")
+            return True
+        if differing is None:
+            warn(f"the changes of {entries} are gone; starting over")
+            return False
+        warn(f"continuing after {entries}")
+        if differing:
+            for entry in islice(self._source.entries(), state.done, None):
+                if isinstance(entry, Entry) and not _is_skipped(entry):
+                    differing.discard(entry.key)
+        if differing:
+            warn(_differing_text(differing))
+        self._differing = differing
+        return True
+
+    def _written_entries(self, state: ImportState) -> Iterator[tuple[int, Entry]]:
         rejected = {(failure.line, failure.key) for failure in state.failures}
-        written = (
-            (number, entry)
-            for number, entry in enumerate(islice(self._source.entries(), state.done))
-            if isinstance(entry, Entry)
-            and not _is_skipped(entry)
-            and (entry.line, entry.key) not in rejected
-        )
-        with self._reporter.progress("checking the imported keys", state.done) as on_progress:
-            return why_not_resumable(client, state, written, on_progress)
+        for number, entry in enumerate(islice(self._source.entries(), state.done)):
+            if isinstance(entry, InvalidEntry) or _is_skipped(entry):
+                continue
+            if (entry.line, entry.key) not in rejected:
+                yield number, entry
 
     def _save(self, state: ImportState) -> None:
+        if not self._journal.may_have_changed:  # This run gives a later one nothing to undo.
+            state = structs.replace(state, start_revision=self._earlier_start)
+        self._save_state(state)
+
+    def _save_state(self, state: ImportState) -> None:
         if self._source.is_stream:
             return
         try:
             save_state(self._state_file, state)
         except OSError as error:
             self._warn_of_state_file("written", error)
+        else:
+            self._journal.is_start_saved = state.start_revision is not None
 
     def _remove_state(self) -> None:
         try:

@@ -7,7 +7,8 @@ from typing import NamedTuple, Protocol, TypeVar
 from msgspec import Struct
 
 from kvorum.bulk.merging import Merge, Side, Transition
-from kvorum.bulk.past_states import ChangeHistory, Scope
+from kvorum.bulk.past_states import ChangeHistory
+from kvorum.bulk.selection import Scope
 from kvorum.client.model import KeyValue
 from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient

@@ -1,14 +1,17 @@
-"""Reading the history of a key or a prefix, and its state at a revision or a time."""
+"""Reading the history of some keys, and its state at a revision or a time."""
 
+import time
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
+from heapq import merge
 from itertools import chain, groupby, islice, takewhile
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange, is_same
-from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
-from kvorum.client.errors import ClientError, Compacted, NotFound
+from kvorum.bulk.selection import Scope, Selection, Span
+from kvorum.client.errors import ClientError, Compacted, InvalidRequest, NotFound, PermissionDenied
 from kvorum.client.model import Author, KeyValue
 from kvorum.client.request import Query
 from kvorum.client.sync.streams import Items
@@ -18,42 +21,18 @@ from kvorum.client.wire.feeds import PAGE_SIZE, Pager
 from kvorum.client.wire.history_calls import ChangesPage, WireChange
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
-from kvorum.util.text import printable
 
 EXACT_MS = 2000
 """A time counts as known if its bounds are at most this far apart."""
 _CHOOSE_A_REVISION = "Choose a revision with `kvorum history`, and pass it to --to."
-_NOT_SETTINGS = (*INTERNAL_PREFIXES, *LOCK_PREFIXES)
-
-
-class Scope(NamedTuple):
-    """One key, or the keys with a prefix."""
-
-    name: str
-    is_prefix: bool
-
-    def covers(self, key: str) -> bool:
-        """Return whether a key is selected. kvorum's own keys must be selected explicitly."""
-        is_own = is_internal(key) or key.startswith(LOCK_PREFIXES)
-        if is_own and not self.name.startswith(_NOT_SETTINGS):
-            return False
-        return key.startswith(self.name) if self.is_prefix else key == self.name
-
-    @property
-    def overlaps_own_keys(self) -> bool:
-        """Whether a prefix of this name would share keys with kvorum's own prefixes."""
-        return any(own.startswith(self.name) or self.name.startswith(own) for own in _NOT_SETTINGS)
-
-    @property
-    def selection(self) -> Query:
-        return (("prefix" if self.is_prefix else "key", self.name),)
-
-    def __str__(self) -> str:
-        return printable(self.name) or "the store"
 
 
 class BeyondHistory(ToolError):
-    """A state is older than the start of the history."""
+    """A state is older than the start of ``history``."""
+
+    def __init__(self, text: str, history: "ChangeHistory") -> None:
+        super().__init__(text)
+        self.history = history
 
 
 class DatedChange(NamedTuple):
@@ -99,7 +78,7 @@ class ChangeHistory:
     def __init__(
         self,
         client: ToolClient,
-        scope: Scope,
+        scope: Scope | Span,
         time_s: Callable[[], float],
         *,
         since_ms: int | None = None,
@@ -110,7 +89,7 @@ class ChangeHistory:
         self.oldest_ms = 0
         self._client = client
         self._time_s = time_s
-        self._first_revision = 0
+        self.first_revision = 0
         self._unread: deque[DatedChange] = deque()
         self._skipped = 0
 
@@ -150,7 +129,7 @@ class ChangeHistory:
         if lacks_values or lacks_comparison:
             page, selected, received_ms = self._request(limit, values=True)
         self.page = page
-        self._first_revision = self._first_revision or page.revision
+        self.first_revision = self.first_revision or page.revision
         self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
         self._skipped += len(page.items) - len(selected)
         self._unread += selected
@@ -158,7 +137,7 @@ class ChangeHistory:
     def _request(self, limit: int, *, values: bool) -> tuple[ChangesPage, list[DatedChange], int]:
         """Return the page after ``page``, its selected changes, and the time of the response."""
         cursor = "" if self.page is None else self.page.cursor
-        call = history_calls.changes(self.scope.selection, cursor, limit, values=values)
+        call = history_calls.changes(_query(self.scope), cursor, limit, values=values)
         sent_ms = int(self._time_s() * 1000)
         try:
             page = self._client.executor.run(call)
@@ -182,53 +161,28 @@ class ChangeHistory:
         since = local_time(self.oldest_ms) + ("" if is_exact else " or earlier")
         return f"the history reaches back to revision {self.oldest_revision} ({since})"
 
-    def revision_at(self, time_ms: int) -> int:
-        """Return a revision that lacks exactly the changes after a time. Raises ``ToolError``.
-
-        Suppose that the history starts at 13:00, with changes at 14:00 (revision 5) and at 15:00
-        (revision 9). Then 14:30 gives revision 5, 13:30 gives 4, and 12:30 is beyond the history.
-        """
-        changes = self.read(values=False)
-        undone = 0
-        for past in changes:
-            if past.latest_ms <= time_ms:
-                _check_order(past, changes, time_ms)
-                return past.revision
-            if past.earliest_ms is None or past.earliest_ms <= time_ms:
-                reason = "is too close" if past.is_exact else "is uncertain because of downtime"
-                raise ToolError(
-                    f"revision {past.revision} may be older or newer than that: its time, "
-                    f"{past.time_text}, {reason}. Nothing was changed",
-                    hint=_CHOOSE_A_REVISION,
-                )
-            undone = past.revision
-        if time_ms < self.oldest_ms:
-            text = f"the state at that time is unknown: {self.reach}. Nothing was changed"
-            raise BeyondHistory(text)
-        # Not the oldest revision, which a busy cluster compacts at any moment.
-        return undone - 1 if undone else self._first_revision
-
-    def keys_at(self, revision: int) -> list[KeyValue]:
+    def keys_at(self, revision: int, limit: int | None = None) -> list[KeyValue]:
         """Read the keys at a past revision. Revision 0 precedes the first write, and has none."""
         try:
-            items = self._keys_at(max(revision, 1))
+            items = self._keys_at(max(revision, 1), limit)
         except Compacted as error:
             reach = self._reach_after(error)
             text = f"revision {revision} has been compacted: {reach}. Nothing was changed"
-            raise BeyondHistory(text) from error
+            raise BeyondHistory(text, self) from error
         return items if revision else []
 
-    def _keys_at(self, revision: int) -> list[KeyValue]:
-        pager = Pager(partial(history_calls.past_keys, self.scope.selection, revision))
+    def _keys_at(self, revision: int, limit: int | None) -> list[KeyValue]:
+        scope = self.scope
+        pager = Pager(partial(history_calls.past_keys, _query(scope), revision), limit=limit)
         try:
             return list(Items(self._client.executor, pager, None))
         except ClientError as error:
             if error.status != 404:  # Nodes up to 0.10 lack the route.
                 raise
-        if self.scope.is_prefix:
-            return list(self._client.range(prefix=self.scope.name, revision=revision))
+        if not scope.names:
+            return list(self._client.range(**scope.bounds, revision=revision, limit=limit))
         try:
-            return [self._client.get(self.scope.name, revision=revision)]
+            return [self._client.get(scope.names[0], revision=revision)]
         except NotFound:
             return []
 
@@ -239,6 +193,76 @@ class ChangeHistory:
         except ToolError:  # Nodes up to 0.9 cannot list the history.
             return f"the history reaches back to revision {error.oldest_revision}"
         return self.reach
+
+
+def _query(scope: Scope | Span) -> Query:
+    if scope.names:
+        return (("key", scope.names[0]),)
+    return tuple((name, str(bound)) for name, bound in scope.bounds.items())
+
+
+def histories_of(client: ToolClient, selection: Selection) -> list[ChangeHistory]:
+    """Return the histories that together have the changes of a selection."""
+    if isinstance(selection, Scope | Span):
+        return [ChangeHistory(client, selection, time.time)]
+    scopes = (Scope(name, is_prefix=False) for name in selection.names)
+    return [ChangeHistory(client, scope, time.time) for scope in scopes]
+
+
+def revision_at(histories: Sequence[ChangeHistory], time_ms: int) -> int:
+    """Return a revision that lacks exactly the changes after a time. Raises ``ToolError``.
+
+    Suppose that the history starts at 13:00, with changes at 14:00 (revision 5) and at 15:00
+    (revision 9). Then 14:30 gives revision 5, 13:30 gives 4, and 12:30 is beyond the history.
+    """
+    each = [history.read(values=False) for history in histories]
+    changes = iter(merge(*each, key=lambda past: -past.revision))
+    undone = 0
+    for past in changes:
+        if past.latest_ms <= time_ms:
+            _check_order(past, changes, time_ms)
+            return past.revision
+        if past.earliest_ms is None or past.earliest_ms <= time_ms:
+            reason = "is too close" if past.is_exact else "is uncertain because of downtime"
+            raise ToolError(
+                f"revision {past.revision} may be older or newer than that: its time, "
+                f"{past.time_text}, {reason}. Nothing was changed",
+                hint=_CHOOSE_A_REVISION,
+            )
+        undone = past.revision
+    for history in histories:
+        if time_ms < history.oldest_ms:
+            text = f"the state at that time is unknown: {history.reach}. Nothing was changed"
+            raise BeyondHistory(text, history)
+    # Not the oldest revision, which a busy cluster compacts at any moment.
+    return undone - 1 if undone else min(history.first_revision for history in histories)
+
+
+def past_keys(client: ToolClient, names: Iterable[str], revision: int) -> dict[str, KeyValue]:
+    """Return those of the keys that existed at a revision. Raises ``BeyondHistory``."""
+    return {item.key: item for item in _past_keys(client, sorted(names), revision)}
+
+
+def _past_keys(client: ToolClient, names: Sequence[str], revision: int) -> list[KeyValue]:
+    """Read sorted keys as one range. Bisect them if other keys between them prevent that.
+
+    Those may be many, or not permitted, or have a shorter history.
+    """
+    if not names:
+        return []
+    if len(names) == 1:
+        return ChangeHistory(client, Scope(names[0], is_prefix=False), time.time).keys_at(revision)
+    with suppress(BeyondHistory, InvalidRequest, PermissionDenied):
+        history = ChangeHistory(client, Span(names[0], f"{names[-1]}\0"), time.time)
+        limit = 2 * len(names)
+        items = history.keys_at(revision, limit)
+        if len(items) < limit:
+            wanted = set(names)
+            return [item for item in items if item.key in wanted and item.key_bytes is None]
+    middle = len(names) // 2
+    return _past_keys(client, names[:middle], revision) + _past_keys(
+        client, names[middle:], revision
+    )
 
 
 def _dated(item: WireChange, sent_ms: int, received_ms: int, *, has_values: bool) -> DatedChange:

@@ -10,7 +10,8 @@ import weakref
 from collections.abc import Iterator
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
-from kvorum.bulk.change_set import KeyChange, Value, changes_between
+from kvorum.bulk.change_set import KeyChange, Value, changes_between, is_same
+from kvorum.bulk.lookups import leased_count
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.txn import get
@@ -30,6 +31,10 @@ class Preview:
         self._database = sqlite3.connect("", check_same_thread=False)
         self._database.executescript(_TABLES)
         self._failure = ""
+        self.lost_leases = 0
+        """How many keys with a lease the import would overwrite or delete."""
+        self.rewritten = 0
+        """How many keys it would write with the value that they have."""
         weakref.finalize(self, self._database.close)
 
     def add(self, entry: Entry) -> None:
@@ -46,6 +51,8 @@ class Preview:
             results = client.txn(then=[get(entry.key) for entry in batch.entries]).results
             stored = {item.key: item for result in results for item in result.items}
             written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
+            self.lost_leases += leased_count(stored.values())
+            self.rewritten += sum(is_same(stored.get(key), new) for key, new in written.items())
             for change in changes_between(stored, written):
                 row = (change.key, *_columns(change.old), *_columns(change.new))
                 self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?)", row)

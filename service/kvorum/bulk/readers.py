@@ -30,7 +30,10 @@ from kvorum.util.text import json_text
 
 INCOMPLETE = "ERROR - the export failed, so this output is incomplete"
 """The last line of a failed export to a stream. It is invalid in every format, also on its own."""
-_INCOMPLETE_ERROR = "the export that wrote this input has failed, so keys are missing"
+INCOMPLETE_ERROR = (
+    "the export that wrote this input has failed, so keys are missing. If a later attempt "
+    "succeeded, remove this line"
+)
 
 LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
@@ -261,7 +264,7 @@ class Cursor:
     def error(self, reason: str) -> Unreadable:
         """Return the error for the current position. Known text there replaces ``reason``."""
         if self._text.startswith(INCOMPLETE, self._at):
-            return Unreadable(self.line, _INCOMPLETE_ERROR)
+            return Unreadable(self.line, INCOMPLETE_ERROR)
         is_comment = self._text.startswith(_COMMENT_STARTS, self._at)
         return Unreadable(self.line, _COMMENT_ERROR if is_comment else reason)
 
@@ -469,7 +472,7 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
         fields = _decode(text.encode())
     except (ValueError, RecursionError) as error:
         if INCOMPLETE in text:
-            return InvalidEntry(line, _INCOMPLETE_ERROR)
+            return InvalidEntry(line, INCOMPLETE_ERROR)
         has_comment = any(start in _STRING.sub("", text) for start in _COMMENT_STARTS)
         reason = _COMMENT_ERROR if has_comment else f"invalid entry: {error}"
         return _other_entry(line, text) or InvalidEntry(line, reason)
@@ -651,6 +654,9 @@ def _env_entries(text: str, warn: Warn) -> Iterator[Entry | InvalidEntry]:
     for found in assignments(text):
         name = found.name
         line = found.line
+        if found.shown == INCOMPLETE:
+            yield InvalidEntry(line, INCOMPLETE_ERROR)
+            continue
         if found.value is None:
             is_open = found.shown.partition("=")[2].lstrip().startswith(("'", '"'))
             problem = (

@@ -1,4 +1,4 @@
-"""Making a key or a prefix equal to a wanted state, for `rollback` and `import --replace`.
+"""Making selected keys equal to a wanted state, for `rollback` and `import --replace`.
 
 Only the keys that differ are written, in one transaction if they fit. That transaction must fail if
 a key has changed since the plan was made. One comparison of the range detects writes, but not
@@ -12,27 +12,42 @@ it is, and ``app/c`` instead of ``app/b``::
     when   no key below app/ is newer than revision 7, app/b exists, and app/a exists
     then   put app/c, and delete app/b
 
+Named keys need one comparison each, of their revision.
+
 Changes that do not fit are written in batches, without comparisons. The keys are read again
 afterwards, to detect other writers. The puts come first, so that readers miss no key, unless the
 store has room only for the result.
 """
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
-from kvorum.bulk.batching import BATCH_BYTES_MAX, OPERATIONS_MAX, batches, encoded_bytes
+from kvorum.bulk.batching import (
+    BATCH_BYTES_MAX,
+    OPERATIONS_MAX,
+    change_batches,
+    encoded_bytes,
+    entry_of,
+)
 from kvorum.bulk.change_set import KeyChange, is_same
-from kvorum.bulk.journal import Journal, Undo, changing_nothing
-from kvorum.bulk.past_states import Scope
+from kvorum.bulk.journal import (
+    Journal,
+    StepRejected,
+    Undo,
+    changing_nothing,
+    cluster_uid_of,
+    current_revision,
+)
+from kvorum.bulk.lookups import leased_count, stored_keys
 from kvorum.bulk.readers import Entry
+from kvorum.bulk.selection import Selection
 from kvorum.bulk.space import Space, growth_bytes
-from kvorum.client.errors import Full, NotFound, Refused, TooLarge
+from kvorum.client.errors import ClientError, Full, TooLarge
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, key, keys, put
 from kvorum.client.wire import calls
-from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable, shortened
 
 CHANGES_MAX = OPERATIONS_MAX - 1
@@ -43,43 +58,57 @@ _POSITION = re.compile(r"(?:then|else)\[(\d+)\]\.put\.(.*)")
 """A node's error about one operation of a transaction."""
 
 
-class DoesNotFit(ToolError):
+class DoesNotFit(StepRejected):
     def __init__(self, reason: str) -> None:
-        super().__init__(
-            f"the rollback does not fit one transaction: {reason}. Nothing was changed"
-        )
+        super().__init__(f"the rollback does not fit one transaction: {reason}")
 
 
 class Plan(NamedTuple):
-    """The changes to the stored keys, of which there were ``stored`` at ``revision``.
+    """The changes to the keys that were stored at ``revision``.
 
     The keys ``leased`` differ too, but are left alone.
     """
 
-    scope: Scope
+    scope: Selection
     revision: int
     changes: list[KeyChange]
     leased: list[str]
-    stored: int
-    newest_revision: int  # of a stored key
+    mod_revisions: Mapping[str, int]  # of all stored keys
     first_keys: list[str]  # as many stored keys as can be guarded
     longest_key: str
+
+    @property
+    def stored(self) -> int:
+        return len(self.mod_revisions)
+
+    @property
+    def lost_leases(self) -> int:
+        """How many keys with a lease it overwrites or deletes."""
+        return leased_count(change.old for change in self.changes)
 
     def check_fits(self) -> None:
         """Raise ``DoesNotFit`` if there are too many keys for one transaction."""
         if len(self.changes) > CHANGES_MAX:
             raise DoesNotFit(f"it changes {len(self.changes)} keys, and the limit is {CHANGES_MAX}")
-        if self.changes and self.stored > KEYS_MAX:
+        if self.changes and not self.scope.names and self.stored > KEYS_MAX:
             raise DoesNotFit(f"{self.scope} has {self.stored} keys, and the limit is {KEYS_MAX}")
 
     @property
     def guards(self) -> list[Comparison]:
-        name, is_prefix = self.scope
-        selection = keys(prefix=name) if is_prefix else key(name)
+        if self.scope.names:
+            names = dict.fromkeys([*(change.key for change in self.changes), *self.scope.names])
+            guarded = list(names)[:OPERATIONS_MAX]
+            return [key(name).mod_revision == self.mod_revisions.get(name, 0) for name in guarded]
         changed = [change.key for change in self.changes if change.old is not None]
         existing = list(dict.fromkeys([*changed, *self.first_keys]))[:CHANGES_MAX]
-        unwritten = selection.mod_revision < self.newest_revision + 1
+        newest_revision = max(self.mod_revisions.values(), default=0)
+        unwritten = keys(**self.scope.bounds).mod_revision < newest_revision + 1
         return [unwritten, *(key(name).exists for name in existing)]
+
+    def key_changed_since(self, earlier: "Plan") -> str | None:
+        """Return a key that was written or deleted between an earlier plan and this one."""
+        differing = self.mod_revisions.items() ^ earlier.mod_revisions.items()
+        return min((name for name, _ in differing), default=None)
 
 
 class Reconciler:
@@ -92,7 +121,7 @@ class Reconciler:
     def __init__(
         self,
         client: ToolClient,
-        scope: Scope,
+        scope: Selection,
         wanted: Iterable[Entry | KeyValue],
         journal: Journal,
         *,
@@ -108,6 +137,7 @@ class Reconciler:
         self.revisions: list[int] = []
         """The revisions of its writes."""
         self._written: list[Plan] = []
+        self._overtaken_key: str | None = None  # It differed after the last batches.
 
     def plan(self) -> Plan:
         """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
@@ -115,12 +145,13 @@ class Reconciler:
         pairs: list[tuple[KeyValue | None, Entry | KeyValue | None]] = []
         first_keys: list[str] = []
         longest_key = max((item.key for item in missing.values()), key=len, default="")
-        stored = 0
-        newest_revision = 0
+        mod_revisions = {}
+        # Only a range reports the revision at which it was read.
+        names = self.scope.names
+        revision = current_revision(self._client, names[0]) if names else 0
         items = self._stored()
         for item in items:
-            stored += 1
-            newest_revision = max(newest_revision, item.mod_revision)
+            mod_revisions[item.key] = item.mod_revision
             longest_key = max(longest_key, item.key, key=len)
             if item.key_bytes is None and len(first_keys) < CHANGES_MAX:
                 first_keys.append(item.key)
@@ -129,19 +160,13 @@ class Reconciler:
                 pairs.append((item, wanted))
         pairs += [(None, wanted) for wanted in missing.values()]
         changes, leased = self._without_leased(pairs)
-        # Only a range reports the revision at which it was read.
-        revision = getattr(items, "revision", newest_revision)
-        return Plan(
-            self.scope, revision, changes, leased, stored, newest_revision, first_keys, longest_key
-        )
+        revision = getattr(items, "revision", revision)
+        return Plan(self.scope, revision, changes, leased, mod_revisions, first_keys, longest_key)
 
     def _stored(self) -> Iterable[KeyValue]:
-        if self.scope.is_prefix:
-            return self._client.range(prefix=self.scope.name)
-        try:
-            return [self._client.get(self.scope.name)]
-        except NotFound:
-            return []
+        if self.scope.names:
+            return stored_keys(self._client, self.scope.names).values()
+        return self._client.range(**self.scope.bounds)
 
     def _differs(self, item: KeyValue, wanted: Entry | KeyValue | None) -> bool:
         if wanted is None:
@@ -160,8 +185,8 @@ class Reconciler:
             if self._keeps_leased and any(item.lease for item in items):
                 leased.append(name)
             elif any(item.key_bytes for item in items):
-                raise ToolError(
-                    f"the key {printable(name)} is not UTF-8. Nothing was changed",
+                raise StepRejected(
+                    f"the key {printable(name)} is not UTF-8",
                     hint="Restore or delete it with etcdctl, and repeat this command.",
                 )
             else:
@@ -173,15 +198,17 @@ class Reconciler:
 
         Raises ``DoesNotFit`` if the plan needs several transactions, unless ``may_split`` is set.
         """
-        self._journal.begin(self._undo(plan.revision, fits=False))
+        uid = cluster_uid_of(self._client)
+        self._journal.begin(Undo(plan.revision, self.scope, uid, leased=plan.lost_leases))
         # The largest value goes first, so that nothing has changed if the nodes reject it.
-        changes = sorted(plan.changes, key=lambda change: -len(_entry(change).raw))
+        changes = sorted(plan.changes, key=lambda change: -len(entry_of(change).raw))
         if not may_split:
             return self._write_atomically(plan, changes)
         space = self._space()
         if not (space.has_alarm or _fits(space, changes)):
             advice = "Delete other keys, or raise QUOTA_BYTES on all nodes"
-            raise Full(f"{space.shortage(changes)}. Nothing was changed. {advice}")
+            effect = "" if self._journal.may_have_changed else " Nothing was changed."
+            raise Full(f"{space.shortage(changes)}.{effect} {advice}")
         try:
             return self._write_atomically(plan, changes)
         except DoesNotFit:
@@ -195,13 +222,13 @@ class Reconciler:
     def _space(self) -> Space:
         try:
             store = self._client.executor.run(calls.node_status()).store
-        except Refused:  # A proxy may pass only the routes for keys.
+        except ClientError:  # The quota is unknown. A proxy may pass only the routes for keys.
             return Space()
         return Space(store["sizeBytes"], store["quotaBytes"], store["isFull"])
 
     def _in_fitting_order(self, changes: list[KeyChange], space: Space) -> list[KeyChange]:
         """Return ``changes``, whose largest value is first, in an order that the quota allows."""
-        if space.has_alarm or space.accepts(_batched(changes)):
+        if space.has_alarm or space.accepts(change_batches(changes)):
             return changes
         # No delete may precede a put that the nodes reject. They check an unused branch too.
         longest = max(changes, key=lambda change: len(change.key.encode()))
@@ -221,11 +248,12 @@ class Reconciler:
     def _write_atomically(self, plan: Plan, changes: list[KeyChange]) -> int | None:
         plan.check_fits()
         # Only a count can show that a key without a guard has been deleted.
-        if plan.stored > len(plan.first_keys) and self.count() != plan.stored:
+        has_unguarded = not self.scope.names and plan.stored > len(plan.first_keys)
+        if has_unguarded and self.count() != plan.stored:
             return None
         operations = [change.operation for change in changes]
         try:
-            with self._journal.sending():
+            with self._journal.sending(changes=len(changes)):
                 done = self._client.txn(when=plan.guards, then=operations)
                 if done.succeeded:
                     self._record(changes, done.revision)
@@ -236,7 +264,7 @@ class Reconciler:
         if not done.succeeded:
             return None
         self._written.append(plan)
-        self._journal.is_complete = True
+        self._journal.mark_complete()
         return done.revision
 
     def _record(self, changes: list[KeyChange], revision: int) -> None:
@@ -245,22 +273,31 @@ class Reconciler:
 
     def count(self) -> int:
         """Return the number of stored keys."""
-        if self.scope.is_prefix:
-            return self._client.count(prefix=self.scope.name)
-        return len(list(self._stored()))
+        if self.scope.names:
+            return len(list(self._stored()))
+        return self._client.count(**self.scope.bounds)
 
     def _write_batches(self, plan: Plan, changes: list[KeyChange]) -> int | None:
-        transactions = list(_batched(changes))
+        transactions = list(change_batches(changes))
         if self._journal.writes + len(transactions) > 1:
             self._journal.announce()
         for batch in transactions:
-            with self._journal.sending():
+            with self._journal.sending(changes=len(batch)):
                 done = self._client.batch(change.operation for change in batch)
                 self._record(batch, done.revision)
         self._written.append(plan)
         left = self.plan()
-        self._journal.is_complete = not left.changes
-        return None if left.changes else left.revision
+        if left.changes:
+            self._overtaken_key = left.changes[0].key
+            return None
+        self._journal.mark_complete()
+        return left.revision
+
+    def blocking_key(self, plan: Plan) -> str | None:
+        """Return a key of the client that made :meth:`write` fail, unless it has left no trace."""
+        if self._written and self._written[-1] is plan:
+            return self._overtaken_key
+        return self.plan().key_changed_since(plan)
 
     @property
     def changes(self) -> list[KeyChange]:
@@ -270,12 +307,13 @@ class Reconciler:
     @property
     def undo(self) -> Undo | None:
         """The rollback that undoes its writes, once it has made all of them."""
-        return self._undo(self.revisions[0] - 1, fits=self._undo_fits()) if self.revisions else None
-
-    def _undo(self, revision: int, *, fits: bool) -> Undo:
-        if self.scope.is_prefix:
-            return Undo(revision, [self.scope.name], fits=fits)
-        return Undo(revision, keys=[self.scope.name])
+        undo = self._journal.undo
+        if undo is None or not self.revisions:
+            return None
+        undo = undo._replace(leased=sum(plan.lost_leases for plan in self._written))
+        if self._journal.is_announced:  # A second form of the command would only confuse.
+            return undo
+        return undo._replace(revision=self.revisions[0] - 1, fits=self._undo_fits())
 
     def _undo_fits(self) -> bool:
         """Return whether the undo is sure to fit one transaction, with the default limits."""
@@ -284,7 +322,7 @@ class Reconciler:
         key_count = max((plan.stored for plan in self._written), default=0) + len(changes)
         longest_key = max((plan.longest_key for plan in self._written), key=len, default="")
         size_bytes = min(key_count, CHANGES_MAX) * encoded_bytes(Entry(0, longest_key, b""))
-        size_bytes += sum(encoded_bytes(_entry(change)) for change in changes)
+        size_bytes += sum(encoded_bytes(entry_of(change)) for change in changes)
         is_few = len(changes) <= CHANGES_MAX and key_count <= KEYS_MAX
         return is_few and size_bytes <= BATCH_BYTES_MAX
 
@@ -293,21 +331,14 @@ def _exact_key(item: Entry | KeyValue) -> str | bytes:
     return item.key_bytes if isinstance(item, KeyValue) and item.key_bytes else item.key
 
 
-def _entry(change: KeyChange) -> Entry:
-    return Entry(0, change.key, b"" if change.new is None else change.new.raw)
-
-
-def _batched(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
-    for batch in batches(enumerate(map(_entry, changes)), OPERATIONS_MAX):
-        yield changes[batch.first : batch.end]
-
-
 def _fits(space: Space, changes: list[KeyChange]) -> bool:
     """Return whether the quota allows the changes at once, or with those that free space first."""
-    return space.accepts([changes]) or space.accepts(_batched(sorted(changes, key=growth_bytes)))
+    return space.accepts([changes]) or space.accepts(
+        change_batches(sorted(changes, key=growth_bytes))
+    )
 
 
-def _rejected(change: KeyChange, reason: str) -> ToolError:
+def _rejected(change: KeyChange, reason: str) -> StepRejected:
     line = f"line {change.new.line}: " if isinstance(change.new, Entry) else ""
     name = shortened(printable(change.key), 80)
-    return ToolError(f"{line}{name}: the {reason}; nothing was changed")
+    return StepRejected(f"{line}{name}: the {reason}")

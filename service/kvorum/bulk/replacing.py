@@ -6,6 +6,7 @@ from kvorum.bulk.readers import Entry
 from kvorum.bulk.reconciling import Plan, Reconciler
 from kvorum.client import Client
 from kvorum.util.reporting import ToolError
+from kvorum.util.text import printable
 
 ATTEMPTS_MAX = 5
 
@@ -57,7 +58,8 @@ def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
 
     It plans again if another client interferes. ``check`` raises if a plan must not be started.
     """
-    for _ in range(ATTEMPTS_MAX):
+    key = None
+    for attempt in range(1, ATTEMPTS_MAX + 1):
         plan = reconciler.plan()
         if not reconciler.revisions:
             check(plan)
@@ -66,4 +68,7 @@ def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
         revision = reconciler.write(plan, may_split=True)
         if revision is not None:
             return revision
-    raise ToolError(f"another client keeps changing the keys below {reconciler.scope}")
+        if attempt == ATTEMPTS_MAX:
+            key = reconciler.blocking_key(plan)
+    example = "" if key is None else f", such as {printable(key)}"
+    raise ToolError(f"another client keeps changing the keys below {reconciler.scope}{example}")

@@ -1,79 +1,101 @@
-"""Whether an interrupted import may continue at its saved position.
+"""Whether an interrupted import continues at its saved position, or starts over.
 
-Since it stopped, its keys may have been rolled back, deleted or rewritten. The entries before the
-position are skipped only if the cluster still has exactly their values. A user who may not read
-them can only rely on the saved revision: if the store is still there, nothing has changed.
+Since it stopped, its keys may have been rolled back, or applications may have used them. Starting
+over would overwrite what those wrote. So it starts over only if its changes are all gone: none of
+the keys before the position exists, or each is as it was before the first run.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
 
 from kvorum.bulk.batching import OPERATIONS_MAX, Batch, batches
 from kvorum.bulk.change_set import is_same
-from kvorum.bulk.import_batches import ImportState
-from kvorum.bulk.journal import changing_nothing, current_revision
+from kvorum.bulk.lookups import stored_keys
+from kvorum.bulk.past_states import BeyondHistory, past_keys
 from kvorum.bulk.readers import Entry
-from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied
+from kvorum.client.errors import FutureRevision
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.txn import get
 from kvorum.util.reporting import Progress
-from kvorum.util.text import printable, shortened
 
 DIFFERING_MAX = 10_000
-"""How many differing keys are remembered, in case later entries of the file explain them."""
+"""How many differing keys are remembered by name. Further ones are only counted."""
+
+Written = Callable[[], Iterator[tuple[int, Entry]]]
+"""Returns the entries that an import has written, with their positions."""
 
 
-def why_not_resumable(
-    client: ToolClient,
-    state: ImportState,
-    skipped: Iterable[tuple[int, Entry]],
-    on_progress: Progress,
-) -> str:
-    """Return why an import must start over, or "". ``skipped`` are the entries that it wrote."""
-    entries = f"the first {state.done} entries"
-    try:
-        key = _first_differing(client, skipped, state.revision, on_progress)
-    except (InvalidRequest, PermissionDenied) as error:
-        return f"the keys of {entries} may have changed, and cannot be read ({error})"
-    if key is None:
-        return ""
-    since = f"revision {state.revision}" if state.revision else "they were imported"
-    return f"keys of {entries}, such as {shortened(printable(key), 80)}, have changed since {since}"
+@dataclass
+class Differing:
+    """The written keys that are no longer as the file has them."""
+
+    keys: dict[str, bool] = field(default_factory=dict)  # whether the file deletes each
+    puts: int = 0
+    deletes: int = 0
+
+    def __len__(self) -> int:
+        return self.puts + self.deletes
+
+    def add(self, entry: Entry) -> None:
+        self.puts += not entry.is_delete
+        self.deletes += entry.is_delete
+        if len(self.keys) < DIFFERING_MAX:
+            self.keys[entry.key] = entry.is_delete
+
+    def discard(self, key: str) -> None:
+        """Forget a key, because a later entry of the file decides its value."""
+        if key in self.keys:
+            is_delete = self.keys.pop(key)
+            self.puts -= not is_delete
+            self.deletes -= is_delete
 
 
-def _first_differing(
-    client: ToolClient, skipped: Iterable[tuple[int, Entry]], revision: int, on_progress: Progress
-) -> str | None:
-    """Return a key that is not as its last entry says."""
-    differing: dict[str, None] = {}
-    for batch in batches(skipped, OPERATIONS_MAX):
-        for key in batch.keys:
-            differing.pop(key, None)
-        try:
-            differing |= dict.fromkeys(_differing(client, batch))
-        except PermissionDenied:
-            if revision == current_revision(client, batch.entries[0].key):
-                return None
-            raise
-        if len(differing) > DIFFERING_MAX:
-            break
+def compare_written(
+    client: ToolClient, written: Written, start_revision: int | None, on_progress: Progress
+) -> Differing | None:
+    """Return the keys that others have changed, or None if the import's changes are all gone.
+
+    ``start_revision`` precedes the first run. Raises the client's error for an unreadable key.
+    """
+    differing = Differing()
+    has_any_key = False
+    for batch, stored in _with_stored(client, written):
+        has_any_key = has_any_key or bool(stored)
+        for entry in batch.entries:
+            differing.discard(entry.key)
+            if not is_as_written(entry, stored.get(entry.key)):
+                differing.add(entry)
         on_progress(batch.end)
-    return next(iter(differing), None)
+    if differing and (not has_any_key or _is_rolled_back(client, written, start_revision)):
+        return None
+    return differing
 
 
-def _differing(client: ToolClient, batch: Batch) -> list[str]:
-    with changing_nothing():
-        done = client.txn(then=[get(entry.key) for entry in batch.entries])
-    try:
-        stored = {item.key: item for result in done.results for item in result.items}
-    except ClientError:  # The stored values exceed a response, so they are not the batch's.
-        return [entry.key for entry in batch.entries]
-    return [
-        entry.key for entry in batch.entries if not _is_as_written(entry, stored.get(entry.key))
-    ]
-
-
-def _is_as_written(entry: Entry, item: KeyValue | None) -> bool:
+def is_as_written(entry: Entry, item: KeyValue | None) -> bool:
+    """Return whether a key is as the import of an entry leaves it."""
     if item is None:
         return entry.is_delete
     return not (entry.is_delete or item.lease) and is_same(item, entry)
+
+
+def _is_rolled_back(client: ToolClient, written: Written, revision: int | None) -> bool:
+    """Return whether each key is known to be as a rollback to ``revision`` leaves it."""
+    if revision is None:
+        return False
+    for batch, stored in _with_stored(client, written):
+        try:
+            past = past_keys(client, batch.keys, revision)
+        except (BeyondHistory, FutureRevision):
+            return False
+        for key in batch.keys:
+            old = past.get(key)
+            if not (is_same(old, stored.get(key)) or (old is not None and old.lease)):
+                return False
+    return True
+
+
+def _with_stored(
+    client: ToolClient, written: Written
+) -> Iterator[tuple[Batch, dict[str, KeyValue]]]:
+    for batch in batches(written(), OPERATIONS_MAX):
+        yield batch, stored_keys(client, [entry.key for entry in batch.entries])

@@ -12,6 +12,7 @@ import msgspec
 
 from kvorum.bulk.readers import (
     API_RESPONSE_ERROR,
+    INCOMPLETE_ERROR,
     INTERNAL_PREFIXES,
     LOCK_PREFIXES,
     UNSUPPORTED,
@@ -94,6 +95,7 @@ class Source:
         """True for standard input and for process substitution, `<(command)`."""
         self._is_guessed = options.form is None
         self._is_ambiguous = False
+        self._is_failed_export = False
         self._stdin = stdin
 
     def entries(self) -> Iterator[Entry | InvalidEntry]:
@@ -156,7 +158,7 @@ class Source:
                 f"{self.name} was read as one entry in the format of `kvorum export`; use "
                 "--format json to read it as two keys, `key` and `value`"
             )
-        if all_invalid and self._is_guessed:
+        if all_invalid and self._is_guessed and not self._is_failed_export:
             return f"{self.name} was read as {self.form}; {_FORMAT_HINT}"
         return ""
 
@@ -257,7 +259,10 @@ class Source:
             yield raw
 
     def _with_prefix(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
-        if isinstance(entry, InvalidEntry) or entry.had_lease:
+        if isinstance(entry, InvalidEntry):
+            self._is_failed_export |= entry.reason == INCOMPLETE_ERROR
+            return entry
+        if entry.had_lease:
             return entry
         self._has_prefix.add(entry.key.startswith(self.prefix))
         key = self.prefix + entry.key
@@ -275,6 +280,8 @@ def _first_is_valid(entries: Iterator[Entry | InvalidEntry]) -> Iterator[Entry |
     """Yield the entries, but reject the whole file if the first one is invalid."""
     for number, entry in enumerate(entries):
         if number == 0 and isinstance(entry, InvalidEntry):
+            if entry.reason == INCOMPLETE_ERROR:
+                raise Unreadable(entry.line, entry.reason)
             hint = f"The file extension is not recognized; {_FORMAT_HINT}"
             raise Unreadable(entry.line, f"{entry.reason}. {hint}")
         yield entry

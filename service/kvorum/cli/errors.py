@@ -1,5 +1,7 @@
 """Command errors: their exit codes, hints, and rendering as text or JSON."""
 
+import re
+
 import msgspec
 
 from kvorum.cli.stdio import Console, Exit
@@ -142,6 +144,17 @@ _FIELDS = (
     ("the body", "the request"),
 )
 
+_HEADER_ADVICE = (
+    (r"\. (Check with GET \S+, or retry|Retry) with the header Idempotency-Key: .*? once", ""),
+    (r": retry it only with the same Idempotency-Key", ""),
+    (r": send a token, or a user name and password, in the Authorization header", ""),
+    (r"send a valid token in the Authorization header", "a valid token is required"),
+    (r"the Authorization header is neither Basic .* Base64", "the token is not a kvorum token"),
+    (r"(Idempotency-Key .*(use|retry with) a new) key", r"\1 request ID"),
+    (r"Idempotency-Key", "request ID"),
+)
+"""What nodes say to HTTP clients, and what a user of a command reads instead."""
+
 
 def classify(error: ClientError) -> tuple[str, Exit]:
     """Return the JSON ``kind`` and the exit code of a client error."""
@@ -180,7 +193,9 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
         same_id = option_text("--request-id", error.request_id)
         hint = f"Retry with {same_id}, so that the write is applied only once."
     kind, code = classify(error)
-    return CommandFailed(code, _text(error), hint=hint, kind=kind, **_fields(error))
+    return CommandFailed(
+        code, _without_headers(_text(error)), hint=hint, kind=kind, **_fields(error)
+    )
 
 
 def hint_of(error: ClientError) -> str:
@@ -237,6 +252,12 @@ def _text(error: ClientError) -> str:
         advice = f": repeat it only with request_id={error.request_id!r}"
         return str(error).removesuffix(advice) or type(error).__name__
     return str(error) or type(error).__name__
+
+
+def _without_headers(text: str) -> str:
+    for pattern, replacement in _HEADER_ADVICE:
+        text = re.sub(pattern, replacement, text)
+    return text
 
 
 def _fields(error: ClientError) -> dict[str, object]:

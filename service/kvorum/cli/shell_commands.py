@@ -1,11 +1,12 @@
 """Commands that a message offers for copying, and that reach the cluster of the running one."""
 # ruff: noqa: PLC0414  # Commands import the quoting functions from here.
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from kvorum.util.shell import option as option
 from kvorum.util.shell import positional as positional
+from kvorum.util.shell import positionals
 from kvorum.util.shell import shell_line as shell_line
 
 
@@ -22,18 +23,47 @@ class Invocation(NamedTuple):
     def rollback(
         self, name: str, revision: int, *, is_prefix: bool, fits: bool = True
     ) -> str | None:
-        """Return the command that rolls a key or a prefix back to a revision.
+        """Return the command that rolls a key or a prefix back, as :meth:`rollback_of` does."""
+        names, bounds = ((), {"prefix": name}) if is_prefix else ((name,), {})
+        return self.rollback_of(names, bounds, revision, fits=fits)
 
-        ``fits`` says whether one transaction is enough. The result is None if the name has a NUL:
+    def rollback_of(
+        self,
+        names: Sequence[str],
+        bounds: Mapping[str, object],
+        revision: int,
+        *,
+        fits: bool,
+        cluster_uid: str = "",
+    ) -> str | None:
+        """Return the command that rolls named keys, or else a range, back to a revision.
+
+        ``fits`` says whether one transaction is enough. The result is None if a name has a NUL:
         an argument ends there, so the command would select another key.
         """
-        if "\0" in name:
+        selection = [word for name, key in bounds.items() for word in option(f"--{name}", str(key))]
+        if any("\0" in word for word in (*names, *selection)):
             return None
-        options = ["--to", str(revision)] if fits else ["--to", str(revision), "--batched"]
-        if not is_prefix:
-            return self.command("rollback", *positional(name, options))
-        selection = option("--prefix", name) if name else ["--all"]
-        return self.command("rollback", *selection, *options)
+        if bounds == {"prefix": ""}:
+            selection = ["--all"]
+        options = [*selection, "--to", str(revision)]
+        if not fits:
+            options.append("--batched")
+        options += self._pinning(cluster_uid)
+        return self.command("rollback", *positionals(*names, options=options))
+
+    def import_undo(self, revision: int, cluster_uid: str) -> str:
+        """Return the command that undoes the running import."""
+        pinning = self._pinning(cluster_uid)
+        same = self.without_flag("--again")
+        if pinning:  # An empty value may have been given.
+            same = same.without_option("--cluster-uid")
+        return same.repeated("--undo", str(revision), *pinning)
+
+    def _pinning(self, cluster_uid: str) -> list[str]:
+        """Return the option that keeps a command from running against another shell's cluster."""
+        is_given = any(word.partition("=")[0] == "--cluster-uid" for word in self.connection_words)
+        return option("--cluster-uid", cluster_uid) if cluster_uid and not is_given else []
 
     def repeated(self, *added: str) -> str:
         """Quote the running command, with further options."""

@@ -102,6 +102,14 @@ class Console:
         self._errors = _ErrorStream(stderr)
         self.outlives_reader = False
 
+    @property
+    def is_merged(self) -> bool:
+        """Whether stdout and stderr are the same file, as after ``2>&1``."""
+        try:
+            return os.path.sameopenfile(self.stdout.fileno(), self.stderr.fileno())
+        except OSError:  # a stream in memory
+            return self.stdout is self.stderr
+
     def outliving_reader(self) -> Self:
         """Return a console that discards its output once the reader has exited.
 

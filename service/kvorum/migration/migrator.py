@@ -331,12 +331,13 @@ class Writer:
         value = json.dumps({"run": self._run, "write": self._number, "revision": revision}).encode()
         while True:
             mark = Mark(self._mark, value, self.marked_revision)
-            with journal.sending(WriteRejected, LeaseExpired, StoreFailed):
+            with journal.sending(WriteRejected, LeaseExpired, StoreFailed, changes=len(entries)):
                 made = await self._target.write(entries, mark)
                 if made is not None:
                     journal.record(len(entries), made)
             if made is not None:
-                journal.unconfirmed = 0  # The new marker rejects any earlier write that is delayed.
+                # The new marker rejects any earlier write that is delayed.
+                journal.rule_out_unconfirmed()
                 self.marked_revision, self._has_write_succeeded = made, True
                 return
             found = await self.mark()

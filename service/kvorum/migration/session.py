@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from kvorum.bulk.journal import Journal, Undo
+from kvorum.bulk.selection import Scope
 from kvorum.client import AsyncClient
 from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth
@@ -66,21 +67,30 @@ class Migration:
             ours = KvorumStore(client, options.prefix)
             auth = EtcdAuth(calls)
             if options.is_import:
-                await self._migrate(etcd, ours, partial(self._list_users, auth))
+                undo_of = partial(self._undo_of_import, client)
+                await self._migrate(etcd, ours, partial(self._list_users, auth), undo_of)
             else:
                 self.handover = Handover(client, auth, options.prefix)
-                await self._migrate(ours, etcd, partial(self._hand_over, self.handover, ours, etcd))
+                hand_over = partial(self._hand_over, self.handover, ours, etcd)
+                await self._migrate(ours, etcd, hand_over, Undo)
         finally:
             await calls.close()
 
+    def _undo_of_import(self, client: AsyncClient, revision: int) -> Undo:
+        uid = client._executor.router.cluster.uid  # noqa: SLF001  # not part of the public API
+        return Undo(revision, Scope(self._options.prefix, is_prefix=True), uid, leased=None)
+
     async def _migrate(
-        self, source: Store, target: Store, after_first_copy: Callable[[], Awaitable[None]]
+        self,
+        source: Store,
+        target: Store,
+        after_first_copy: Callable[[], Awaitable[None]],
+        undo_of: Callable[[int], Undo],
     ) -> None:
         cluster_id = await source.cluster_id()
         if cluster_id == await target.cluster_id():
             raise StoreFailed("both addresses belong to the same cluster")
         mark = f"{cluster_id}/{self._options.prefix}".encode()
-        undone_prefix = self._options.prefix if self._options.is_import else None
         callbacks = Callbacks(
             note=self._reporter.warn,
             failure=lambda key, reason: self._reporter.failure(key_text(key), reason),
@@ -88,7 +98,7 @@ class Migration:
             copied=self._report_copied,
             reached=self._report_reached,
             after_first_copy=after_first_copy,
-            undo_of=partial(Undo, prefixes=() if undone_prefix is None else [undone_prefix]),
+            undo_of=undo_of,
         )
         self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks, self._journal)
         follows, replaces = not self._options.once, self._options.replace

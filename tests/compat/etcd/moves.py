@@ -170,7 +170,7 @@ def users_move_back(etcd_address: str, endpoint: str, directory: Path) -> None:
     assert "ann" not in str(etcd.ask("auth/user/list"))
     printed = run(*back).err
     # The announcement appears only if the export needs several transactions.
-    announcement = "kvorum: this takes several transactions\n  No command undoes this.*\n"
+    announcement = "kvorum: this takes several transactions. No command undoes this.*\n"
     assert re.match(f"({announcement})?kvorum: added ", printed), printed
     left = json.loads(run(*back, "-o", "json").out)["notCopied"]
     patterns = (

@@ -12,11 +12,15 @@ _NO_LEADER = {"type": "urn:kvorum:problem:unavailable", "status": 503, "detail":
 
 
 class Gate:
-    """Forwards requests. ``is_down`` rejects them, as a node without a leader does."""
+    """Forwards requests. ``is_down`` rejects them, as a node without a leader does.
+
+    ``routes`` are the starts of the paths that it knows. Other paths get a proxy's 404.
+    """
 
     def __init__(self, address: str) -> None:
         self.url = ""
         self.is_down = False
+        self.routes: tuple[str, ...] = ("/",)
         self.was_reached = Event()
         self._address = address
         self._is_selected: Callable[[str, str], bool] = lambda _method, _path: False
@@ -40,6 +44,8 @@ class Gate:
     def respond(
         self, method: str, path: str, headers: dict[str, str], body: bytes
     ) -> tuple[int, list[tuple[str, str]], bytes] | None:
+        if not path.startswith(self.routes):
+            return 404, [("content-type", "text/html")], b"<title>Not Found</title>"
         response = None
         if not self.is_down and self._is_selected(method, path):
             if self._is_forwarded_first:

@@ -36,13 +36,12 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     file.write_text("".join(f"K{number}=1\n" for number in range(OPERATIONS_MAX + 1)))
     run = CommandLine("http://a:1")
     ran = run("import", str(file), "--prefix", "app/", "--replace", code=Exit.FAILED)
-    undo = (
-        "  The undo returns app/ to the start of this run, so it also reverts other clients' later "
-        "writes.\n"
-        "  To undo it: kvorum rollback --prefix app/ --to 1 --batched\n"
-    )
+    undo = "  To undo it: kvorum rollback --prefix app/ --to 1 --batched\n"
     assert ran.err == (
-        f"kvorum: this takes several transactions\n{undo}"
+        "kvorum: this takes several transactions. The undo returns app/ to the start of this run, "
+        "so it also reverts other clients' later writes. Keep it if you must repeat this command.\n"
+        f"{undo}"
         "kvorum: changed 512 keys at revision 2, then: the store is full\n"
-        f"  To finish it: kvorum import {file} --prefix app/ --replace\n{undo}"
+        f"  To finish it: kvorum import {file} --prefix app/ --replace\n"
+        f"  Keep this undo: that of a second run restores only the half-changed state.\n{undo}"
     )

@@ -4,7 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvorum.bulk.past_states import ChangeHistory, Scope
+from kvorum.bulk import past_states
+from kvorum.bulk.past_states import ChangeHistory
+from kvorum.bulk.selection import Scope
 from kvorum.client.request import Call
 from kvorum.client.wire.history_calls import ChangesPage, WireChange
 from kvorum.util.reporting import ToolError
@@ -24,7 +26,7 @@ def revision_at(age_ms: int, ages: dict[int, tuple[int, int | None] | int]) -> i
     pages = iter([ChangesPage([], 40, 3, 60_000, "35.0"), ChangesPage(items, 41, 3, 60_000)])
     client = SimpleNamespace(executor=SimpleNamespace(run=lambda _: next(pages)))
     history = ChangeHistory(client, Scope("a", is_prefix=False), lambda: NOW_MS / 1000)
-    return history.revision_at(NOW_MS - age_ms)
+    return past_states.revision_at([history], NOW_MS - age_ms)
 
 
 @pytest.mark.parametrize(("age_ms", "revision"), [(1000, 30), (1200, 20), (9500, 10), (60_000, 9)])

@@ -3,8 +3,8 @@
 from types import SimpleNamespace
 
 from kvorum.bulk.journal import Journal
-from kvorum.bulk.past_states import Scope
 from kvorum.bulk.reconciling import CHANGES_MAX, Reconciler
+from kvorum.bulk.selection import Scope
 from kvorum.client.model import KeyValue
 from kvorum.client.txn import key, keys
 

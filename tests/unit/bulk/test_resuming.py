@@ -16,8 +16,9 @@ from kvorum.bulk.import_batches import FAILURES_KEPT
 from kvorum.bulk.importing import FileImport, ImportOptions
 from kvorum.bulk.journal import Journal
 from kvorum.bulk.source import Source, SourceOptions
-from kvorum.client.errors import InvalidRequest, Unavailable
+from kvorum.client.errors import InvalidRequest, NotFound, Unavailable
 from kvorum.client.model import KeyValue, OpResult
+from kvorum.client.wire.cluster_tag import KnownCluster
 
 ENTRIES = [
     "invalid",
@@ -45,6 +46,7 @@ class Cluster:
         self.before_write = before_write
         self.written = set()
         self.cluster = SimpleNamespace(members=lambda: SimpleNamespace(cluster_id="c"))
+        self.executor = SimpleNamespace(router=SimpleNamespace(cluster=KnownCluster()))
 
     def batch(self, operations):
         keys = {operation.fields["key"] for operation in operations}
@@ -61,6 +63,11 @@ class Cluster:
         """Find each key as the file has it, so that the import resumes."""
         keys = [get.fields["key"] for get in then if get.fields["key"] != "c"]
         return SimpleNamespace(results=[OpResult((KeyValue(key, b"1", 1, 1, 1),)) for key in keys])
+
+    def get(self, key):
+        if key == "c":
+            raise NotFound(key)
+        return KeyValue(key, b"1", 1, 1, 1)
 
     def close(self):
         pass

@@ -31,6 +31,8 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     dry_run: bool
     type: list[str] | None
     again: bool
+    undo: int | None
+    yes: bool
     batch: int
     parallel: int
 

@@ -21,8 +21,8 @@ from kvorum.bulk.exporting import (
 )
 from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, select, source_side
 from kvorum.bulk.merging import Merge
-from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import UNSUPPORTED, format_of
+from kvorum.bulk.selection import Scope
 from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.changes.change_set import change_counts, shows_values
 from kvorum.cli.changes.declarations import ExportArguments

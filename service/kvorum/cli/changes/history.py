@@ -9,10 +9,10 @@ from kvorum.bulk.past_states import (
     ChangeHistory,
     DatedChange,
     RevisionSummary,
-    Scope,
     merge_bursts,
     summarize,
 )
+from kvorum.bulk.selection import Scope, Selection
 from kvorum.cli.changes.change_set import (
     ValuesArguments,
     change_fields,
@@ -43,22 +43,9 @@ _AUTHORS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(e
 Row = DatedChange | RevisionSummary
 
 
-class ScopeArguments(CommandArguments):
-    key: str | None
-    prefix: str | None
-
-
-def scope_of(arguments: ScopeArguments) -> Scope:
-    if arguments.key is not None and arguments.prefix is None:
-        return Scope(arguments.key, is_prefix=False)
-    if arguments.prefix is not None and arguments.key is None:
-        return Scope(arguments.prefix, is_prefix=True)
-    raise InvalidOption("give either a KEY or --prefix PREFIX")
-
-
-def scope_warnings(scope: Scope, keys: Iterable[str]) -> list[str]:
+def scope_warnings(scope: Selection, keys: Iterable[str]) -> list[str]:
     """Warn if a prefix ends within a name, and selects one of ``keys`` by a longer name."""
-    if not (scope.is_prefix and scope.name[-1:].isalnum()):
+    if not (isinstance(scope, Scope) and scope.is_prefix and scope.name[-1:].isalnum()):
         return []
     rests = (key.removeprefix(scope.name) for key in keys)
     rest = next((rest for rest in rests if rest[:1] not in ("", "/")), None)
@@ -90,8 +77,10 @@ def retention_advice(
     return [f"To keep later changes regardless of compaction, run as root: {command}"]
 
 
-def _prefix_to_retain(client: ToolClient, scope: Scope) -> str:
+def _prefix_to_retain(client: ToolClient, scope: Selection) -> str:
     """Return a prefix that contains a selection and can be retained, or ""."""
+    if not isinstance(scope, Scope):
+        return ""
     if scope.overlaps_own_keys or "*" in scope.name:  # A * is probably meant as a pattern.
         return ""
     folder = scope.name[: scope.name.rfind("/") + 1]
@@ -101,14 +90,24 @@ def _prefix_to_retain(client: ToolClient, scope: Scope) -> str:
     return scope.name if is_taken else folder
 
 
-class HistoryArguments(ClientArguments, ScopeArguments, ValuesArguments):
+class HistoryArguments(ClientArguments, ValuesArguments):
+    key: str | None
+    prefix: str | None
     since: int | None
     limit: int | None
 
 
+def _scope_of(arguments: HistoryArguments) -> Scope:
+    if arguments.key is not None and arguments.prefix is None:
+        return Scope(arguments.key, is_prefix=False)
+    if arguments.prefix is not None and arguments.key is None:
+        return Scope(arguments.prefix, is_prefix=True)
+    raise InvalidOption("give either a KEY or --prefix PREFIX")
+
+
 @with_client
 def run_history(client: ToolClient, arguments: HistoryArguments, console: Console) -> None:
-    scope = scope_of(arguments)
+    scope = _scope_of(arguments)
     as_json = arguments.output == "json"
     values = arguments.values if as_json else shows_values(arguments, console.stdout)
     history = ChangeHistory(client, scope, time.time, since_ms=arguments.since)

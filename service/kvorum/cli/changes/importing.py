@@ -19,11 +19,10 @@ from kvorum.cli.changes.declarations import ImportArguments
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
+from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
-from kvorum.cli.shell_commands import shell_line
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning
@@ -42,7 +41,7 @@ class _ImportRun(MultiWrite):
 
 
 class _ReplaceRun(MultiWrite):
-    def is_summarized(self) -> bool:
+    def hides_error_kind(self) -> bool:
         return bool(self.journal.writes)
 
 
@@ -50,6 +49,10 @@ class _ReplaceRun(MultiWrite):
 def run_import(arguments: ImportArguments, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
     console = console.outliving_reader()
+    if arguments.undo is not None and (arguments.replace or arguments.etcd):
+        raise InvalidOption(
+            "--undo is for a plain import; undo --replace and --from-etcd with `kvorum rollback`"
+        )
     if arguments.etcd:
         of_files = {
             "--flatten": arguments.flatten,
@@ -87,6 +90,10 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         settings_types={name: load_type(name) for name in arguments.type or ()},
     )
     source = Source(file, reading, console.stdin)
+    if arguments.undo is not None:
+        from kvorum.cli.changes.import_undo import undo_import  # noqa: PLC0415  # slow to import
+
+        return undo_import(source, options, arguments.undo, arguments, console)
     as_json = arguments.output == "json"
     reporter = ConsoleReporter(console, as_json=as_json)
     kind = _ReplaceRun if options.replace else _ImportRun
@@ -107,14 +114,14 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         _print_warnings(source, result, arguments, ConsoleReporter(console, as_json=as_json))
         undo = _undo_of(result, run)
         if as_json:
-            for line in _json_lines(result, undo_fields(undo, run.invocation), arguments):
+            for line in _json_lines(result, run.undo_fields(undo), arguments):
                 console.say(line)
         else:
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
             if result.replaced:
-                for line in undo_lines(undo, run.invocation):
+                for line in run.undo_lines(undo):
                     console.say(line)
         if result.written and result.written.keys:
             revision = result.replaced.revision if result.replaced else 0
@@ -156,27 +163,15 @@ def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
 def _without_prepending(arguments: ImportArguments) -> str:
     """Return the running command with --only in place of --prefix."""
     only = max(arguments.only or "", arguments.prefix, key=len)  # the narrower one
-    replacement = shell.option("--only", only)
-    words: list[str] = []
-    given = iter(arguments.invocation.argv)
-    for word in given:
-        if word == "--":
-            words += [word, *given]
-        elif word.partition("=")[0] in ("--prefix", "--only"):
-            if "=" not in word:
-                next(given)  # its value
-            words += replacement
-            replacement = []  # A second --only would cause a warning.
-        else:
-            words.append(word)
-    return shell_line(["kvorum", *words])
+    without = arguments.invocation.without_option("--prefix").without_option("--only")
+    return without.repeated(*shell.option("--only", only))
 
 
 def _undo_of(result: ImportResult, run: MultiWrite) -> Undo | None:
     """Return the undo of a replacement, or of an import that took several transactions."""
     if result.replaced:
         return result.replaced.undo
-    return run.journal.undo if run.journal.writes > 1 else None
+    return run.journal.undo if run.journal.is_announced and run.journal.writes else None
 
 
 def _print_warnings(
@@ -210,6 +205,8 @@ def _json_lines(
         fields["revision"] = result.replaced.revision
     if result.replaced or undo["undo"]:
         fields |= undo
+    if result.differing:
+        fields["changedByOthers"] = result.differing
     if result.why_not_compared:
         fields["notCompared"] = result.why_not_compared
     if result.changes is None:
@@ -223,6 +220,15 @@ def _print_result(
 ) -> None:
     for line in change_lines(result.changes or (), values=shows_values(arguments, console.stdout)):
         console.say(line)
+    if arguments.dry_run:
+        for line in lease_preview(result.lost_leases):
+            console.say(line)
+    if result.rewritten:
+        console.say(
+            f"would rewrite {counted(result.rewritten, 'key')} with the same value, which wakes "
+            "watchers and uses up history; --replace skips such keys, but deletes those that the "
+            "file lacks"
+        )
     verb = "would import" if arguments.dry_run else "imported"
     done = f"{verb} {counted(result.imported, 'key')} from {printable(file)}"
     failed = f"; {result.failed} failed" if result.failed else ""
@@ -235,6 +241,8 @@ def _print_result(
 def _effect(result: ImportResult, *, dry_run: bool) -> str:
     if result.changes is None:
         return f"; {result.deleted} deleted" if result.deleted else ""
+    if not result.changes and result.rewritten:
+        return "; no value differs"
     if not result.changes:
         return "; nothing would change" if dry_run else "; nothing changed"
     revisions = result.replaced.writes if result.replaced else ()

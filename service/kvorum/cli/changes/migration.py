@@ -88,7 +88,7 @@ def _run(
     with run.running():
         try:
             asyncio.run(_until_signal(migration, arguments))
-            run.journal.is_complete = True
+            run.journal.mark_complete()
         except (Unreachable, WriteRejected, StoreFailed) as error:
             code = Exit.UNAVAILABLE if isinstance(error, Unreachable) else Exit.FAILED
             raise CommandFailed(code, str(error)) from error

@@ -1,15 +1,17 @@
 """The `rollback` command."""
 
-import time
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from kvorum.backup.location import S3Location
+from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.journal import Journal
-from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
+from kvorum.bulk.past_states import BeyondHistory, histories_of, past_keys, revision_at
 from kvorum.bulk.reconciling import DoesNotFit, Plan, Reconciler
+from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.cli.backups.selection import BackupSelection, PointArguments
 from kvorum.cli.changes.change_set import (
     ValuesArguments,
@@ -18,12 +20,12 @@ from kvorum.cli.changes.change_set import (
     change_lines,
     shows_values,
 )
-from kvorum.cli.changes.history import ScopeArguments, retention_advice, scope_of, scope_warnings
+from kvorum.cli.changes.history import retention_advice, scope_warnings
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
+from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
@@ -33,6 +35,7 @@ from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.text import common_prefix
 
 _OLDER_STATE_HINT = "For an older state, add --from BACKUP, which needs the full kvorum package."
 
@@ -49,7 +52,7 @@ class _RollbackRun(MultiWrite):
         self, invocation: Invocation, console: Console, *, as_json: bool, is_batched: bool
     ) -> None:
         super().__init__(invocation, console, as_json=as_json)
-        self.target: tuple[Scope, int] | None = None
+        self.target: tuple[Selection, int] | None = None
         """The selected keys and revision of the cluster's history, once they are known."""
         self._is_batched = is_batched
 
@@ -58,17 +61,21 @@ class _RollbackRun(MultiWrite):
         if self.target is None:
             added = ["--batched"] if is_batched else []
             return self.invocation.without_flag("--batched").repeated(*added)
-        (name, is_prefix), revision = self.target
-        return self.invocation.rollback(name, revision, is_prefix=is_prefix, fits=not is_batched)
+        scope, revision = self.target
+        return self.invocation.rollback_of(scope.names, scope.bounds, revision, fits=not is_batched)
 
     def finish_command(self) -> str | None:
         return self.command(is_batched=self._is_batched)
 
-    def is_summarized(self) -> bool:
+    def hides_error_kind(self) -> bool:
         return bool(self.journal.writes)
 
 
-class RollbackArguments(ClientArguments, ScopeArguments, ValuesArguments, PointArguments):
+class RollbackArguments(ClientArguments, ValuesArguments, PointArguments):
+    keys: list[str]
+    prefix: str | None
+    start: str | None
+    end: str | None
     all: bool
     to: tuple[int, None] | tuple[None, int] | None
     dry_run: bool
@@ -80,9 +87,7 @@ class RollbackArguments(ClientArguments, ScopeArguments, ValuesArguments, PointA
 @with_client
 def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Console) -> None:
     console = console.outliving_reader()
-    if arguments.all and (arguments.key, arguments.prefix) != (None, None):
-        raise InvalidOption("give only one of KEY, --prefix PREFIX and --all")
-    scope = Scope("", is_prefix=True) if arguments.all else scope_of(arguments)
+    scope = _selection_of(arguments)
     as_json = arguments.output == "json"
     invocation = arguments.invocation
     run = _RollbackRun(invocation, console, as_json=as_json, is_batched=arguments.batched)
@@ -97,7 +102,7 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         reconciler = Reconciler(client, scope, wanted, run.journal, keeps_leased=True, warn=warn)
         plan = reconciler.plan()
         _check_selection(plan, past)
-        rollback = _Rollback(run, reconciler, plan, past.revision, arguments, console)
+        rollback = _Rollback(run, reconciler, plan, past, arguments, console)
         revision = rollback.carry_out()
         rollback.print_result(revision)
         if revision is not None:
@@ -105,11 +110,26 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
             show_verdicts(client, arguments.invocation, console, keys=written, revision=revision)
 
 
+def _selection_of(arguments: RollbackArguments) -> Selection:
+    has_bounds = (arguments.start, arguments.end) != (None, None)
+    if bool(arguments.keys) + (arguments.prefix is not None) + has_bounds + arguments.all != 1:
+        raise InvalidOption(
+            "give exactly one of: KEY arguments, --prefix PREFIX, --start and --end, or --all"
+        )
+    if arguments.keys:
+        return named(arguments.keys)
+    return ranged(arguments.prefix, arguments.start, arguments.end)
+
+
 def _check_selection(plan: Plan, past: _State) -> None:
     scope = plan.scope
     if not (past.items or plan.stored):
-        raise key_not_found_error(scope.name, hint=_not_found_hint(scope))
-    if plan.leased and not scope.is_prefix:
+        if "start" in scope.bounds or "end" in scope.bounds:
+            text = f"{scope} has no keys, and had none at revision {past.revision}"
+            raise CommandFailed(Exit.NOT_FOUND, text)
+        name = scope.names[0] if scope.names else scope.bounds["prefix"]
+        raise key_not_found_error(name, hint=_not_found_hint(scope))
+    if plan.leased and len(scope.names) == 1:
         raise ToolError(
             f"{scope} has a lease, or had one at revision {past.revision}, so it cannot be rolled "
             "back",
@@ -117,32 +137,36 @@ def _check_selection(plan: Plan, past: _State) -> None:
         )
 
 
-def _not_found_hint(scope: Scope) -> str:
-    return prefix_warning(scope.name) if scope.is_prefix else prefix_hint(scope.name)
+def _not_found_hint(scope: Selection) -> str:
+    if scope.names:
+        return prefix_hint(scope.names[0])
+    return prefix_warning(scope.bounds.get("prefix"))
 
 
-def _from_history(client: ToolClient, scope: Scope, arguments: RollbackArguments) -> _State:
+def _from_history(client: ToolClient, scope: Selection, arguments: RollbackArguments) -> _State:
     until = arguments.until, arguments.until_revision
     if until != (None, None) or arguments.chain or arguments.identity:
         raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
     if arguments.to is None:
         raise InvalidOption("give --to REVISION, --to TIME or --from BACKUP; see `kvorum history`")
     revision, time_ms = arguments.to
-    history = ChangeHistory(client, scope, time.time)
+    histories = histories_of(client, scope)
     try:
         if revision is None:
             assert time_ms is not None
-            revision = history.revision_at(time_ms)
-        return _State(revision, history.keys_at(revision))
+            revision = revision_at(histories, time_ms)
+        if isinstance(scope, NamedKeys):
+            return _State(revision, list(past_keys(client, scope.names, revision).values()))
+        return _State(revision, histories[0].keys_at(revision))
     except BeyondHistory as error:
-        advice = retention_advice(client, history, arguments)
+        advice = retention_advice(client, error.history, arguments)
         error.hint = "\n  ".join([_OLDER_STATE_HINT, *advice])
         raise
 
 
 def _from_backup(
     client: ToolClient,
-    scope: Scope,
+    scope: Selection,
     source: Path | S3Location,
     arguments: RollbackArguments,
     console: Console,
@@ -157,109 +181,154 @@ def _from_backup(
         selection = replace(selection, revision=revision, time_ms=time_ms, uses_to=True)
     # Fail now if the cluster cannot be read, and not after loading the backup.
     Reconciler(client, scope, (), Journal(), keeps_leased=True).count()
-    keys = keys_of(selection, scope.name, console, as_json=arguments.output == "json")
+    prefix = common_prefix(scope.names) if scope.names else scope.bounds.get("prefix", "")
+    keys = keys_of(selection, prefix, console, as_json=arguments.output == "json")
     if not keys.is_complete:
         raise ToolError(
             f"{source} is damaged, and may lack writes. Nothing was changed",
             hint="Use another backup, or read what is left with `kvorum export --from`.",
         )
     items = [item for item in keys if scope.covers(item.key)]
-    if not items:
-        text = f"{source} does not contain {scope}. Nothing was changed"
+    missing = sorted(set(scope.names).difference(item.key for item in items))
+    if missing or not items:
+        what = printable(missing[0]) if missing else scope
+        text = f"{source} does not contain {what}. Nothing was changed"
         raise CommandFailed(Exit.NOT_FOUND, text, hint=_not_found_hint(scope))
     return _State(keys.revision, items)
 
 
 class _Rollback(NamedTuple):
-    """Previews, confirms and writes a plan that returns the keys to the revision ``target``."""
+    """Previews, confirms and writes a plan that returns the keys to the state ``past``."""
 
     run: _RollbackRun
     reconciler: Reconciler
     plan: Plan
-    target: int
+    past: _State
     arguments: RollbackArguments
     console: Console
 
     @property
     def warnings(self) -> list[str]:
-        return scope_warnings(self.plan.scope, (change.key for change in self.plan.changes))
+        plan = self.plan
+        warnings = scope_warnings(plan.scope, (change.key for change in plan.changes))
+        known = {*plan.mod_revisions, *(item.key for item in self.past.items)}
+        for name in plan.scope.names:
+            if name not in known:
+                revision = self.past.revision
+                warnings.append(f"{printable(name)} exists neither now nor at revision {revision}")
+        return warnings
 
     def carry_out(self) -> int | None:
         """Show the plan, ask, and write it. Return its revision, or None if nothing was written."""
         writes = bool(self.plan.changes) and not self.arguments.dry_run
         asks = writes and self.console.stdin.isatty() and not self.arguments.yes
-        self._preview(asks=asks)
+        notes = leased_lines(self.plan.leased)
+        show_preview(self.plan.changes, notes, self.arguments, self.console, asks=asks)
+        if asks or self.arguments.output != "json":
+            for warning in self.warnings:
+                self.console.warn(f"warning: {warning}")
         try:
             if not self.arguments.batched:
                 self.plan.check_fits()
             if not writes:
                 return None
-            question = f"Roll back {counted(len(self.plan.changes), 'key')}? [y/N]"
-            if asks and not self.console.confirm(question):
-                raise ToolError("nothing was changed")
+            if asks:
+                confirm_rollback(len(self.plan.changes), self.console)
             return self._write()
         except DoesNotFit as error:
-            if self.plan.scope.is_prefix:
+            if len(self.plan.scope.names) != 1:
                 command = self.run.command(is_batched=True)
-                error.hint = f"Roll back narrower prefixes, or use several transactions: {command}"
+                error.hint = f"Roll back fewer keys, or use several transactions: {command}"
             raise
 
-    def _preview(self, *, asks: bool) -> None:
-        plan = self.plan
-        console = self.console
-        # The preview belongs with the question, also if standard output is redirected.
-        say, stream = (console.warn, console.stderr) if asks else (console.log, console.stdout)
-        if asks or self.arguments.output not in ("json", "raw"):
-            for line in change_lines(plan.changes, values=shows_values(self.arguments, stream)):
-                say(line)
-            if plan.leased:
-                leased = counted(len(plan.leased), "key")
-                say(f"leaving alone {leased} with a lease, such as {printable(plan.leased[0])}")
-        if asks or self.arguments.output != "json":
-            for warning in self.warnings:
-                console.warn(f"warning: {warning}")
-
     def _write(self) -> int:
-        scope = self.plan.scope
+        plan = self.plan
         is_batched = self.arguments.batched
-        # Batches have no comparisons, so check that the preview is still right.
-        if is_batched and self.reconciler.plan().changes != self.plan.changes:
-            raise _outdated(scope)
-        if self.reconciler.write(self.plan, may_split=is_batched) is not None:
+        if is_batched:  # Batches have no comparisons, so check that the preview is still right.
+            current = self.reconciler.plan()
+            if current.changes != plan.changes:
+                raise _outdated(plan.scope, _first_difference(plan, current))
+        if self.reconciler.write(plan, may_split=is_batched) is not None:
             return self.reconciler.revisions[-1]
+        key = self.reconciler.blocking_key(plan)
         if self.reconciler.revisions:
-            raise CommandFailed(Exit.CONFLICT, f"another client has changed {scope} meanwhile")
-        raise _outdated(scope)
+            raise _conflict(plan.scope, key, "meanwhile")
+        raise _outdated(plan.scope, key)
 
     def print_result(self, revision: int | None) -> None:
         plan = self.plan
         arguments = self.arguments
         scope = plan.scope
         counts = change_counts(plan.changes, self.reconciler.revisions)
-        state = f"revision {self.target}" + ("" if arguments.source is None else " of the backup")
+        state = f"revision {self.past.revision}" + (
+            "" if arguments.source is None else " of the backup"
+        )
         undo = self.reconciler.undo
         if revision is not None:
             done = f"rolled back {scope} to {state}: {counts}"
-            text = "\n".join([done, *undo_lines(undo, self.run.invocation)])
+            text = "\n".join([done, *self.run.undo_lines(undo)])
         elif plan.changes:
             text = f"would roll back {scope} to {state}: {counts}"
         elif plan.leased:
-            text = f"nothing to change: below {scope}, only keys with a lease differ from {state}"
+            where = "below" if "prefix" in scope.bounds else "in"
+            text = f"nothing to change: {where} {scope}, only keys with a lease differ from {state}"
         else:
-            text = f"nothing to change: {scope} is as it was at {state}"
+            verbs = "are as they were" if len(scope.names) > 1 else "is as it was"
+            text = f"nothing to change: {scope} {verbs} at {state}"
         fields = {
             "changes": [change_fields(change, values=arguments.values) for change in plan.changes],
             "leased": plan.leased,
-            "toRevision": self.target,
+            "toRevision": self.past.revision,
             "revision": revision,
             "dryRun": arguments.dry_run,
-            **undo_fields(undo, self.run.invocation),
+            **self.run.undo_fields(undo),
             "warnings": self.warnings,
         }
         raw = str(revision or "")
         self.console.print_result(arguments.output, json=json_block(fields), raw=raw, text=text)
 
 
-def _outdated(scope: Scope) -> CommandFailed:
-    text = f"another client has changed {scope} since the preview. Nothing was rolled back"
-    return CommandFailed(Exit.CONFLICT, text, hint="Repeat the command for a new preview.")
+def _first_difference(plan: Plan, other: Plan) -> str:
+    """Return a key that two plans change in different ways."""
+    ours, theirs = ({change.key: change for change in each.changes} for each in (plan, other))
+    return min(key for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key))
+
+
+def _outdated(scope: Selection, key: str | None) -> CommandFailed:
+    hint = "Repeat the command for a new preview."
+    return _conflict(scope, key, "since the preview. Nothing was rolled back", hint)
+
+
+def _conflict(scope: Selection, key: str | None, ending: str, hint: str = "") -> CommandFailed:
+    changed = scope if key is None else printable(key)
+    return CommandFailed(Exit.CONFLICT, f"another client has changed {changed} {ending}", hint=hint)
+
+
+# --- Shared with `import --undo` -------------------------------------------------------------
+
+
+def show_preview(
+    changes: Iterable[KeyChange],
+    notes: Iterable[str],
+    arguments: ValuesArguments,
+    console: Console,
+    *,
+    asks: bool,
+) -> None:
+    """List the changes of a rollback, and then ``notes`` about the keys that it leaves."""
+    # The preview belongs with the question, also if standard output is redirected.
+    say, stream = (console.warn, console.stderr) if asks else (console.log, console.stdout)
+    if asks or arguments.output not in ("json", "raw"):
+        for line in (*change_lines(changes, values=shows_values(arguments, stream)), *notes):
+            say(line)
+
+
+def leased_lines(keys: Sequence[str]) -> list[str]:
+    if not keys:
+        return []
+    return [f"leaving alone {counted(len(keys), 'key')} with a lease, such as {printable(keys[0])}"]
+
+
+def confirm_rollback(count: int, console: Console) -> None:
+    if not console.confirm(f"Roll back {counted(count, 'key')}? [y/N]"):
+        raise ToolError("nothing was changed")

@@ -4,21 +4,22 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from kvorum.bulk.covering import Cover, range_prefix
-from kvorum.bulk.journal import Undo, current_revision
+from kvorum.bulk.journal import Undo, cluster_uid_of, current_revision
+from kvorum.bulk.lookups import leased_count
+from kvorum.bulk.selection import named, ranged
 from kvorum.cli.declarations import WriteArguments
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.multi_write import MultiWrite, undo_fields, undo_lines
+from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import LISTED_MAX, counted, json_block, json_block_with_list, printable
-from kvorum.cli.replays import warn_of_replay
+from kvorum.cli.replays import is_replay, replay_text, replayed_failure, warn_of_replay
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.cli.wildcards import warn_of_wildcard
-from kvorum.client.errors import NotFound, PermissionDenied
-from kvorum.client.model import RangeDeleted, Written
+from kvorum.client.errors import NotFound, PermissionDenied, Refused
+from kvorum.client.model import KeyValue, RangeDeleted, Written
 from kvorum.client.request import write_id
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
@@ -27,8 +28,8 @@ from kvorum.util.text import ELLIPSIS
 
 DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
-UNDONE_SINGLY_MAX = 10
-"""The most keys whose undo names each of them. That of more keys names their prefixes."""
+LEASES_COUNTED_MAX = 100_000
+"""The most keys of a range that are listed before they are deleted, to count their leases."""
 
 
 class _Range(NamedTuple):
@@ -41,11 +42,6 @@ class _Range(NamedTuple):
     @property
     def is_everything(self) -> bool:
         return self == (None, None, None)
-
-    @property
-    def undo_prefix(self) -> str:
-        """A prefix that contains the range. `rollback` takes no other bounds."""
-        return self.prefix or range_prefix(self.start or "", self.end or "")
 
 
 class _Options(NamedTuple):
@@ -111,23 +107,13 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
 
     if len(keys) == 1:
-        try:
-            written = client.delete(
-                keys[0],
-                if_revision=arguments.if_revision,
-                previous=arguments.previous,
-                request_id=arguments.request_id,
-            )
-        except NotFound as error:
-            warn_of_replay(error, arguments, console)
-            return _report_missing(keys[0], console, as_json=as_json)
-        show(keys[0], written)
-        show_verdicts(client, arguments.invocation, console, keys=keys, revision=written.revision)
-        return Exit.DONE
+        return _delete_one(client, keys[0], arguments, console)
     if keys:
         each = _KeysDeletion(keys, arguments.invocation, console, as_json=as_json)
         with each.running():
             code = each.delete(client, show, previous=arguments.previous)
+            if arguments.output not in ("json", "raw"):
+                each.print_undo()
             revision = each.journal.last_revision
             show_verdicts(
                 client, arguments.invocation, console, keys=each.deleted, revision=revision
@@ -136,15 +122,36 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
     deletion = _RangeDeletion(selected, arguments.invocation, console, as_json=as_json)
     with deletion.running():
         first = deletion.delete(client, arguments.request_id)
-        if not first.more:  # Otherwise a later request has changed something.
+        # After `more`, a later request has changed something.
+        replayed = is_replay(first, arguments) and not first.more
+        if replayed:
             warn_of_replay(first, arguments, console)
-        deletion.print_result(arguments.output)
+        deletion.print_result(arguments.output, replayed=replayed)
         if deletion.journal.changes:
             prefix = selected.prefix or ""
             revision = deletion.journal.last_revision
             show_verdicts(client, arguments.invocation, console, prefix=prefix, revision=revision)
         else:
             warn_of_wildcard(selected.prefix, console)
+    return Exit.DONE
+
+
+def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, console: Console) -> int:
+    as_json = arguments.output == "json"
+    try:
+        written = client.delete(
+            key,
+            if_revision=arguments.if_revision,
+            previous=arguments.previous,
+            request_id=arguments.request_id,
+        )
+    except NotFound as error:
+        if not is_replay(error, arguments):
+            return _report_missing(key, console, as_json=as_json)
+        warn_of_replay(error, arguments, console)
+        return report(replayed_failure(key_not_found_error(key), error), console, as_json=as_json)
+    show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
+    show_verdicts(client, arguments.invocation, console, keys=[key], revision=written.revision)
     return Exit.DONE
 
 
@@ -156,7 +163,12 @@ def _report_missing(key: str, console: Console, *, as_json: bool) -> int:
 
 
 class _KeysDeletion(MultiWrite):
-    """Deletes keys one by one, and continues after a missing key or an output error."""
+    """Deletes keys one by one, and continues after a missing key or an output error.
+
+    It announces no undo, because cron reports any output on stderr.
+    """
+
+    verb = "deleted"
 
     def __init__(
         self, keys: Sequence[str], invocation: Invocation, console: Console, *, as_json: bool
@@ -164,6 +176,7 @@ class _KeysDeletion(MultiWrite):
         super().__init__(invocation, console, as_json=as_json)
         self.deleted: list[str] = []
         self._keys = keys
+        self._leased: set[str] | None = None
         self._position = 0  # of the key that is being deleted
         self._request_id = ""  # of that key's request
 
@@ -172,8 +185,9 @@ class _KeysDeletion(MultiWrite):
     ) -> int:
         """Return the exit code."""
         journal = self.journal
-        journal.begin(_undo_of(self._keys, current_revision(client, self._keys[0])))
-        journal.announce()
+        revision = current_revision(client, self._keys[0])
+        journal.begin(Undo(revision, cluster_uid=cluster_uid_of(client)))
+        self._leased = _leased_keys(client, self._keys)
         code: int = Exit.DONE
         unprintable: Unprintable | None = None
         for position, key in enumerate(self._keys):
@@ -193,7 +207,7 @@ class _KeysDeletion(MultiWrite):
                 self.console.flush()
             except Unprintable as error:
                 unprintable = error
-        journal.is_complete = True
+        journal.mark_complete()
         if unprintable:
             raise unprintable
         return code
@@ -224,16 +238,26 @@ class _KeysDeletion(MultiWrite):
     def undo(self) -> Undo | None:
         undo = self.journal.undo
         keys = [*self.deleted, *self._remaining[: self.journal.unconfirmed]]
-        return undo and _undo_of(keys, undo.revision)
+        if undo is None or not keys:
+            return None
+        leased = None if self._leased is None else len(self._leased.intersection(keys))
+        return undo._replace(selection=named(keys), leased=leased)
 
-    def is_summarized(self) -> bool:
+    def print_undo(self) -> None:
+        for line in self.undo_lines(self.undo()):
+            self.console.say(line)
+
+    def hides_error_kind(self) -> bool:
         return self.journal.may_have_changed
 
 
-def _undo_of(keys: Sequence[str], revision: int) -> Undo:
-    if len(keys) > UNDONE_SINGLY_MAX:
-        return Undo(revision, prefixes=Cover(keys).prefixes)
-    return Undo(revision, keys=keys)
+def _leased_keys(client: ToolClient, keys: Sequence[str]) -> set[str] | None:
+    """Return those of the keys that have a lease, or None if one cannot be read."""
+    ranges = (client.range(start=key, end=f"{key}\0", keys_only=True) for key in keys)
+    try:
+        return {item.key for items in ranges for item in items if item.lease}
+    except Refused:
+        return None
 
 
 # --- A range ---------------------------------------------------------------------------------
@@ -254,29 +278,40 @@ class _RangeDeletion(MultiWrite):
         selected = self._selected
         journal = self.journal
         revision = current_revision(client, selected.prefix or selected.start or "")
-        journal.begin(Undo(revision, [selected.undo_prefix]))
-        if self._is_large(client):
+        count, leased = self._survey(client)
+        undo = Undo(revision, ranged(*selected), cluster_uid_of(client), leased=leased)
+        journal.begin(undo)
+        if count > DELETED_AT_ONCE:
             journal.announce()
         first = last = self._delete_part(client, request_id)
+        if first.replayed:  # The survey came after that request.
+            undo = undo._replace(leased=None)
         if first.deleted and (first.replayed or not journal.is_announced):
-            journal.undo = Undo(first.revision - 1, [selected.undo_prefix])
+            journal.correct_undo(undo._replace(revision=first.revision - 1))
         while last.more:
             journal.announce()
             last = self._delete_part(client, "")
-        journal.is_complete = True
+        journal.mark_complete()
         return first
 
-    def _is_large(self, client: ToolClient) -> bool:
+    def _survey(self, client: ToolClient) -> tuple[int, int | None]:
+        """Count the selected keys, and those with a lease if that is possible."""
         prefix, start, end = self._selected
         try:
-            return client.count(prefix=prefix, start=start, end=end) > DELETED_AT_ONCE
+            count = client.count(prefix=prefix, start=start, end=end)
         except PermissionDenied:  # A user who may only write learns it from the first result.
-            return False
+            return 0, None
+        if count > LEASES_COUNTED_MAX:
+            return count, None
+        try:
+            return count, leased_count(_listed(client, self._selected))
+        except Refused:  # Other clients' writes can compact the listing's revision.
+            return count, None
 
     def _delete_part(self, client: ToolClient, request_id: str) -> RangeDeleted:
         prefix, start, end = self._selected
         self._request_id = request_id or write_id(None)
-        with self.journal.sending():
+        with self.journal.sending(changes=DELETED_AT_ONCE):
             done = client.delete_range(
                 prefix=prefix,
                 start=start,
@@ -301,19 +336,23 @@ class _RangeDeletion(MultiWrite):
         revisions = {"firstRevision": journal.first_revision, "revision": journal.last_revision}
         return {"deleted": journal.changes, **revisions}
 
-    def is_summarized(self) -> bool:
+    def hides_error_kind(self) -> bool:
         return bool(self.journal.writes)
 
-    def print_result(self, output: str | None) -> None:
+    def print_result(self, output: str | None, *, replayed: bool) -> None:
         deleted = self.journal.changes
         undo = self.journal.undo if deleted else None
-        fields = self.details() | undo_fields(undo, self.invocation)
-        self.console.print_result(
-            output, json=json_block(fields), raw=str(deleted), text=self.applied()
-        )
-        if not self.as_json:
-            for line in undo_lines(undo, self.invocation):
+        fields = self.details() | self.undo_fields(undo) | {"replayed": replayed}
+        text = replay_text(self.applied()) if replayed else self.applied()
+        self.console.print_result(output, json=json_block(fields), raw=str(deleted), text=text)
+        if not (self.as_json or replayed):  # The earlier request may have had another range.
+            for line in self.undo_lines(undo):
                 self.console.warn(line)
+
+
+def _listed(client: ToolClient, selected: _Range, revision: int = 0) -> Iterable[KeyValue]:
+    prefix, start, end = selected
+    return client.range(prefix=prefix, start=start, end=end, revision=revision, keys_only=True)
 
 
 # --- --dry-run -------------------------------------------------------------------------------
@@ -328,23 +367,24 @@ def _preview_keys(
 ) -> int:
     """Print the keys that exist, and return the exit code that deleting them would have."""
     code: int = Exit.DONE
-    found: dict[str, None] = {}
+    found: dict[str, KeyValue] = {}
     for key in keys:
         try:
-            revision = 0 if key in found else client.get(key).mod_revision
+            item = None if key in found else client.get(key)
         except NotFound:
-            revision = 0
+            item = None
+        revision = 0 if item is None else item.mod_revision
         if if_revision not in (None, revision):
             state = f"was last modified at revision {revision}" if revision else "does not exist"
             text = f"condition not met: the key {state}"
             raise CommandFailed(
                 Exit.CONFLICT, text, kind="precondition-failed", modRevision=revision
             )
-        if revision:
-            found[key] = None
+        if item is not None:
+            found[key] = item
         else:
             code = _report_missing(key, console, as_json=output == "json")
-    _print_preview(found, len(found), output, console)
+    _print_preview(found.values(), len(found), output, console)
     return code
 
 
@@ -354,23 +394,27 @@ def _preview_range(
     prefix, start, end = selected
     revision = current_revision(client, prefix or start or "")
     count = client.count(prefix=prefix, start=start, end=end, revision=revision)
-    items = client.range(prefix=prefix, start=start, end=end, revision=revision, keys_only=True)
-    _print_preview((item.key for item in items), count, output, console)
+    _print_preview(_listed(client, selected, revision), count, output, console)
     if not count:
         warn_of_wildcard(prefix, console)
     return Exit.DONE
 
 
-def _print_preview(keys: Iterable[str], count: int, output: str | None, console: Console) -> None:
+def _print_preview(
+    items: Iterable[KeyValue], count: int, output: str | None, console: Console
+) -> None:
     if output == "json":
-        changes = ({"key": key, "change": "deleted"} for key in keys)
+        changes = ({"key": item.key, "change": "deleted"} for item in items)
         for line in json_block_with_list({"deleted": count, "dryRun": True}, "changes", changes):
             console.say(line)
     elif output == "raw":
         console.say(str(count))
     else:
-        for key in islice(keys, LISTED_MAX):
-            console.say(f"- {printable(key)}")
+        listed = list(islice(items, LEASES_COUNTED_MAX))
+        for item in listed[:LISTED_MAX]:
+            console.say(f"- {printable(item.key)}")
         if count > LISTED_MAX:
             console.say(f"- {ELLIPSIS} {count - LISTED_MAX} more; -o json lists all")
+        for line in lease_preview(leased_count(listed) if count <= len(listed) else None):
+            console.say(line)
         console.say(f"would delete {counted(count, 'key')}")

@@ -38,9 +38,9 @@ examples:
 """
 
 ROLLBACK = """\
-Give a key or a prefix the values that it had at a revision or a time, and delete the keys that were
-added since. Exact bytes and content types are restored. Keys with a lease, now or then, are left
-alone.
+Give keys, a prefix or a range the values that they had at a revision or a time, and delete the keys
+that were added since. Exact bytes and content types are restored. Keys with a lease, now or then,
+are left alone.
 
 The command shows its changes, asks on a terminal, and writes them in one transaction of at most 511
 keys. If another client has changed a selected key since the preview, nothing is written, and the
@@ -52,6 +52,7 @@ of a continuous backup, like --until and --until-revision.
 
 examples:
   kvorum rollback shop/settings/rate_limit --to 40
+  kvorum rollback shop/banner shop/theme --to 40
   kvorum rollback --prefix shop/settings/ --to '20m ago' --dry-run
   kvorum rollback --prefix shop/settings/ --from /var/backups/kvorum --to 'yesterday 14:30'
 """
@@ -73,10 +74,12 @@ def _add_history(commands: Commands) -> None:
 
 
 def _add_rollback(commands: Commands) -> None:
-    summary = "restore the earlier values of a key or prefix"
+    summary = "restore the earlier values of keys"
     rollback = commands.client("rollback", summary, ROLLBACK, ".changes.rollback:run_rollback")
-    rollback.add("[KEY]", type=non_empty)
+    rollback.add("KEY", dest="keys", nargs="*", default=[], type=non_empty)
     rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
+    rollback.add("--start KEY", "first key of the range", type=non_empty)
+    rollback.add("--end KEY", "end of the range (exclusive)", type=non_empty)
     rollback.flag("--all", "select all keys")
     summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
     rollback.add("--to POINT", summary, type=_point)
@@ -141,7 +144,12 @@ Import keys from a file, in batches. The format is detected from the file name, 
 
 Invalid lines and rejected keys are reported with their line numbers, and the rest is imported.
 To resume an interrupted import, run the same command again: its position is saved in
-FILE.kvorum-import. If the imported keys have changed since, it starts over.
+FILE.kvorum-import. It keeps other clients' changes to the imported keys, and starts over only if
+its own changes are all gone.
+
+With --undo REVISION, each key that still has the file's value returns to its state at REVISION.
+Keys that other clients have changed since are listed, and left alone. Like `kvorum rollback`, it
+shows its changes, and asks on a terminal.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
 others, also those with a lease, are deleted. This is one transaction if at most 511 keys differ,
@@ -166,6 +174,7 @@ examples:
   kvorum import exported.jsonl --only app/ --replace
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only show the changes
+  kvorum import users.jsonl --undo 40
   zcat users.jsonl.gz | kvorum import -
   kvorum import --from-etcd localhost:2379          # copy, then mirror changes
   kvorum import --from-etcd localhost:2379 --once   # copy and exit
@@ -235,6 +244,9 @@ def _add_import(commands: Commands) -> None:
     )
     load.add("--type MODULE:CLASS", summary, type=non_empty, action="append")
     load.flag("--again", "start from the beginning instead of resuming")
+    summary = "undo an import of this input that started at REVISION"
+    load.add("--undo REVISION", summary, type=number("revision", 0))
+    load.flag("--yes", "with --undo: do not ask for confirmation")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
     load.add("--batch N", summary, type=COUNT, default=100)
     load.add("--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4)

@@ -326,6 +326,9 @@ _NOT_APPLIED_SUFFIX = "; nothing was applied by this request, it is safe to send
 
 PROBE = Call("probe", "GET", "/livez", lambda _: None)
 """A request without any effect, whose response shows which cluster an endpoint belongs to."""
+_KEYS_PROBE = Call("probe", "GET", "/keys", lambda _: None)
+_NO_CLUSTER: Query = (("x-kvorum-cluster", "probe"),)
+"""The probe for a proxy that routes only keys. With this header, a node responds with 421."""
 
 _LEADERSHIP_BYTES_MAX = 1 << 16
 """Larger responses are not parsed a second time just to learn the leader."""
@@ -432,6 +435,7 @@ class _RetryState(Struct, Generic[T]):
     failures: Counter[str] = field(default_factory=Counter)
     failed_permanently: set[str] = field(default_factory=set)  # endpoints
     foreign: dict[str, int] = field(default_factory=dict)  # Responses from other clusters.
+    without_livez: set[str] = field(default_factory=set)  # endpoints
 
     def refresh_tag(self) -> None:
         """Address further attempts to the cluster that the client now knows.
@@ -454,6 +458,10 @@ class _RetryState(Struct, Generic[T]):
         if self.call.request_id:
             headers += (("x-kvorum-after-index", str(self.after_index)),)
         return headers
+
+    def probe(self, endpoint: str) -> tuple[Call[None], Query]:
+        """Return the request, and its headers, that asks an endpoint for its cluster."""
+        return (_KEYS_PROBE, _NO_CLUSTER) if endpoint in self.without_livez else (PROBE, ())
 
     def is_all_foreign(self, times: int) -> bool:
         """Return whether every endpoint has led to another cluster at least ``times`` times."""
@@ -577,7 +585,7 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
         state.sent_s = outer_clock()
         connect_s = min(limits.connect_s, left_s)
         endpoint, is_probe = choice.endpoint, router.cluster.needs_probe(choice.endpoint)
-        sent, headers = (PROBE, ()) if is_probe else (call, state.headers())
+        sent, headers = state.probe(endpoint) if is_probe else (call, state.headers())
         read_timeout_s = _read_timeout_s(sent, limits, left_s, len(router.endpoints))
         total_s = max(read_timeout_s, left_s)
         reply = yield Send(endpoint, sent, connect_s, read_timeout_s, total_s, headers)
@@ -614,10 +622,10 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
 
 
 def _record_probe(state: _RetryState[Any], endpoint: str, response: Response) -> None:
-    if (
-        "kvorum-cluster" in response.headers
-        or classify(response, is_write=False) is RetryDecision.DONE
-    ):
+    has_tag = "kvorum-cluster" in response.headers
+    if not has_tag and response.status in (403, 404) and endpoint not in state.without_livez:
+        state.without_livez.add(endpoint)
+    elif has_tag or classify(response, is_write=False) is RetryDecision.DONE:
         _is_own_cluster(state, endpoint, response, is_unknown=False)
     else:
         state.rejected(endpoint, response, is_unknown=False)

@@ -54,7 +54,7 @@ class TestDel:
     ) -> None:
         words = ("del", *selection.replace("@", own).split())
         warning, command = kvorum(*words).err.splitlines()
-        assert f"returns {own} to the start of this run" in warning
+        assert "to the start of this run" in warning
         assert "other clients' later writes" in warning
         assert kvorum(*words).err == "", "there is nothing to undo"
         undo(kvorum, command)
@@ -74,15 +74,55 @@ class TestDel:
         undo(kvorum, printed)
         assert stored(kvorum, folder) == {f"{folder}/a": 1, f"{folder}-admin/a": 2}
 
-    def test_the_undo_of_many_keys_names_each_folder(self, kvorum: CommandLine, own: str) -> None:
-        name = own.replace("/", "-")
-        keys = [f"{name}{folder}/{number}" for folder in "ab" for number in range(6)]
-        kvorum("import", "-", stdin=lines(dict.fromkeys(keys, 1)))
-        printed = kvorum("del", *keys).err
-        kvorum("put", f"{name}c/1", "2")
-        for command in printed.rpartition("To undo it: ")[2].splitlines()[0].split("; "):
-            kvorum(*pasted(command))
-        assert stored(kvorum, name) == dict.fromkeys(keys, 1) | {f"{name}c/1": 2}
+    @pytest.mark.parametrize(
+        "selection", ["@05 @07 @none", "--start @05 --end @12", "@00 @01 @02 @03 @04 @05 " * 2]
+    )
+    def test_the_undo_selects_only_what_was_deleted(
+        self, kvorum: CommandLine, own: str, values: dict[str, object], selection: str
+    ) -> None:
+        ran = kvorum("del", *selection.replace("@", own).split(), code=None)
+        others = {f"{own}12": "changed", f"{own}none": "added"}
+        kvorum("import", "-", stdin=lines(dict(others)))
+        undo(kvorum, ran.out + ran.err)
+        assert stored(kvorum, own) == values | others
+
+    @pytest.mark.parametrize("output", ["table", "json", "raw"])
+    @pytest.mark.usefixtures("values")
+    def test_named_keys_are_silent_on_stderr(
+        self, kvorum: CommandLine, own: str, output: str
+    ) -> None:
+        words = ("del", f"{own}01", f"{own}02", "-o", output)
+        ran = kvorum(*words)
+        assert (ran.err, "To undo it" in ran.out) == ("", output == "table")
+        ran = kvorum(*words, code=Exit.NOT_FOUND)
+        assert "undo" not in ran.out + ran.err
+
+    @pytest.mark.parametrize("selection", ["@a @b @c", "--prefix @"])
+    def test_counts_the_keys_with_a_lease(
+        self, kvorum: CommandLine, own: str, selection: str
+    ) -> None:
+        for name, options in (("a", ()), ("b", ("--ttl", "1h")), ("c", ("--ttl", "1h"))):
+            kvorum("put", own + name, "1", *options)
+        words = ("del", *selection.replace("@", own).split())
+        assert "would not bring back 2 keys with a lease" in kvorum(*words, "--dry-run").out
+        printed, _ = kvorum.shown(*words)
+        assert "does not bring back 2 keys with a lease" in printed
+        undo(kvorum, printed)
+        assert stored(kvorum, own) == {f"{own}a": 1}
+
+    @pytest.mark.parametrize("earlier", ["--prefix @0", "@none"])
+    def test_a_replay_names_no_key(
+        self, kvorum: CommandLine, own: str, values: dict[str, object], earlier: str
+    ) -> None:
+        same_id = ("--request-id", own.strip("/"))
+        kvorum("del", *earlier.replace("@", own).split(), *same_id, code=None)
+        words = ("del", *(["--prefix"] if "prefix" in earlier else []), f"{own}24", *same_id)
+        printed, _ = kvorum.shown(*words)
+        assert "result of an earlier request" in printed
+        assert own not in printed
+        ran = kvorum(*words, "-o", "json", code=None)
+        assert json.loads(ran.out or ran.err)["replayed"]
+        assert f"{own}24" in stored(kvorum, own)
 
     def test_a_dry_run_deletes_nothing(
         self, kvorum: CommandLine, own: str, values: dict[str, object]
@@ -125,10 +165,21 @@ class TestFailedExport:
         assert (code, ending.splitlines()[-1]) == (Exit.FAILED, INCOMPLETE)
         size = {"nothing": 0, "whole lines": whole.index(b"\n", 3), "a cut line": 8}[written]
         load = ("import", "-", "--prefix", own, "--format", form, "--replace")
-        kvorum(*load, stdin=whole[:size] + ending.encode(), code=Exit.FAILED)
+        error = kvorum(*load, stdin=whole[:size] + ending.encode(), code=Exit.FAILED).err
+        assert written == "a cut line" or "If a later attempt succeeded, remove this line" in error
         assert stored(kvorum, own) == values
         kvorum(*load, stdin=whole)
         assert stored(kvorum, own) == values
+
+    @pytest.mark.parametrize("name", ["a.jsonl", "a.json", "a.env", "a.dump"])
+    @pytest.mark.parametrize("options", [(), ("--replace",)])
+    def test_causes_no_hint_about_the_format(
+        self, kvorum: CommandLine, own: str, tmp_path: Path, name: str, options: tuple[str, ...]
+    ) -> None:
+        (tmp_path / name).write_text(f"\n{INCOMPLETE}\n")
+        error = kvorum("import", str(tmp_path / name), "--prefix", own, *options, code=1).err
+        assert "remove this line" in error
+        assert "--format" not in error
 
     def test_leaves_a_redirected_file_for_another_attempt(
         self, kvorum: CommandLine, tmp_path: Path
@@ -247,11 +298,14 @@ def test_a_user_who_may_only_write_gets_the_undo_and_can_resume(tmp_path: Path) 
         kvorum = partial(CommandLine(node.url), "--token-file", str(token))
         file = tmp_path / "keys.jsonl"
         file.write_bytes(lines({"app/a": 1, "app/b": 1}))
-        assert f" --to {start} " in kvorum("import", str(file), "--batch", "1").err
+        assert f" --undo {start} " in kvorum("import", str(file), "--batch", "1").err
         job = job_of(file, prefix="", form="jsonl", cluster_id=cluster_id)
-        for text in ("continuing after", "starting over"):
-            save_state(Path(f"{file}{SUFFIX}"), ImportState(job, 1, 1, revision=start + 2))
-            assert text in kvorum("import", str(file)).err  # This raises the revision.
+        save_state(Path(f"{file}{SUFFIX}"), ImportState(job, 1, 1))
+        warnings = kvorum("import", str(file)).err
+        assert "continuing after" in warnings
+        assert "cannot be read" in warnings
+        refused = kvorum("import", str(file), "--undo", str(start), code=Exit.FAILED)
+        assert "2 keys could not be read" in refused.out
         assert "To undo it: " in kvorum("del", "--prefix", "app/").err
 
 

@@ -313,14 +313,13 @@ class TestInterruptedImport:
         kvorum("del", "--prefix", own)
         ran = kvorum("import", str(path), "--prefix", own, code=1)
         reason = ran.err.splitlines()[0]
-        assert reason.startswith(f"kvorum: keys of the first {done} entries, such as {own}00000, ")
-        assert reason.endswith("; starting over")
+        assert reason == f"kvorum: the changes of the first {done} entries are gone; starting over"
         assert ran.out == f"imported 5000 keys from {path}; 1 failed\n"
         assert kvorum("ls", own, "--count").out == "5000\n"
 
     @pytest.mark.parametrize("has_revision", [True, False], ids=["0.13", "0.12"])
     @pytest.mark.parametrize("since", ["", "put @other 1", "put @a 0", "del @b", "put @gone 1"])
-    def test_resumes_only_if_the_skipped_keys_are_unchanged(
+    def test_keeps_what_others_have_changed_since(
         self, kvorum: CommandLine, own: str, tmp_path: Path, since: str, has_revision: bool
     ) -> None:
         """The check ignores entries that were rejected, skipped, or replaced by a later one."""
@@ -336,15 +335,21 @@ class TestInterruptedImport:
         failures = [Failure(4, "no", own + long)]
         state_file = path.with_name(path.name + SUFFIX)
         save_state(state_file, ImportState(job, 6, 3, 1, failures, 1, revision))
+        state_file.write_text(state_file.read_text().replace(',"startRevision":null', ""))
         if not has_revision:
             state_file.write_text(state_file.read_text().replace(f',"revision":{revision}', ""))
         if since:
             kvorum(*since.replace("@", own).split())
-        ran = kvorum("import", str(path), "--prefix", own, code=1)
-        resumes = since in ("", "put @other 1")
-        assert ("continuing after" in ran.err, "starting over" in ran.err) == (resumes, not resumes)
-        other = {"other": 1} if "other" in since else {}
-        assert keys(kvorum, own) == {"a": 1, "b": 1, "c": 1, **other}
+        before = keys(kvorum, own)
+        ran = kvorum("import", str(path), "--prefix", own, "-o", "json", code=1)
+        assert "continuing after" in ran.err
+        assert keys(kvorum, own) == before | {"c": 1}
+        changed = [own + name for name in ("a", "b", "gone") if f"@{name}" in since]
+        assert ran.json.get("changedByOthers", []) == changed
+        assert ran.json["imported"] + ran.json.get("deleted", 0) == 5 - len(changed)
+        assert all(
+            f": {key}. To write all keys of the file, use --again" in ran.err for key in changed
+        )
 
     def test_a_saved_position_of_another_import_is_rejected(
         self, kvorum: CommandLine, own: str, path: Path

@@ -3,6 +3,7 @@
 import json
 import shlex
 from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from random import Random
 
@@ -16,6 +17,7 @@ from kvorum.client.txn import delete, put
 from kvorum.client.wire import calls
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
+from tests.support.wait import eventually
 
 VALUES = (
     (b"1.10", "application/json"),
@@ -106,6 +108,48 @@ def test_the_undo_of_one_key_reaches_the_same_cluster(
     assert client.value(key) == 2
 
 
+@pytest.mark.parametrize("selection", ["@b @c @d", "--start @b --end @e"])
+@pytest.mark.parametrize("source", ["revision", "time", "backup"])
+def test_several_keys_or_a_range(
+    kvorum: CommandLine, client: Client, own: str, selection: str, source: str
+) -> None:
+    good = client.batch(put(own + name, "old") for name in "abcde").revision
+    point = {"revision": ("--to", str(good)), "backup": ("--from", "saved")}.get(source)
+    if source == "backup":
+        kvorum("snapshot", "save", "saved")
+    elif source == "time":
+        written = next(iter(client.history(f"{own}b"))).time
+        point = ("--to", written.isoformat())
+        eventually(
+            "the clock advances", lambda: datetime.now(UTC) > written + timedelta(seconds=0.01)
+        )
+    client.batch(put(own + name, "new") for name in "abe")
+    client.delete(f"{own}c")
+    before = state(client, own)
+    done = kvorum("rollback", *selection.replace("@", own).split(), *point)
+    assert [item.value for item in client.range(prefix=own)] == ["new", "old", "old", "old", "new"]
+    follow(kvorum, done.out)
+    assert state(client, own) == before
+
+
+def test_only_the_named_keys_can_block_a_rollback(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    good = client.batch(put(own + name, "old") for name in "ac").revision
+    client.put(f"{own}a", "new")
+    written = iter("cb")
+    monkeypatch.setattr(Console, "confirm", lambda *_: client.put(own + next(written), "other"))
+    words = ("rollback", f"{own}a", f"{own}c", f"{own}typo", "--to", str(good))
+    assert f"has changed {own}c since" in kvorum(*words, typed="", code=4).err
+    assert f"{own}typo exists neither now nor" in kvorum(*words, typed="").err
+    assert [item.value for item in client.range(prefix=own)] == ["old", "other", "old"]
+
+
+@pytest.mark.parametrize("selection", ["", "a --start a", "--prefix a --end b", "--all a"])
+def test_a_rollback_needs_one_selection(kvorum: CommandLine, selection: str) -> None:
+    assert "exactly one of" in kvorum("rollback", *selection.split(), "--to", "1", code=2).err
+
+
 def test_only_a_confirmed_rollback_writes(kvorum: CommandLine, client: Client, own: str) -> None:
     words = ("rollback", "--prefix", own, "--to", str(client.put(f"{own}a", "old").revision))
     client.put(f"{own}a", "new")
@@ -139,7 +183,8 @@ def test_a_change_since_the_preview_stops_the_rollback(
     words = ("rollback", "--prefix", own, "--to", str(good))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(*step, interfere)
-        assert "since the preview" in kvorum(*words, typed="y\n", code=4).err
+        error = kvorum(*words, typed="y\n", code=4).err
+    assert f"has changed {operation.fields['key']} since the preview" in error
     assert client.value(f"{own}00000", None) != 1
     kvorum(*words)
     assert [item.value for item in client.range(prefix=own)] == [1] * count
@@ -177,6 +222,7 @@ def test_batches_report_another_writer(
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(*step, interfere)
         error = kvorum(*words, typed="y\n", code=4).err
+    assert f"another client has changed {own}new " in error
     if step[0] is Console:
         assert "Nothing was rolled back" in error
         assert client.value(f"{own}00000") == 2
@@ -360,7 +406,9 @@ def test_a_dry_run_names_the_keys(kvorum: CommandLine, client: Client, own: str)
     before = state(client, own)
     Path("a.json").write_text('{"same": 1, "other": "secret", "new": 1}')
     words = ("import", "a.json", "--prefix", own, "--dry-run")
-    assert kvorum(*words).lines[:-1] == [f"+ {own}new", f"~ {own}other"]
+    *listed, rewritten, _ = kvorum(*words).lines
+    assert listed == [f"+ {own}new", f"~ {own}other"]
+    assert rewritten.startswith("would rewrite 1 key with the same value")
     assert f'~ {own}other: 1 -> "secret"' in kvorum(*words, "--values").lines
     assert kvorum(*words, "--replace", "-o", "json").json["changes"] == [
         {"key": f"{own}gone", "change": "deleted"},

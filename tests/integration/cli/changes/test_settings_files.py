@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from kvorum.bulk.journal import Journal
-from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry
 from kvorum.bulk.reconciling import Reconciler
 from kvorum.bulk.replacing import replace
+from kvorum.bulk.selection import Scope
 from kvorum.client import Client
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import ToolError
@@ -116,7 +116,7 @@ class TestReplace:
         load("gone: 1")
         wanted = {f"k{number}": number for number in range(600)}
         assert (
-            load(json.dumps(wanted), "--replace").lines[-3].endswith("1 deleted, in 2 transactions")
+            load(json.dumps(wanted), "--replace").lines[-2].endswith("1 deleted, in 2 transactions")
         )
         assert stored(client, own) == wanted
 

@@ -3,6 +3,9 @@
 The command runs as a process, and reaches a real node through a gate that stops it at a chosen
 request. The test then runs the undo and the finishing command that were printed, and compares the
 whole state after each.
+
+Commands that change keys run as a user who may use only `app/`. All the while, a second client
+writes a key that they do not select. It must neither block them nor lose a write.
 """
 
 import json
@@ -12,7 +15,8 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from itertools import product
 from pathlib import Path
@@ -24,6 +28,7 @@ import pytest
 
 from kvorum.cli.stdio import Exit
 from kvorum.client import Client
+from kvorum.client.errors import Full
 from kvorum.client.txn import key, put
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
 from tests.support.cli.gate import Gate, gate_to
@@ -34,6 +39,8 @@ from tests.support.sampling import sampled
 SIGNALS = {"SIGINT": signal.SIGINT, "SIGTERM": signal.SIGTERM, "SIGKILL": signal.SIGKILL}
 STOPS = (*SIGNALS, "outage", "full store", "closed pipe")
 STAGES = ("before", "between", "after")
+LIMITED = "limited"
+"""The name of the user who may use only `app/`, and of its role."""
 
 
 class Store(NamedTuple):
@@ -41,6 +48,15 @@ class Store(NamedTuple):
 
     node: NodeProcess
     client: Client
+    token_files: dict[str, Path]  # by user; empty without authentication
+
+    def environ(self, user: str) -> dict[str, str]:
+        return {"KVORUM_TOKEN_FILE": str(self.token_files[user])}
+
+    def command_line(self, user: str = "root") -> CommandLine:
+        kvorum = CommandLine(self.node.url)
+        kvorum.environ |= self.environ(user)
+        return kvorum
 
     @property
     def etcd_address(self) -> str:
@@ -48,7 +64,7 @@ class Store(NamedTuple):
 
     def keys(self) -> dict[str, bytes]:
         items = self.client.range(page_size=10_000)
-        return {item.key: item.raw for item in items if not item.key.startswith("_moves/")}
+        return {item.key: item.raw for item in items if not re.match("_moves/|.*beat", item.key)}
 
     def fill(self, count: int, value: str) -> int:
         for first in range(0, count, 500):
@@ -64,26 +80,67 @@ class Store(NamedTuple):
     def set_full(self, *, is_full: bool) -> None:
         alarm = {"action": "ACTIVATE" if is_full else "DEACTIVATE", "alarm": "NOSPACE"}
         url = f"http://{self.etcd_address}/v3/maintenance/alarm"
-        httpx.post(url, json=alarm, timeout=TIMEOUT_S, trust_env=False).raise_for_status()
+        token = self.token_files.get("root")
+        headers = {"Authorization": token.read_text()} if token else {}
+        response = httpx.post(url, json=alarm, headers=headers, timeout=TIMEOUT_S, trust_env=False)
+        response.raise_for_status()
 
 
-def started_store(folder: Path) -> Iterator[Store]:
-    with closing(NodeProcess(folder)) as node:
-        node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
-        node.start()
-        with Client(node.url, timeout_s=TIMEOUT_S) as client:
-            client.users.add("root", None, roles=["root"])
-            yield Store(node, client)
+def started_node(folder: Path) -> NodeProcess:
+    node = NodeProcess(folder)
+    node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+    node.start()
+    return node
 
 
 @pytest.fixture(scope="module")
 def ours(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
-    yield from started_store(tmp_path_factory.mktemp("ours"))
+    folder = tmp_path_factory.mktemp("tokens")
+    token_files = {user: folder / user for user in ("root", LIMITED)}
+    with closing(started_node(tmp_path_factory.mktemp("ours"))) as node:
+        with Client(node.url, timeout_s=TIMEOUT_S) as client:
+            users = client.users
+            users.add("root", "the password of root", roles=["root"])
+            users.roles.add(LIMITED)
+            users.roles.grant(LIMITED, "both", prefix="app/")
+            users.add(LIMITED, None, roles=[LIMITED])
+            for user, file in token_files.items():
+                file.write_text(users.tokens.create("test", user=user).text)
+            users.set_mode("on", root_password="the password of root")
+        with Client(node.url, token=token_files["root"].read_text(), timeout_s=TIMEOUT_S) as root:
+            yield Store(node, root, token_files)
 
 
 @pytest.fixture(scope="module")
 def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
-    yield from started_store(tmp_path_factory.mktemp("etcd"))
+    with (
+        closing(started_node(tmp_path_factory.mktemp("etcd"))) as node,
+        Client(node.url, timeout_s=TIMEOUT_S) as client,
+    ):
+        client.users.add("root", None, roles=["root"])
+        yield Store(node, client, {})
+
+
+@contextmanager
+def second_writer(store: Store, name: str) -> Iterator[None]:
+    """Increment a key before, during and after the block, and check that no write is lost."""
+    is_over = Event()
+    counts = [store.client.increment(name)]
+
+    def write() -> None:
+        while not is_over.wait(0.02):
+            with suppress(Full):
+                counts.append(store.client.increment(name))
+
+    with ThreadPoolExecutor() as pool:
+        writing = pool.submit(write)
+        try:
+            yield
+        finally:
+            is_over.set()
+        writing.result()
+    counts.append(store.client.increment(name))
+    assert counts == list(range(counts[0], counts[0] + len(counts)))
 
 
 # --- The commands ----------------------------------------------------------------------------
@@ -103,6 +160,8 @@ class Case(NamedTuple):
     wanted: object
     has_undo: bool = True
     is_counted: Callable[[str, str], bool] = is_write
+    user: str = "root"
+    second_key: str = "apps/beat"  # as close to the selected keys as the command allows
 
 
 def numbered(numbers: range, value: str) -> dict[str, bytes]:
@@ -114,12 +173,29 @@ def write_input(keys: dict[str, bytes]) -> None:
     Path("input").write_text("".join(lines))
 
 
-def plain_import(ours: Store, _etcd: Store, file: str = "input") -> Case:
+def plain_import(ours: Store, _etcd: Store, source: Sequence[str]) -> Case:
     ours.fill(4, "old")
     new = numbered(range(2, 8), "new")
     write_input(new)
-    words = ("import", file, "--batch", "2", "--parallel", "1")
-    return Case(words, 3, ours, ours.keys, ours.keys() | new)
+    words = ("import", *source, "--batch", "2", "--parallel", "1")
+    case = Case(words, 3, ours, ours.keys, ours.keys() | new, user=LIMITED)
+    return case if "--only" in source else case._replace(second_key="app/00002-beat")
+
+
+def import_undo(ours: Store, _etcd: Store) -> Case:
+    """Skip the two transactions with which it reads its keys."""
+    start = ours.fill(600, "old")
+    wanted = ours.keys()
+    ours.fill(600, "new")
+    write_input(numbered(range(600), "new"))
+    reads = iter(range(2))
+
+    def is_counted(method: str, path: str) -> bool:
+        return is_write(method, path) and next(reads, None) is None
+
+    words = ("import", "input", "--undo", str(start))
+    case = Case(words, 2, ours, ours.keys, wanted, has_undo=False, is_counted=is_counted)
+    return case._replace(user=LIMITED, second_key="app/00002-beat")
 
 
 def replacement(ours: Store, _etcd: Store) -> Case:
@@ -128,7 +204,7 @@ def replacement(ours: Store, _etcd: Store) -> Case:
     new = numbered(range(50, 600), "new")
     write_input(new)
     words = ("import", "input", "--only", "app/", "--replace")
-    return Case(words, 2, ours, ours.keys, others | new)
+    return Case(words, 2, ours, ours.keys, others | new, user=LIMITED)
 
 
 def rollback(ours: Store, _etcd: Store) -> Case:
@@ -136,13 +212,14 @@ def rollback(ours: Store, _etcd: Store) -> Case:
     wanted = ours.keys()
     ours.fill(600, "new")
     words = ("rollback", "--prefix", "app/", "--to", str(good), "--batched")
-    return Case(words, 2, ours, ours.keys, wanted)
+    return Case(words, 2, ours, ours.keys, wanted, user=LIMITED)
 
 
 def deletion(ours: Store, _etcd: Store, count: int, words: Sequence[str], requests: int) -> Case:
     wanted = ours.keys()
     ours.fill(count, "old")
-    return Case(("del", *words), requests, ours, ours.keys, wanted)
+    case = Case(("del", *words), requests, ours, ours.keys, wanted, user=LIMITED)
+    return case if "--prefix" in words else case._replace(second_key="app/beat")
 
 
 def access(store: Store) -> dict[str, object]:
@@ -158,10 +235,10 @@ def access(store: Store) -> dict[str, object]:
 def without_access(store: Store) -> None:
     users = store.client.users
     for user in users.list():
-        if user.name != "root":
+        if user.name not in ("root", LIMITED):
             users.delete(user.name)
     for role in users.roles.list():
-        if not role.is_fixed:
+        if not role.is_fixed and role.name != LIMITED:
             users.roles.delete(role.name)
 
 
@@ -171,7 +248,7 @@ def access_case(
     """Build a case whose wanted state is that after an undisturbed run."""
     without_access(ours)
     prepare()
-    CommandLine(ours.node.url)(*words)
+    ours.command_line()(*words)
     wanted = access(ours)
     without_access(ours)
     prepare()
@@ -191,7 +268,7 @@ def password_removal(ours: Store, _etcd: Store) -> Case:
     words = ("auth", "apply", "input")
 
     def prepare() -> None:
-        CommandLine(ours.node.url)(*words)
+        ours.command_line()(*words)
         ours.client.users.roles.add("extra")
         ours.client.users.grant("a", "extra")
         ours.client.users.set_password("a", "a long enough password")
@@ -206,7 +283,7 @@ def role_change(ours: Store, _etcd: Store, verb: str) -> Case:
     def prepare() -> None:
         ours.client.users.roles.add("shop")
         if verb == "revoke":
-            CommandLine(ours.node.url)(*grant)
+            ours.command_line()(*grant)
 
     words = grant if verb == "grant" else ("role", "revoke", "shop", *selection)
     return access_case(ours, prepare, words, 3)
@@ -247,11 +324,16 @@ def export_to_etcd(ours: Store, etcd: Store) -> Case:
 
 
 COMMANDS: dict[str, Callable[[Store, Store], Case]] = {
-    "import": plain_import,
-    "import -": partial(plain_import, file="-"),
+    "import": partial(plain_import, source=("input",)),
+    "import -": partial(plain_import, source=("-",)),
+    "import - --only": partial(plain_import, source=("-", "--only", "app/")),
+    "import --undo": import_undo,
     "import --replace": replacement,
     "rollback --batched": rollback,
     "del --prefix": partial(deletion, count=10_001, words=("--prefix", "app/"), requests=2),
+    "del --start": partial(
+        deletion, count=10_001, words=("--start", "app/0", "--end", "app/2"), requests=2
+    ),
     "del KEYS": partial(deletion, count=3, words=list(numbered(range(3), "")), requests=3),
     "auth apply": auth_apply,
     "auth apply without a password": password_removal,
@@ -274,6 +356,7 @@ ROWS = [", ".join(row) for row in product(COMMANDS, STOPS, STAGES) if is_possibl
 IN_CI = (
     "import, full store, between",
     "import -, SIGKILL, between",
+    "import --undo, SIGTERM, between",
     "import --replace, SIGTERM, between",
     "rollback --batched, SIGINT, after",
     "del KEYS, SIGTERM, before",
@@ -287,7 +370,13 @@ IN_CI = (
 
 
 def stopped(
-    case: Case, gate: Gate, stop: str, stage: str, options: Sequence[str]
+    case: Case,
+    gate: Gate,
+    stop: str,
+    stage: str,
+    options: Sequence[str],
+    *,
+    environ: dict[str, str],
 ) -> tuple[int, str]:
     """Run the command, stop it, and return its exit code and its standard error."""
     has_started = Event()
@@ -314,7 +403,7 @@ def stopped(
         Path("stderr").open("w") as stderr,
         subprocess.Popen(
             [sys.executable, "-m", "kvorum.cli.main", *case.words, *options],
-            env={**os.environ, "KVORUM_ENDPOINT": gate.url},
+            env={**os.environ, **environ, "KVORUM_ENDPOINT": gate.url},
             stdin=stdin,
             stdout=subprocess.PIPE,  # Its output is smaller than a pipe's buffer.
             stderr=stderr,
@@ -376,8 +465,8 @@ def test_a_stopped_command_can_be_undone_and_finished(
     assert before != case.wanted
     options = ["--timeout", "3s" if stop == "outage" else f"{TIMEOUT_S}s"]
     options += ["-o", "json"] if as_json else []
-    with gate_to(ours.node.environ["REST_ADDRESS"]) as gate:
-        code, stderr = stopped(case, gate, stop, stage, options)
+    with gate_to(ours.node.environ["REST_ADDRESS"]) as gate, second_writer(ours, case.second_key):
+        code, stderr = stopped(case, gate, stop, stage, options, environ=ours.environ(case.user))
 
     left = case.state()
     assert "Traceback" not in stderr
@@ -389,12 +478,16 @@ def test_a_stopped_command_can_be_undone_and_finished(
     if as_json and code > 0:
         assert json.loads(stderr)["exitCode"] == code
 
-    kvorum = CommandLine(ours.node.url)
-    if case.has_undo and left != before:
+    kvorum = ours.command_line(case.user)
+    is_announced = command != "del KEYS"  # It is silent on stderr until it fails.
+    is_reported = stop != "SIGKILL" and code != Exit.DONE
+    if case.has_undo and left != before and (is_announced or is_reported):
         undo = printed_command(stderr, "undo", as_json=as_json)
         assert undo, stderr
+        assert "--cluster-uid" in undo
         revision = str(ours.client.txn(when=key("app/").exists).revision)
-        paste(kvorum, undo)
+        with second_writer(ours, case.second_key):
+            kvorum(*pasted(undo), "--timeout", f"{TIMEOUT_S}s", stdin=Path("input").read_bytes())
         assert case.state() == before
         kvorum("rollback", "--prefix", "app/", "--to", revision, "--batched")
     if left != case.wanted or (stop in ("SIGINT", "SIGTERM") and command != "role revoke"):
@@ -403,5 +496,6 @@ def test_a_stopped_command_can_be_undone_and_finished(
             assert stop == "SIGKILL" or left == before, stderr
             paste(kvorum, " ".join(["kvorum", *case.words]), codes=(0, Exit.NOT_FOUND))
         else:
-            paste(kvorum, finish)
+            with second_writer(ours, case.second_key):
+                paste(kvorum, finish)
     assert case.state() == case.wanted

@@ -14,6 +14,8 @@ from kvorum.cli.arguments import parse
 from kvorum.cli.keys.deleting import run_del
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
+from kvorum.errors import OutcomeUnknown
+from kvorum.rest.errors import _translate
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import Handler, ok, problem_response, written
 
@@ -82,8 +84,23 @@ def test_a_replay_warning_is_shown_only_if_the_whole_range_was_replayed(
     repeated = part(6, more=more)
     repeated.headers["idempotent-replayed"] = "true"
     run = run_of(monkeypatch, answers(repeated, last=part(7, more=False)))
-    err = run("del", "--prefix", "a/", "--request-id", "r").err
-    assert ("nothing was changed now" in err) is not more
+    ran = run("del", "--prefix", "a/", "--request-id", "r")
+    assert ("nothing was changed now" in ran.err) is not more
+    assert ran.out.startswith("result of an earlier request: ") is not more
+
+
+@pytest.mark.usefixtures("virtual_clock")
+@pytest.mark.parametrize("error", [OutcomeUnknown("it timed out", request_id="r"), KeyError()])
+@pytest.mark.parametrize("selection", ["a", "a b", "--all"])
+def test_an_error_has_no_advice_about_headers(
+    monkeypatch: pytest.MonkeyPatch, error: Exception, selection: str
+) -> None:
+    failed = _translate(error)
+    response = problem_response(failed.problem_type.status, "any", str(failed))
+    run = run_of(monkeypatch, answers(last=response))
+    err = run("del", *selection.split(), code=Exit.UNKNOWN).err
+    assert "may or may not" in err
+    assert not re.search("header|Idempotency|GET /", err)
 
 
 def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -98,17 +115,17 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
     err = io.StringIO()
     with pytest.raises(KeyboardInterrupt):
         run_del(arguments, Console(io.StringIO(), io.StringIO(), err))
-    message = "deleted 10000 keys at revision 6, then: interrupted\n  1 more write may have been"
-    assert f"kvorum: {message}" in err.getvalue()
+    assert "kvorum: deleted 10000 keys at revision 6, then: interrupted\n" in err.getvalue()
+    assert "It may have deleted up to 10000 more keys." in err.getvalue()
 
 
 @pytest.mark.usefixtures("virtual_clock")
 def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(written(6), last=UNKNOWN))
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
-    assert "\nkvorum: deleted 1 key before b b, then: " in err
+    assert err.startswith("kvorum: deleted 1 key before b b, then: ")
     assert re.search(r"To finish it: kvorum del 'b b' --request-id \w+; kvorum del c\n", err)
-    assert err.endswith("To undo it: kvorum rollback a --to 5; kvorum rollback 'b b' --to 5\n")
+    assert err.endswith("To undo it: kvorum rollback a 'b b' --to 5 --batched\n")
 
     run = run_of(monkeypatch, answers(written(6), last=NOBODY))
     err = run("del", "a", "b", "c", "--timeout", "1s", code=Exit.FAILED).err
