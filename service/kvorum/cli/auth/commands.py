@@ -7,14 +7,8 @@ from math import inf
 from typing import TypedDict
 
 from kvorum.cli.auth.applications import lock_prefixes
-from kvorum.cli.credentials import (
-    Connection,
-    Logins,
-    first_line,
-    password_file_of,
-    password_of,
-    prompt_password,
-)
+from kvorum.cli.auth.passwords import reading_passwords
+from kvorum.cli.credentials import Connection, Logins
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
@@ -166,8 +160,8 @@ def run_enable(client: Client, arguments: EnableArguments, console: Console) -> 
     connection = arguments.connection
     is_root_by_password = connection.user == "root" and not connection.token_file
     password = connection.password if is_root_by_password else None
-    password = password or _password(connection, console, "root")
-    done = client.users.set_mode("on", root_password=password)
+    with reading_passwords(arguments, console) as passwords:
+        done = client.users.set_mode("on", root_password=password or passwords.current("root"))
     _show(done, arguments, console, "authentication enabled")
 
 
@@ -203,8 +197,9 @@ class AddUserArguments(NameArguments):
 
 @with_client
 def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> None:
-    password = None if arguments.no_password else _new_password(arguments.name, console)
-    added = client.users.add(arguments.name, password, roles=arguments.role)
+    with reading_passwords(arguments, console) as passwords:
+        password = None if arguments.no_password else passwords.new(arguments.name)
+        added = client.users.add(arguments.name, password, roles=arguments.role)
     _show(added, arguments, console, f"added user {arguments.name}")
 
 
@@ -221,11 +216,11 @@ class OptionalNameArguments(ClientArguments):
 @with_client
 def run_set_password(client: Client, arguments: OptionalNameArguments, console: Console) -> None:
     name = _named_user(client, arguments)
-    current = None
-    if _needs_current_password(client, name, arguments.connection):
-        current = _password(arguments.connection, console, name)
-    password = _new_password(name, console, _CURRENT_FIRST if current else "")
-    done = client.users.set_password(name, password, current_password=current)
+    needs_current = _needs_current_password(client, name, arguments.connection)
+    with reading_passwords(arguments, console) as passwords:
+        current = passwords.current(name) if needs_current else None
+        password = passwords.new(name, _CURRENT_FIRST if current else "")
+        done = client.users.set_password(name, password, current_password=current)
     _show(done, arguments, console, f"changed the password of {name}, who must log in again")
 
 
@@ -502,42 +497,6 @@ def _needs_current_password(client: Client, name: str, connection: Connection) -
     return True
 
 
-def _password(connection: Connection, console: Console, user: str) -> str:
-    """Read an existing user's password from the password file, a prompt or standard input."""
-    if not connection.user and (file := password_file_of(user, connection)):
-        return first_line(file)
-    if console.stdin.isatty():
-        return prompt_password(f"Password for {user}: ")
-    return _line(console)
-
-
-def _new_password(name: str, console: Console, advice: str = "") -> str:
-    """Prompt twice for a new password, or read it from stdin if that is not a terminal.
-
-    ``advice`` is appended to the error message if stdin has no password.
-    """
-    if not console.stdin.isatty():
-        return _line(console, advice)
-    password = prompt_password(f"New password for {name}: ")
-    if prompt_password("Repeat the password: ") != password:
-        raise InvalidOption("the passwords do not match; nothing was changed")
-    return password
-
-
-def _line(console: Console, advice: str = "") -> str:
-    if not (password := _first_line(console)):
-        raise InvalidOption(f"no password on standard input{advice}; nothing was changed")
-    return password
-
-
-def _first_line(console: Console) -> str:
-    """Read a password from stdin, decoded like a password file so that one file serves for both."""
-    try:
-        return console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
-    except UnicodeDecodeError as error:
-        raise InvalidOption("the password is not UTF-8; nothing was changed") from error
-
-
 # --- login and logout ------------------------------------------------------------------------
 
 
@@ -547,9 +506,10 @@ def run_login(arguments: OptionalNameArguments, console: Console) -> None:
     user = arguments.name or arguments.connection.user
     if not user:
         raise InvalidOption("a user name is required: kvorum login NAME")
-    password = _login_password(user, arguments.connection, console)
-    with Client(**connection_of(arguments.connection)) as client:
-        token = client.users.tokens.login(user, password, name="kvorum login")
+    with reading_passwords(arguments, console) as passwords:
+        password = passwords.for_login(user)
+        with Client(**connection_of(arguments.connection)) as client:
+            token = client.users.tokens.login(user, password, name="kvorum login")
     logins = Logins()
     logins.keep(arguments.connection.endpoints, token.text, arguments.connection.cert_file)
     if logins.problem:
@@ -558,13 +518,6 @@ def run_login(arguments: OptionalNameArguments, console: Console) -> None:
     other = arguments.connection.password_owner
     if other not in (None, "", user) and not arguments.connection.token_file:
         console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
-
-
-def _login_password(user: str, connection: Connection, console: Console) -> str:
-    """Read the password from the password file, from redirected standard input, or a prompt."""
-    if password_file_of(user, connection) or console.stdin.isatty():
-        return password_of(user, connection)
-    return _first_line(console) or password_of(user, connection)
 
 
 @reports_errors

@@ -15,7 +15,7 @@ def add_commands(commands: Commands) -> None:
 LOGIN = """\
 Log in with a password and save a token, so that later commands to the same endpoints do not need
 --user. NAME defaults to --user or KVORUM_USER. The password is read from KVORUM_PASSWORD_FILE, from
-standard input, or from a prompt.
+the first line of standard input, or from a prompt.
 
 examples:
   kvorum login ann
@@ -95,6 +95,39 @@ examples:
   kvorum token revoke --all
 """
 
+_OWN_INPUT = """
+
+Further lines are discarded. In `bash <<EOF` or `while read`, standard input is the rest of the
+script or of the loop's input, so give the command its own: `< password.txt`."""
+
+ENABLE = f"""\
+Enable authentication. This requires root's password, which is read from KVORUM_PASSWORD_FILE, from
+a prompt, or without a terminal from the first line of standard input.{_OWN_INPUT}
+
+examples:
+  kvorum auth enable --optional
+  kvorum auth enable --user root
+"""
+
+ADD_USER = f"""\
+Add a user. On a terminal, the password is prompted for. Otherwise it is the first line of standard
+input.{_OWN_INPUT}
+
+examples:
+  kvorum user add ann --role jobs
+  pass show kvorum/ann | kvorum user add ann --role jobs
+"""
+
+PASSWD = f"""\
+Change a user's password. On a terminal, it is prompted for. Otherwise it is the first line of
+standard input. To change your own while authenticated by token or certificate, give the current
+password first, in KVORUM_PASSWORD_FILE or on a line before the new one.{_OWN_INPUT}
+
+examples:
+  kvorum user passwd ann
+  kvorum user passwd ann < password.txt
+"""
+
 _ROLE_NAME, _TOKEN_ID = "role name", "token ID, from `kvorum token list`"
 
 
@@ -110,7 +143,7 @@ def _add_auth_commands(commands: Commands) -> None:
     auth = commands.group("auth", "enable or disable authentication, and set up applications", AUTH)
     command = partial(_command, auth)
     summary = "enable authentication (requires root's password)"
-    enable = command("auth enable --optional", summary, ".auth.commands:run_enable")
+    enable = auth.client("enable", summary, ENABLE, ".auth.commands:run_enable")
     enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
     enable.flag("--open-peers", "enable it even though the peer port is not authenticated")
     command("auth disable", "disable authentication", ".auth.commands:run_disable")
@@ -129,14 +162,15 @@ def _add_auth_commands(commands: Commands) -> None:
 
 def _add_user(of: Commands) -> None:
     named = partial(_command, of, named="user name")
-    new = named("user add ann --role jobs", "add a user", ".auth.commands:run_add_user")
+    new = of.client("add", "add a user", ADD_USER, ".auth.commands:run_add_user")
+    new.add("NAME", "user name")
     new.repeated("--role ROLE", "grant this role (repeatable)")
     new.flag("--no-password", "add a user that authenticates only by token or certificate")
     named(
         "user delete ann", "delete a user and the user's tokens", ".auth.commands:run_delete_user"
     )
-    passwd = _command(
-        of, "user passwd ann", "change a user's password", ".auth.commands:run_set_password"
+    passwd = of.client(
+        "passwd", "change a user's password", PASSWD, ".auth.commands:run_set_password"
     )
     _command(
         of,
