@@ -126,6 +126,12 @@ def credentials_of(connection: Connection) -> ClientOptions:
     return ClientOptions(token=token) if token else ClientOptions()
 
 
+def has_credentials(connection: Connection) -> bool:
+    """Return whether a command may authenticate as a user with limited permissions."""
+    names_caller = connection.token_file or connection.user or connection.cert_file
+    return bool(names_caller or Logins().token(connection.endpoints))
+
+
 def token_file_of(connection: Connection | None) -> str | None:
     """Return the file whose token the command sends, if any. `login` and `logout` ignore it."""
     return None if connection is None or connection.is_signing_in else connection.token_file

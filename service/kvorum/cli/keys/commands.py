@@ -13,6 +13,7 @@ from msgspec import Raw, Struct
 
 from kvorum.cli.declarations import ClientArguments, CommandArguments, WriteArguments
 from kvorum.cli.errors import CommandFailed
+from kvorum.cli.keys.plain_text import CAS_HINT, holds_bytes, put_quoted
 from kvorum.cli.keys.values import (
     TextArguments,
     ValueArguments,
@@ -81,17 +82,24 @@ class PutArguments(WriteArguments, ValueArguments):
 @with_client
 def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> None:
     value = given(arguments, console)
-    written = client.put(
-        arguments.key,
-        value.raw,
-        content_type=value.content_type,
-        ttl_s=arguments.ttl,
-        lease=arguments.lease or "",
-        if_revision=arguments.if_revision,
-        if_absent=arguments.if_absent,
-        previous=arguments.previous,
-        request_id=arguments.request_id,
-    )
+
+    def put(needs_previous: bool) -> Written:
+        return client.put(
+            arguments.key,
+            value.raw,
+            content_type=value.content_type,
+            ttl_s=arguments.ttl,
+            lease=arguments.lease or "",
+            if_revision=arguments.if_revision,
+            if_absent=arguments.if_absent,
+            previous=arguments.previous or needs_previous,
+            request_id=arguments.request_id,
+        )
+
+    if value.is_quoted and not arguments.if_absent:
+        written = put_quoted(client, arguments.connection, arguments.key, put, console)
+    else:
+        written = put(False)
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
@@ -127,7 +135,10 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
         raise key_not_found_error(arguments.key) from error
     except ValueMismatch as error:
         text = f"{printable_key(arguments.key)} does not have the expected value"
-        raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
+        hint = ""
+        if holds_bytes(client, arguments.key):
+            text, hint = f"{text}: it is stored as bytes, and cas compares JSON", CAS_HINT
+        raise CommandFailed(Exit.CONFLICT, text, hint=hint, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
     show_verdicts(
         client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
@@ -165,7 +176,7 @@ def show_written(
     replayed = is_replay(written, arguments)
     before = None
     try:
-        before = written.previous
+        before = written.previous if wants_previous else None
     except ClientError as forgotten:
         console.warn(f"kvorum: {forgotten}")
         wants_previous = False

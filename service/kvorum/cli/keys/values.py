@@ -25,6 +25,7 @@ class Value(NamedTuple):
 
     raw: bytes
     content_type: str = JSON_TYPE
+    is_quoted: bool = False  # Text became a JSON string, although no option asked for that.
 
 
 def lenient(text: str) -> bytes:
@@ -83,7 +84,8 @@ def given(arguments: ValueArguments, console: Console) -> Value:
         return value
     if arguments.raw or arguments.content_type not in (None, JSON_TYPE):
         return _from_bytes(arguments.value.encode(errors="surrogateescape"), arguments)
-    return Value(new_value(arguments.value, arguments, console))
+    raw = new_value(arguments.value, arguments, console)
+    return Value(raw, is_quoted=not arguments.string and raw == as_string(arguments.value))
 
 
 def new_value(word: str, arguments: TextArguments, console: Console) -> bytes:

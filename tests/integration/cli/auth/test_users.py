@@ -1,17 +1,21 @@
 """User management commands on a real node, from the first user to admin socket recovery."""
 
 import json
+import os
 import shlex
 import ssl
 import stat
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from kvorum.cli.keys import plain_text
 from kvorum.cli.parsers.auth import AUTH
 from kvorum.client import Client, PermissionDenied
-from tests.support.cli.command_line import CommandLine, ended, line_of, pasted
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, ended, line_of, pasted
 from tests.support.net.certificates import Authority
 from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
@@ -135,6 +139,65 @@ def test_an_unreadable_login_file_is_named_only_where_it_matters(
         assert f"{file} is damaged: " in run("logout", code=1).err
     assert "It was replaced" in run("login", "root", stdin=ROOT.encode()).err
     assert run("get", "a").out == "1\n"
+
+
+def test_further_lines_after_a_password_cause_a_warning(node: NodeProcess) -> None:
+    node.start()
+    run, warning = command_line(node), "read from standard input, which has further lines"
+    script = "\nkvorum put ready true\n"
+    assert run("user", "add", "ann", stdin=f"{ANN}\r\n\n".encode()).err == ""
+    for line in ("user add root --role root", "user passwd root", "auth enable --open-peers"):
+        assert warning in run(*line.split(), stdin=(ROOT + script).encode()).err, line
+    assert warning in run("login", "ann", stdin=(ANN + script).encode()).err
+    assert run("user", "passwd", stdin=f"{ANN}\n{ROOT}\n".encode()).err == ""
+
+    run("login", "root", stdin=ROOT.encode())
+    too_short = f"ls{script}".encode()
+    assert warning in run("user", "add", "bob", stdin=too_short, code=1).err
+    assert json.loads(run("user", "add", "bob", "-o", "json", stdin=too_short, code=1).err)["error"]
+    added = run("user", "add", "bob", "-o", "json", stdin=(ANN + script).encode())
+    assert warning in json.loads(added.err)["warning"]
+
+
+def test_a_command_does_not_wait_for_lines_after_the_password(node: NodeProcess) -> None:
+    node.start()
+    reader, writer = os.pipe()
+    with os.fdopen(reader) as stdin, os.fdopen(writer, "w") as still_open:
+        print(ANN, file=still_open, flush=True)
+        words = ["-m", "kvorum.cli.main", "user", "add", "ann", "--endpoint", node.url]
+        subprocess.run([sys.executable, *words], stdin=stdin, timeout=TIMEOUT_S, check=True)
+
+
+def test_put_looks_for_plain_text_only_where_the_user_may_read(
+    node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node.start()
+    run = command_line(node)
+    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("role", "add", "jobs")
+    for permission in ("write --prefix=", "read a", "read --prefix b", "read --start c --end d"):
+        run("role", "grant", "jobs", *permission.split())
+    run("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
+    run("auth", "enable", "--optional")
+    root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
+    ann = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", new_token(root, "ann")))
+
+    def warns(user: CommandLine, key: str) -> bool:
+        user("put", key, "db1", "--raw")
+        return "--raw" in user("put", key, "db2").err
+
+    assert [key for key in ("a", "aa", "bb", "cc", "d") if warns(ann, key)] == ["a", "bb", "cc"]
+    assert warns(root, "d")
+    assert "ann" not in root("auth", "status").out
+
+    root("auth", "enable", "--open-peers")
+    monkeypatch.setattr(plain_text, "has_credentials", lambda _: False)  # as behind a proxy
+    assert not warns(ann, "d")
+    assert root("get", "d").out == "db2\n"
+
+
+def new_token(root: CommandLine, user: str) -> str:
+    return root("token", "create", "test", "--for", user).out.strip()
 
 
 def check_du_shows_only_readable_keys(shop: CommandLine) -> None:

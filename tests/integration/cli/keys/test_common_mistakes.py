@@ -134,6 +134,43 @@ def test_listings_show_hidden_spaces_in_keys(kvorum: CommandLine, own: str, line
     assert kvorum("ls", own, "--keys-only").lines == [f"{own}a ", f"{own}a\xa0"]
 
 
+class TestPlainText:
+    """etcd clients read the quotes of a JSON string."""
+
+    @pytest.mark.parametrize(
+        ("before", "words", "warns"),
+        [
+            (b"db1", ["db2"], True),
+            (b"db1", ["db2", "--previous", "-o", "raw"], True),
+            (b"db1", ["db2", "--string"], False),
+            (b"db1", ["db2", "--raw"], False),
+            (b"db1", ['"db2"'], False),
+            (b"db1", ["8080"], False),
+            (b"\xff", ["db2"], False),
+        ],
+    )
+    def test_put_warns_if_it_adds_quotes(
+        self, kvorum: CommandLine, own: str, before: bytes, words: list[str], warns: bool
+    ) -> None:
+        kvorum("put", own, "-", stdin=before)
+        ran = kvorum("put", own, *words)
+        assert ("use --raw" in ran.err) is warns
+        assert len(ran.lines) == 1
+
+    def test_a_new_key_or_a_string_gets_no_warning(self, kvorum: CommandLine, own: str) -> None:
+        for _ in range(2):
+            ran = kvorum("put", own, "text", "-o", "json")
+            assert (ran.err, "previous" in ran.json) == ("", False)
+
+    def test_cas_says_that_the_value_is_bytes(self, kvorum: CommandLine, own: str) -> None:
+        kvorum("put", own, "db1")
+        assert "bytes" not in kvorum("cas", own, "db0", "db2", code=4).err
+        kvorum("put", own, "db1", "--raw")
+        assert "it is stored as bytes" in kvorum("cas", own, "db1", "db2", code=4).err
+        revision = str(kvorum("get", own, "-o", "json").json["modRevision"])
+        kvorum("put", own, "db2", "--raw", "--if-revision", revision)  # as the hint says
+
+
 def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
     """Users of ``curl -d @file`` expect the file to be read."""
     file = tmp_path / "value"
