@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
 from kvorum.cli.declarations import CommandArguments
+from kvorum.cli.empty_arguments import empty_argument_warnings
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
@@ -198,15 +199,18 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
 def run_with_warnings(
     run: Callable[[Namespace, Console], int], arguments: Namespace, console: Console
 ) -> int:
-    """Run a command, and name each option that was given different values, which can be secrets.
+    """Run a command, and name the arguments that are empty or were given different values.
+
+    The warnings show no values, which can be secrets.
 
     With ``-o json``, programs parse stderr if it has an error, or the result of an export whose
     keys go to stdout. The warnings then wait for the exit code, and are omitted in those cases.
     """
     warnings = [
         f"{name} is given more than once with different values; only the last one is used"
-        for name in overridden_options(arguments.given_options)
+        for name in overridden_options(arguments.given_arguments)
     ]
+    warnings += empty_argument_warnings(command_name(arguments), arguments.given_arguments)
     if arguments.output != "json":
         for warning in warnings:
             console.warn(f"warning: {warning}")
@@ -217,6 +221,12 @@ def run_with_warnings(
         for warning in warnings:
             console.warn(json_line({"warning": warning}))
     return code
+
+
+def command_name(arguments: Namespace) -> str:
+    """Return the words that select the command, such as "get" or "role grant"."""
+    subcommand = getattr(arguments, f"{arguments.command}_command", None)
+    return " ".join(filter(None, (arguments.command, subcommand)))
 
 
 def _connection_words(arguments: ConnectionOptions) -> list[str]:

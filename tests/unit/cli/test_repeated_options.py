@@ -35,7 +35,7 @@ from kvorum.cli.stdio import Console
     ],
 )
 def test_only_overridden_values_count(line: str, names: list[str]) -> None:
-    assert overridden_options(parse(shlex.split(line), {}).given_options) == names
+    assert overridden_options(parse(shlex.split(line), {}).given_arguments) == names
 
 
 def test_the_warning_shows_no_value(

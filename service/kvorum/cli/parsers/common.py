@@ -15,6 +15,7 @@ from argparse import (
     Namespace,
     RawDescriptionHelpFormatter,
     _ActionsContainer,
+    _AppendAction,
     _StoreAction,
     _SubParsersAction,
 )
@@ -189,16 +190,17 @@ def duration_s(text: str) -> float:
 # --- Parsers ---------------------------------------------------------------------------------
 
 
-class GivenOption(NamedTuple):
-    """One occurrence of an option that keeps only its last value."""
+class GivenArgument(NamedTuple):
+    """One occurrence of an argument. Unless it is repeatable, only its last value is kept."""
 
     dest: str
     name: str
     words: tuple[str, ...]
     value: object
+    is_repeatable: bool = False
 
 
-def overridden_options(given: Sequence[GivenOption]) -> list[str]:
+def overridden_options(given: Sequence[GivenArgument]) -> list[str]:
     """Return the names of the options whose last value differs from an earlier one."""
     last_by_dest = {option.dest: option for option in given}
     names = []
@@ -206,7 +208,7 @@ def overridden_options(given: Sequence[GivenOption]) -> list[str]:
         last = last_by_dest[option.dest]
         # 60s and 1m have the same value, and '5m ago' has another one each time it is parsed.
         is_same = option.words == last.words or option.value == last.value
-        if not is_same and last.name not in names:
+        if not (is_same or option.is_repeatable) and last.name not in names:
             names.append(last.name)
     return names
 
@@ -225,7 +227,7 @@ class Switch(BooleanOptionalAction):
         assert isinstance(parser, CommandParser)
         name = "/".join(self.option_strings)
         value = getattr(namespace, self.dest)
-        parser.given_options.append(GivenOption(self.dest, name, (str(option_string),), value))
+        parser.given_arguments.append(GivenArgument(self.dest, name, (str(option_string),), value))
 
 
 class CommandParser(ArgumentParser):
@@ -234,13 +236,13 @@ class CommandParser(ArgumentParser):
     Plain :mod:`argparse` fails there because VALUE is optional. If ``takes_command_line`` is set,
     the arguments after ``--`` are stored unparsed in ``command_line``.
 
-    The result's ``given_options`` lists the options before and after the subcommands, in order.
+    The result's ``given_arguments`` lists the arguments before and after the subcommands, in order.
     """
 
     def __init__(self, *, takes_command_line: bool = False, **options: Any) -> None:
         super().__init__(**{"allow_abbrev": False, **options})
         self.takes_command_line = takes_command_line
-        self.given_options: list[GivenOption] = []
+        self.given_arguments: list[GivenArgument] = []
 
     def parse_known_args(  # type: ignore[override]  # the base has overloads, with one body
         self, args: Sequence[str] | None = None, namespace: Namespace | None = None
@@ -258,12 +260,12 @@ class CommandParser(ArgumentParser):
 
     def _parse_all(self, args: Sequence[str] | None, namespace: Any, advice: str = "") -> Namespace:
         """Parse the arguments, and exit with the subcommand's usage if any are unknown."""
-        self.given_options = []
+        self.given_arguments = []
         found, unknown = super().parse_known_args(args, namespace)
         if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
-        # The subcommand's parser has finished first, and has left its own options in the result.
-        found.given_options = [*self.given_options, *getattr(found, "given_options", ())]
+        # The subcommand's parser has finished first, and has left its own arguments in the result.
+        found.given_arguments = [*self.given_arguments, *getattr(found, "given_arguments", ())]
         return cast("Namespace", found)
 
     def _print_message(self, message: str, file: Any = None) -> None:
@@ -274,11 +276,13 @@ class CommandParser(ArgumentParser):
             super()._print_message(message, file)
 
     def _get_values(self, action: Action, arg_strings: list[str]) -> Any:
-        """Convert the words of an argument, and record it if a repetition would override it."""
+        """Convert the words of an argument, and record it."""
         value = super()._get_values(action, arg_strings)
-        if isinstance(action, _StoreAction) and action.option_strings:
-            name = action.option_strings[-1]
-            self.given_options.append(GivenOption(action.dest, name, tuple(arg_strings), value))
+        if isinstance(action, _StoreAction | _AppendAction):
+            name = action.option_strings[-1] if action.option_strings else str(action.metavar)
+            is_repeatable = isinstance(action, _AppendAction)
+            given = GivenArgument(action.dest, name, tuple(arg_strings), value, is_repeatable)
+            self.given_arguments.append(given)
         return value
 
     def _get_value(self, action: Action, arg_string: str) -> Any:
