@@ -40,7 +40,7 @@ def send(client: ToolClient, call: Call[T]) -> Reply[T]:
     def read(response: Response) -> Reply[T]:
         return Reply(call.read(response), response.is_replay)
 
-    return client.executor.run(replace(call, read=read))  # type: ignore[arg-type,return-value]  # it changes T
+    return client.executor.run(replace(call, read=read))  # type: ignore[return-value]  # it changes T
 
 
 def is_replay(result: Replayable, arguments: CommandArguments) -> bool:
