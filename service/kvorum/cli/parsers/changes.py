@@ -76,7 +76,8 @@ def _add_history(commands: Commands) -> None:
 def _add_rollback(commands: Commands) -> None:
     summary = "restore the earlier values of keys"
     rollback = commands.client("rollback", summary, ROLLBACK, ".changes.rollback:run_rollback")
-    rollback.add("KEY", dest="keys", nargs="*", default=[], type=non_empty)
+    # Without a default, Python 3.11 marks the argument as required.
+    rollback.add("KEY", dest="keys", nargs="*", default=None, type=non_empty)
     rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
     rollback.add("--start KEY", "first key of the range", type=non_empty)
     rollback.add("--end KEY", "end of the range (exclusive)", type=non_empty)
