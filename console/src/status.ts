@@ -70,6 +70,8 @@ export interface Store {
 export interface ClusterStatus {
   /** Name of the node that responded. */
   nodeId: string;
+  /** Empty below format level 9. */
+  clusterUid?: string;
   /** Name of the leader, or "" if there is none. */
   leaderId: string;
   term: number;

@@ -1,6 +1,6 @@
 /** The `kvorum` commands that the console offers for copying into a shell. */
 
-import { commonPrefix, visible } from "../format.ts";
+import { visible } from "../format.ts";
 
 /** Quote a word for a shell. Characters that a page would not show as they are become escapes. */
 export function shellWord(word: string): string {
@@ -13,21 +13,55 @@ export function shellWord(word: string): string {
   return `$'${escaped.join("")}'`;
 }
 
-/**
- * Return the narrowest prefixes that cover `keys`. Keys without a common start get several, so that
- * a rollback does not cover the whole store. A prefix ends before a NUL, as an argument does.
- */
-export function coveringPrefixes(keys: string[]): string[] {
-  const groups = new Map<string, string>();
-  for (const key of keys) {
-    const [name = ""] = key.split("\0");
-    const [first] = name;
-    if (first !== undefined) groups.set(first, commonPrefix([groups.get(first) ?? name, name]));
-  }
-  return [...groups.values()].sort();
+/** The longest command to offer. Linux limits one argument, such as that of `sh -c`, to 128 KiB. */
+const COMMAND_BYTES_MAX = 100_000;
+
+/** A file, and the options with which `kvorum import` writes the same keys as the console. */
+export interface ImportSelection {
+  file: string;
+  format: "json" | "jsonl";
+  only?: string;
+  prefix?: string;
 }
 
-export function rollbackCommand(endpoint: string, prefix: string, revision: number): string {
-  const selection = `--prefix${prefix.startsWith("-") ? "=" : " "}${shellWord(prefix)}`;
-  return `kvorum rollback --endpoint ${shellWord(endpoint)} ${selection} --to ${revision} --batched`;
+/** The keys that a change has selected. */
+export type Selection = ImportSelection | { keys: string[] } | { folder: string };
+
+export interface Cluster {
+  endpoint: string;
+  /** Empty if the cluster has none. */
+  uid: string;
+}
+
+/** Return an option and its value in a form that the parser accepts, or nothing for an empty value. */
+function option(name: string, value = ""): string[] {
+  if (!value) return [];
+  return value.startsWith("-") ? [`${name}=${value}`] : [name, value];
+}
+
+function undoWords(selection: Selection, revision: number, { endpoint, uid }: Cluster): string[] {
+  const connection = option("--endpoint", endpoint);
+  const pinning = option("--cluster-uid", uid);
+  if ("file" in selection) {
+    const { file, format, only, prefix } = selection;
+    const reading = ["--format", format, ...option("--only", only), ...option("--prefix", prefix)];
+    return ["import", ...connection, file.startsWith("-") ? `./${file}` : file, ...reading, "--undo", String(revision), ...pinning];
+  }
+  const options = ["--to", String(revision), "--batched", ...pinning];
+  if ("folder" in selection) {
+    return ["rollback", ...connection, ...(selection.folder ? option("--prefix", selection.folder) : ["--all"]), ...options];
+  }
+  const { keys } = selection;
+  return ["rollback", ...connection, ...(keys.some((key) => key.startsWith("-")) ? [...options, "--", ...keys] : [...keys, ...options])];
+}
+
+/**
+ * Return the command that returns exactly the selected keys to a revision. The result is null if
+ * it is too long, or if a name has a NUL: an argument ends there, so it would select other keys.
+ */
+export function undoCommand(selection: Selection, revision: number, cluster: Cluster): string | null {
+  const words = undoWords(selection, revision, cluster);
+  if (words.some((word) => word.includes("\0"))) return null;
+  const command = `kvorum ${words.map(shellWord).join(" ")}`;
+  return new TextEncoder().encode(command).length > COMMAND_BYTES_MAX ? null : command;
 }

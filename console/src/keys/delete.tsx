@@ -9,7 +9,7 @@ import { count, plural, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { isLive } from "../status.ts";
 import { failure } from "../texts.ts";
-import { StopButton, UndoCommands, useLeaveGuard } from "./bulk.tsx";
+import { StopButton, UndoCommand, useLeaveGuard } from "./bulk.tsx";
 import { TXN_OPERATIONS_MAX } from "./change_set.ts";
 import { type Item, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
@@ -147,7 +147,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
       )}
       {deleted.value > 0 && <VerdictNotes />}
       <Problem text={problem.value || once.note.value} />
-      {showsUndo && <UndoCommands names={[prefix]} revision={start.value} />}
+      {showsUndo && <UndoCommand selections={[{ folder: prefix }]} revision={start.value} />}
       <div class="buttons">
         {((stage.value === "asking" && total.value > 0) || stage.value === "stopped") && (
           <button type="button" class="danger" disabled={!isLive.value} onClick={() => void remove()}>

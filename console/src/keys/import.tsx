@@ -4,6 +4,7 @@ import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 
 import { plural, visible } from "../format.ts";
+import type { Selection } from "./commands.ts";
 import { destinations, wantedAt } from "./destinations.ts";
 import type { ImportFile } from "./entries.ts";
 import { writesPlanner } from "./plans.ts";
@@ -15,22 +16,28 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   const choices = useMemo(() => destinations(keys, prefix), [file, prefix]);
   const chosen = useSignal(choices[0]!);
   const planner = useMemo(() => writesPlanner(wantedAt(chosen.value, file.entries)), [file, chosen.value]);
+  const selectionsOf = (changed: string[]): Selection[] => {
+    const { importOptions } = chosen.value;
+    if (importOptions) return [{ file: file.name, format: file.format, ...importOptions }];
+    return [{ keys: changed }, { folder: prefix }]; // renamed keys are all in the folder
+  };
+  const options = outside.length > 0 && (
+    <div class="note destinations" role="radiogroup" aria-label="Keys outside this folder">
+      <p>
+        The file has {plural(outside.length, "key", "keys")} outside <bdi class="mono">{visible(prefix)}</bdi>, such as{" "}
+        <bdi class="mono">{visible(outside[0]!)}</bdi>.
+      </p>
+      {choices.map((choice) => (
+        <label key={choice.label} class="tick">
+          <input type="radio" name="destination" checked={choice === chosen.value} onChange={() => (chosen.value = choice)} />
+          {choice.label}
+        </label>
+      ))}
+    </div>
+  );
+  const title = `Import ${visible(file.name)}`;
   return (
-    <Review title={`Import ${visible(file.name)}`} button="Import" planner={planner} onClose={onClose}>
-      {outside.length > 0 && (
-        <div class="note destinations" role="radiogroup" aria-label="Keys outside this folder">
-          <p>
-            The file has {plural(outside.length, "key", "keys")} outside <bdi class="mono">{visible(prefix)}</bdi>, such as{" "}
-            <bdi class="mono">{visible(outside[0]!)}</bdi>.
-          </p>
-          {choices.map((choice) => (
-            <label key={choice.label} class="tick">
-              <input type="radio" name="destination" checked={choice === chosen.value} onChange={() => (chosen.value = choice)} />
-              {choice.label}
-            </label>
-          ))}
-        </div>
-      )}
+    <Review title={title} button="Import" planner={planner} selectionsOf={selectionsOf} options={options} onClose={onClose}>
       {file.leftOut > 0 && <p>{plural(file.leftOut, "key", "keys")} skipped (leased, internal or not UTF-8).</p>}
       {!keys.length && !file.leftOut && <p>The file has no keys.</p>}
     </Review>

@@ -9,9 +9,10 @@ import { count, folderName, plural, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { disabledReason, isLive } from "../status.ts";
 import { failure } from "../texts.ts";
-import { StopButton, UndoCommands, useLeaveGuard } from "./bulk.tsx";
+import { StopButton, UndoCommand, useLeaveGuard } from "./bulk.tsx";
 import { ChangeList } from "./change_list.tsx";
 import { type KeyChange, type Plan, PlanError, summary } from "./change_set.ts";
+import type { Selection } from "./commands.ts";
 import { useOnce } from "./once.ts";
 import { apply, type Planner, type Result, rollbackPlanner, undoPlanner } from "./plans.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
@@ -64,7 +65,11 @@ interface Properties {
   /** The preview is made again when this function changes. */
   planner: Planner;
   onClose: () => void;
-  /** Options, which are shown until the user confirms. */
+  /** Return the ways in which an undo command can select the changed keys. The default names them. */
+  selectionsOf?: (keys: string[]) => Selection[];
+  /** Choices that change the plan. They end with the first write, so that one command undoes all attempts. */
+  options?: ComponentChildren;
+  /** Notes, which are shown until the user confirms. */
   children?: ComponentChildren;
 }
 
@@ -80,6 +85,7 @@ interface Run {
 }
 
 const changesOf = (plan: Plan | undefined): KeyChange[] => plan?.transactions.flatMap((one) => one.changes) ?? [];
+const byName = (keys: string[]): Selection[] => [{ keys }];
 const mayHaveWritten = (run: Run | null): run is Run => run !== null && run.applied.length + run.unconfirmed.length > 0;
 
 function Report({ run, end, button }: { run: Run; end: Result["end"]; button: string }) {
@@ -100,7 +106,7 @@ function Report({ run, end, button }: { run: Run; end: Result["end"]; button: st
   );
 }
 
-export function Review({ title, button, planner, onClose, children }: Properties) {
+export function Review({ title, button, planner, onClose, selectionsOf = byName, options, children }: Properties) {
   const attempt = useSignal(0);
   const { plan, problem, keysRead } = usePreview(planner, attempt.value);
   const changes = useMemo(() => changesOf(plan), [plan]);
@@ -110,10 +116,9 @@ export function Review({ title, button, planner, onClose, children }: Properties
   const once = useOnce();
   const written = mayHaveWritten(run.value) ? run.value : null;
   const first = written?.first ?? plan;
-  // The user can choose other destinations for a later attempt, so the undo covers those of each.
-  const undoKeys = useMemo(() => {
+  const selections = useMemo(() => {
     const earlier = written ? [...written.applied, ...written.unconfirmed] : [];
-    return [...earlier, ...changes].map(({ key }) => key);
+    return selectionsOf([...new Set([...earlier, ...changes].map(({ key }) => key))]);
   }, [changes]);
   useLeaveGuard(phase.value === "writing");
   if (undo.value) return <Review title="Undo these changes" button="Undo" planner={undo.value} onClose={onClose} />;
@@ -152,6 +157,7 @@ export function Review({ title, button, planner, onClose, children }: Properties
   const showsUndo = first !== undefined && takesSeveral && (written !== null || end === null);
   return (
     <Dialog title={title} isWide onClose={close}>
+      {isAsking && !written && options}
       {isAsking && children}
       {isAsking && written && <p>The earlier attempt stays applied: {summary(written.applied) || "no write was confirmed"}.</p>}
       {isAsking && plan && <Planned plan={plan} changes={changes} />}
@@ -161,7 +167,7 @@ export function Review({ title, button, planner, onClose, children }: Properties
       {end === "stopped" && !written && <p role="status">Nothing was changed.</p>}
       {end === "conflict" && <Problem text={`${CONFLICT} Nothing ${written ? "else " : ""}was changed.`} />}
       <Problem text={problem ?? once.note.value} />
-      {showsUndo && <UndoCommands names={undoKeys} revision={first.revision} />}
+      {showsUndo && <UndoCommand selections={selections} revision={first.revision} />}
       {isAsking && changes.length > 0 && <ChangeList changes={changes} />}
       <div class="buttons pinned">
         {isAsking && changes.length > 0 && (

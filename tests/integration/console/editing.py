@@ -37,6 +37,11 @@ def choose_file(page: ConsolePage, directory: Path, values: Mapping[str, object]
     """Start an import of these values in the open folder."""
     file = directory / "settings.json"
     file.write_text(json.dumps(values))
+    upload(page, file)
+
+
+def upload(page: ConsolePage, file: Path) -> None:
+    """Start an import of a file in the open folder."""
     page.click("Export, import, delete…")
     page.find("dialog input[type=file]:enabled").send_keys(str(file))
 

@@ -1,12 +1,14 @@
 """Imports and rollbacks are previewed, guarded against other writers, and can be undone."""
 
+import json
+from contextlib import chdir
 from pathlib import Path
 
 import httpx
 import pytest
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import EXACT, choose_file, put, raw, roll_back_before
+from tests.integration.console.editing import EXACT, choose_file, put, raw, roll_back_before, upload
 from tests.support.cli.command_line import CommandLine, pasted
 
 _LOSE_ONE_RESPONSE = """
@@ -40,15 +42,16 @@ def preview_rollback(page: ConsolePage, before_revision: int) -> None:
     roll_back_before(page, before_revision)
 
 
-def undo_commands(page: ConsolePage) -> list[str]:
-    page.sees("also reverts other clients' later writes")
-    return [element.text for element in page.all(".undo code")]
+def undo_command(page: ConsolePage) -> str:
+    page.sees("To undo it")
+    [command] = page.all(".undo code")
+    return command.text
 
 
-def run_all(commands: list[str]) -> None:
-    """Run commands as a user would paste them. They must name their endpoint."""
-    for command in commands:
-        CommandLine("http://localhost:1")(*pasted(command))
+def run(command: str, store: httpx.Client) -> None:
+    """Run a command as a user would paste it. It must name its endpoint and its cluster."""
+    assert f"--cluster-uid {store.get('/cluster/status').json()['clusterUid']}" in command
+    CommandLine("http://localhost:1")(*pasted(command))
 
 
 def stop_without_response(page: ConsolePage, button: str, method: str, text: str = "") -> None:
@@ -108,14 +111,61 @@ def test_the_undo_from_before_a_large_import_works_after_the_page_is_closed(
     choose_file(page, tmp_path, {other: 1} | {f"{folder}{number}": 1 for number in range(600)})
     page.choose("Write them outside this folder")
     page.sees("Preview: 600 keys added, 1 key changed")
-    commands = undo_commands(page)
+    command = undo_command(page)
     assert page.violations() == []
     page.click("Import")
     page.sees("Done at revision")
-    assert undo_commands(page) == commands
+    assert undo_command(page) == command
     page.open("cluster")
-    run_all(commands)
-    assert (values(store, folder), values(store, other)) == ({"0": "old"}, {})
+    put(store, f"{folder}1", '"theirs"')
+    put(store, f"{folder}later", "2")
+    with chdir(tmp_path):
+        run(command, store)
+    assert values(store, folder) == {"0": "old", "1": "theirs", "later": 2}
+    assert values(store, other) == {}
+
+
+@pytest.mark.parametrize(
+    ("folder", "choice"),
+    [
+        ("skipped/", "Skip them"),
+        ("added/", "Add the prefix added/"),
+        ("renamed/", "Change their prefix from origin/ to renamed/"),
+    ],
+)
+def test_the_undo_of_an_import_touches_only_the_keys_of_its_destination(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path, folder: str, choice: str
+) -> None:
+    origin = folder if choice == "Skip them" else "origin/"
+    entries = [{"key": f"{origin}{number}", "value": {"rate": number}} for number in range(513)]
+    entries.append({"key": "origin/other", "value": 1})
+    file = tmp_path / "export.json"
+    file.write_text(json.dumps(entries, indent=2))
+    store.delete("/key/origin/other")
+    page.open("keys", folder)
+    upload(page, file)
+    page.choose(choice)
+    page.sees("This takes 2 transactions")
+    assert page.violations() == []
+    page.click("Import")
+    page.sees("Done at revision")
+    put(store, "origin/other", "1")
+    put(store, f"{folder}later", "2")
+    with chdir(tmp_path):
+        run(undo_command(page), store)
+    assert (values(store, folder), values(store, "origin/")) == ({"later": 2}, {"other": 1})
+
+
+def test_the_destination_is_fixed_once_an_import_may_have_written(
+    page: ConsolePage, tmp_path: Path
+) -> None:
+    page.open("keys", "fixed/")
+    choose_file(page, tmp_path, {"fixed/rate": 1, "unfixed": 1})
+    page.sees("Preview: 1 key added", "Write them outside this folder")
+    stop_without_response(page, "Import", "POST")
+    page.click("Preview again")
+    page.sees("There is nothing to change")
+    assert "Write them outside this folder" not in page.text
 
 
 def test_the_undo_of_a_stopped_import_covers_a_write_with_an_unknown_outcome(
@@ -132,6 +182,9 @@ def test_the_undo_of_a_stopped_import_covers_a_write_with_an_unknown_outcome(
     page.click("Undo")
     page.sees("Done at revision")
     assert values(store, "unknown/") == {}
+    put(store, "unknown/later", "1")
+    run(undo_command(page), store)
+    assert len(values(store, "unknown/")) == 601
 
 
 def test_a_finished_import_does_not_count_a_repeated_write_twice(
@@ -185,7 +238,7 @@ def test_a_delete_with_an_unknown_outcome_shows_its_undo(
     stop_without_response(page, "Delete 1 key", "DELETE")
     page.sees("Stopped early: 0 of 1 deleted", "may have deleted more", "Delete the rest")
     assert values(store, "unsure/") == {}
-    run_all(undo_commands(page))
+    run(undo_command(page), store)
     assert values(store, "unsure/") == {"rate": 1}
 
 
@@ -200,15 +253,15 @@ def test_a_stopped_delete_can_be_finished_and_undone(
         puts = [{"put": {"key": f"many/{first + at}", "value": 1}} for at in range(500)]
         store.post("/txn", json={"then": puts}).raise_for_status()
     ask_to_delete(page, "many/")
-    commands = undo_commands(page)
+    command = undo_command(page)
     page.sees("will be deleted", "This takes several transactions")
     stop_without_response(page, "Delete 10 500 keys", "DELETE")
     page.sees("Stopped early: 0 of", "may have deleted more")
     assert count() == 500
     page.click("Delete the rest")
     page.button("Close")
-    assert (count(), undo_commands(page)) == (0, commands)
-    run_all(commands)
+    assert (count(), undo_command(page)) == (0, command)
+    run(command, store)
     assert count() == 10_500
     while count():
         store.delete("/keys?prefix=many/&limit=10000").raise_for_status()
@@ -222,14 +275,14 @@ def test_a_large_import_stops_at_a_conflict_and_can_continue(
     choose_file(page, tmp_path, {f"large/{number}": number for number in range(600)})
     page.sees("Preview: 600 keys added", "This takes 2 transactions")
     assert len(page.all(".change-set > li")) == 20
-    commands = undo_commands(page)
+    command = undo_command(page)
     put(store, "large/599", '"theirs"')
     page.click("Import")
     page.sees("Stopped early", "512 keys added", "Nothing else was changed")
     assert raw(store, "large/599") == '"theirs"'
     page.click("Preview again")
     page.sees("Preview: 87 keys added, 1 key changed", "stays applied: 512 keys added")
-    assert undo_commands(page) == commands
+    assert undo_command(page) == command
     page.click("Import")
     page.sees("599 keys added, 1 key changed")
     page.click("Close")
