@@ -26,6 +26,7 @@ from tests.compat.released.kept import (
     PEERS,
     V_0_8,
     V_0_9,
+    V_0_10,
     V_0_11,
     V_0_13,
     Released,
@@ -37,16 +38,30 @@ RELEASES = COMMITS[-2:]
 PROGRAMS = sorted(HERE.glob("same_results/*.py"))
 
 KNOWN_FAULTS = {
-    V_0_8: {"job_that_fails", "job_with_a_thread_pool", "start_from_a_copy"},
+    V_0_8: {
+        "job_that_fails",
+        "job_with_a_thread_pool",
+        "json_with_merged_streams",
+        "start_from_a_copy",
+    },
     V_0_9: {
         "job_that_exits",
+        "json_with_merged_streams",
         "leader_in_a_thread_pool",
         "nested_blocks",
         "shared_lock",
         "start_from_a_copy",
     },
+    V_0_10: {"json_with_merged_streams"},
     V_0_11: {"converter_with_a_table"},
-    V_0_13: {"converter_with_a_table", "unreadable_home"},
+    V_0_13: {
+        "converter_with_a_table",
+        "delete_from_cron",
+        "json_with_merged_streams",
+        "proxy_for_keys",
+        "repeated_import",
+        "unreadable_home",
+    },
 }
 """The programs that a release gets wrong or cannot run. The others are their reference."""
 
