@@ -244,8 +244,10 @@ class _KeysDeletion(MultiWrite):
         return undo._replace(selection=named(keys), leased=leased)
 
     def print_undo(self) -> None:
-        for line in self.undo_lines(self.undo()):
-            self.console.say(line)
+        """Print the undo only on a terminal, because scripts read one line for each key."""
+        if self.console.stdout.isatty():
+            for line in self.undo_lines(self.undo()):
+                self.console.say(line)
 
     def hides_error_kind(self) -> bool:
         return self.journal.may_have_changed

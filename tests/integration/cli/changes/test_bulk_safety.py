@@ -24,7 +24,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import calls
-from tests.support.cli.command_line import TIMEOUT_S, CommandLine, ended, pasted
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, Terminal, ended, pasted
 from tests.support.processes.nodes import NodeProcess
 
 
@@ -39,6 +39,13 @@ def stored(kvorum: CommandLine, prefix: str) -> dict[str, object]:
 
 def undo(kvorum: CommandLine, printed: str) -> None:
     kvorum(*pasted(printed.rpartition("To undo it: ")[2].splitlines()[0]))
+
+
+def on_terminal(kvorum: CommandLine, *words: str) -> str:
+    terminal = Terminal()
+    arguments = parse(words, kvorum.environ)
+    load_command(arguments.run)(arguments, Console(StringIO(), terminal, terminal))
+    return terminal.getvalue()
 
 
 class TestDel:
@@ -80,10 +87,10 @@ class TestDel:
     def test_the_undo_selects_only_what_was_deleted(
         self, kvorum: CommandLine, own: str, values: dict[str, object], selection: str
     ) -> None:
-        ran = kvorum("del", *selection.replace("@", own).split(), code=None)
+        printed = on_terminal(kvorum, "del", *selection.replace("@", own).split())
         others = {f"{own}12": "changed", f"{own}none": "added"}
         kvorum("import", "-", stdin=lines(dict(others)))
-        undo(kvorum, ran.out + ran.err)
+        undo(kvorum, printed)
         assert stored(kvorum, own) == values | others
 
     @pytest.mark.parametrize("output", ["table", "json", "raw"])
@@ -93,9 +100,8 @@ class TestDel:
     ) -> None:
         words = ("del", f"{own}01", f"{own}02", "-o", output)
         ran = kvorum(*words)
-        assert (ran.err, "To undo it" in ran.out) == ("", output == "table")
-        ran = kvorum(*words, code=Exit.NOT_FOUND)
-        assert "undo" not in ran.out + ran.err
+        assert (ran.err, "undo" in ran.out) == ("", False)
+        assert "undo" not in on_terminal(kvorum, *words), "nothing was deleted"
 
     @pytest.mark.parametrize("selection", ["@a @b @c", "--prefix @"])
     def test_counts_the_keys_with_a_lease(
@@ -105,7 +111,7 @@ class TestDel:
             kvorum("put", own + name, "1", *options)
         words = ("del", *selection.replace("@", own).split())
         assert "would not bring back 2 keys with a lease" in kvorum(*words, "--dry-run").out
-        printed, _ = kvorum.shown(*words)
+        printed = on_terminal(kvorum, *words)
         assert "does not bring back 2 keys with a lease" in printed
         undo(kvorum, printed)
         assert stored(kvorum, own) == {f"{own}a": 1}

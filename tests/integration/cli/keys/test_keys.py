@@ -245,8 +245,7 @@ class TestDelete:
             f"deleted {own}a",
             f"deleted {own}c",
         ]
-        assert ran.err.count("key not found") == 1
-        assert ran.err.endswith(f"\nkvorum: key not found: {own}b\n")
+        assert ran.err == f"kvorum: key not found: {own}b\n"
 
     def test_a_range(self, kvorum: CommandLine, own: str) -> None:
         for name in "abc":
