@@ -133,4 +133,7 @@ def test_the_programs_give_the_results_of_an_older_release(
     for program in PROGRAMS:
         if program.stem not in KNOWN_FAULTS.get(release, ()):
             released = required_by(release, old_release.path, program, node)
-            assert released == result_of(program, node), program.stem
+            today = result_of(program, node)
+            assert (released.code, released.output) == (today.code, today.output), program.stem
+            # Releases up to 0.9 also log a traceback for a job's sys.exit(0).
+            assert today.is_stderr_empty or not released.is_stderr_empty, program.stem
