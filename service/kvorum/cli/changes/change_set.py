@@ -12,7 +12,7 @@ from kvorum.bulk.differences import WIDTH, Difference, json_differences, text_di
 from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import LISTED_MAX, counted, printable, shortened, value_fields, value_text
 from kvorum.client.model import KeyValue
-from kvorum.util.text import ELLIPSIS
+from kvorum.util.text import ELLIPSIS, printable_key
 
 DIFFERENCES_MAX = 20
 """The differences within one value that the text form lists."""
@@ -47,7 +47,7 @@ def describe(change: KeyChange, *, values: bool) -> list[str]:
 
     For a long value, the key is followed by an indented line for each difference.
     """
-    heading = f"{_SIGNS[change.kind]} {printable(change.key)}"
+    heading = f"{_SIGNS[change.kind]} {printable_key(change.key)}"
     if not values:
         return [heading]
     sides = [_as_item(side) for side in (change.old, change.new) if side is not None]
@@ -73,7 +73,7 @@ def describe_unchanged(change: KeyChange, *, values: bool) -> str:
     """Describe a write of the value that a key had, as in ``= app/rate: 5 (unchanged)``."""
     assert change.new is not None, "a write has a value"
     value = f": {_start_of(value_text(_as_item(change.new)))}" if values else ""
-    return f"= {printable(change.key)}{value} (unchanged)"
+    return f"= {printable_key(change.key)}{value} (unchanged)"
 
 
 def _start_of(text: str) -> str:

@@ -28,7 +28,7 @@ from kvorum.cli.changes.change_set import change_counts, shows_values
 from kvorum.cli.changes.declarations import ExportArguments
 from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
 from kvorum.cli.keys.commands import own_ranges
-from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.output import counted, json_block, printable, printable_key
 from kvorum.cli.parsers.changes import Everything
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
@@ -283,4 +283,4 @@ def _review_lines(named: KeysToReview) -> Iterator[str]:
     ):
         if keys:
             yield heading
-            yield from (f"  {printable(key)}" for key in keys)
+            yield from (f"  {printable_key(key)}" for key in keys)

@@ -24,7 +24,7 @@ from kvorum.client.request import write_id
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import positionals
-from kvorum.util.text import ELLIPSIS
+from kvorum.util.text import ELLIPSIS, printable_key
 
 DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
@@ -414,7 +414,7 @@ def _print_preview(
     else:
         listed = list(islice(items, LEASES_COUNTED_MAX))
         for item in listed[:LISTED_MAX]:
-            console.say(f"- {printable(item.key)}")
+            console.say(f"- {printable_key(item.key)}")
         if count > LISTED_MAX:
             console.say(f"- {ELLIPSIS} {count - LISTED_MAX} more; -o json lists all")
         for line in lease_preview(leased_count(listed) if count <= len(listed) else None):

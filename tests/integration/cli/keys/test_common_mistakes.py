@@ -123,6 +123,8 @@ class TestRequestId:
         "get --prefix {own}",
         "watch --prefix {own} --from-revision {first} --changes 2",
         "lease show {lease}",
+        "del --prefix {own} --dry-run",
+        "history --prefix {own}",
     ],
 )
 def test_listings_show_hidden_spaces_in_keys(kvorum: CommandLine, own: str, line: str) -> None:
