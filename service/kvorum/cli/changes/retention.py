@@ -9,7 +9,7 @@ from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.output import columns, counted, json_block, printable, printable_key
 from kvorum.cli.parsers.retention import (
     DEFAULT_AGE,
     DEFAULT_BYTES,
@@ -236,7 +236,8 @@ def run_list(client: Client, arguments: ClientArguments, console: Console) -> No
 
 def _row(item: RetainedPrefix) -> tuple[str, ...]:
     sizes = size_text(item.bytes_max), size_text(item.size_bytes), str(item.changes)
-    return item.prefix, Limits.of(item).age_text, *sizes, start_text(item), item.start_reason
+    prefix = printable_key(item.prefix)
+    return prefix, Limits.of(item).age_text, *sizes, start_text(item), item.start_reason
 
 
 class RemoveArguments(ConfirmArguments):
