@@ -52,13 +52,14 @@ def parsed_type(action: Action) -> Any:
 
 
 def is_instance(value: object, kind: Any) -> bool:
-    """Return whether a value has a type. Unlike with isinstance, True is not an int."""
+    """Return whether a value has a type. An int counts as a float, and True as neither."""
     origin, parts = get_origin(kind), get_args(kind)
     if origin is UnionType:
         return any(is_instance(value, part) for part in parts)
     if origin is list:
         return isinstance(value, list) and all(is_instance(item, parts[0]) for item in value)
-    return isinstance(value, origin or kind) and isinstance(value, bool) == (kind is bool)
+    classes = (int, float) if kind is float else origin or kind
+    return isinstance(value, classes) and isinstance(value, bool) == (kind is bool)
 
 
 def wrong_defaults(parser: ArgumentParser) -> Iterator[str]:
