@@ -145,9 +145,7 @@ def _add_restore_options(parser: Arguments) -> None:
 def _add_users_and_timeout(parser: Arguments) -> None:
     summary = "users of the restored point, of the end of a continuous backup, or none"
     parser.add("--users", summary, choices=("backup", "latest", "none"), default="backup")
-    parser.duration(
-        "--timeout TIME", "how long to wait for the nodes (default: 1h)", default=3600.0
-    )
+    parser.duration("--timeout TIME", "how long to wait for the nodes (default: 1h)", default=3600)
 
 
 def _drain_s(text: str) -> float:
