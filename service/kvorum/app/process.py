@@ -3,7 +3,8 @@
 Start-up binds the client ports, locks the data directory, recovers the snapshot and log, and starts
 the transport and the servers. All long-running tasks share one ``TaskGroup``, so a failure in any
 of them stops the process. If the cluster assigns the node another member id, it shuts down and
-starts again within the same process.
+starts again within the same process. So does a node that has failed and may be restored
+(:mod:`.restore_wait`).
 """
 
 import asyncio
@@ -43,6 +44,7 @@ from kvorum.app.repair import (
     open_repair_files,
     scratch_directory,
 )
+from kvorum.app.restore_wait import RestoreWait
 from kvorum.app.security import (
     AdminSocket,
     NodeTls,
@@ -166,8 +168,6 @@ _GRACE_S = 1.0
 _STOP_SIGNALS = signal.SIGTERM, signal.SIGINT
 _UID_BYTES = 8
 _RESTORE_POLL_S = 0.25
-_COMMAND_WAIT_S = 60.0
-"""Long enough to run `kvorum rollout restore-job` in a pod whose node cannot start."""
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
 """The threshold for full garbage collections: about seven million net allocations."""
 _SWITCH_INTERVAL_S = 0.0005
@@ -188,23 +188,33 @@ def run(settings: Settings) -> int:
     create_api()
     agent = RestoreAgent(settings)
     with agent.running():
-        while True:
-            agent.prepare_directory()
-            try:
-                if (code := _run_once(settings, agent)) is not None:
-                    return code
-            except StartError as error:
-                if agent.accepts_commands or agent.is_pending():
-                    _log.error("this node cannot start: %s", error)
-                if not _awaits_restore(agent, cannot_start=True):
-                    raise
-            gc.unfreeze()  # otherwise the previous store would stay in memory
-            gc.collect()
-            gc.collect()  # The first pass only runs the finalizers that refer to it.
+        while (code := _run_once(settings, agent)) is None:
+            _free_previous_run()
+    return code
+
+
+def _free_previous_run() -> None:
+    gc.unfreeze()  # otherwise the previous store would stay in memory
+    gc.collect()
+    gc.collect()  # The first pass only runs the finalizers that refer to it.
 
 
 def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
-    """Run the node, and return its exit code, or None if it must start again."""
+    """Run the node once it can start. Return its exit code, or None if it must start again."""
+    wait = RestoreWait(agent)
+    while True:
+        try:
+            with wait.attempt():
+                return _start_and_run(settings, agent, wait)
+        except StartError as error:
+            if not wait.after_failed_start(error):
+                raise
+        _free_previous_run()
+
+
+def _start_and_run(settings: Settings, agent: RestoreAgent, wait: RestoreWait) -> int | None:
+    """Make one attempt of :func:`_run_once`. Raises StartError."""
+    agent.prepare_directory()
     with ExitStack() as stack:
         rest = [
             stack.enter_context(listening)
@@ -215,15 +225,17 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
             bound = bind(*split_address(settings.etcd_address), variable="ETCD_ADDRESS")
             etcd += map(stack.enter_context, bound)
         directory = stack.enter_context(closing(_open_directory(settings)))
-        process = _Process(settings, directory, _Sockets(rest, etcd), agent)
+        process = _Process(settings, directory, _Sockets(rest, etcd), agent, wait.end)
         code = uvloop.run(process.run())
         if process.assignment is not None and allows_assignment(directory):
             _join(process.assignment, directory, settings, agent)
     if process.is_signalled:
         return code
-    if process.assignment is not None:
+    if process.assignment is not None or agent.committed.is_set():
         return None
-    return None if _awaits_restore(agent, cannot_start=process.is_damaged) else code
+    if process.damage is not None:
+        raise process.damage
+    return None if wait.after_fatal_error() else code
 
 
 def _join(
@@ -236,27 +248,6 @@ def _join(
         apply_assignment(directory, assignment, _new_uid(), settings.wal_segment_bytes, time.time())
     extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
     _log.info("joining the cluster", extra=extra)
-
-
-def _awaits_restore(agent: RestoreAgent, *, cannot_start: bool) -> bool:
-    """Keep a stopped node's process alive for a restore. Return whether it was restored.
-
-    A restart does not help a node that cannot start, so it also waits a while for a new command.
-    """
-    wait_s = _COMMAND_WAIT_S if cannot_start and agent.accepts_commands else 0
-    deadline_s = time.monotonic() + wait_s
-
-    def may_be_restored() -> bool:
-        return time.monotonic() < deadline_s or agent.is_pending()
-
-    if not agent.committed.is_set() and may_be_restored():
-        _log.error("this node has failed, and waits to be restored")
-        agent.note_stopped()
-        before = signal.signal(signal.SIGTERM, signal.default_int_handler)
-        while not agent.committed.wait(_RESTORE_POLL_S) and may_be_restored():
-            pass
-        signal.signal(signal.SIGTERM, before)
-    return agent.committed.is_set()
 
 
 class _Sockets(NamedTuple):
@@ -285,8 +276,14 @@ class _Process:
     """The state of one run of the node, which lives as long as its event loop."""
 
     def __init__(
-        self, settings: Settings, directory: DataDirectory, sockets: _Sockets, agent: RestoreAgent
+        self,
+        settings: Settings,
+        directory: DataDirectory,
+        sockets: _Sockets,
+        agent: RestoreAgent,
+        on_started: Callable[[], None],
     ) -> None:
+        self._on_started = on_started
         self._settings = settings
         self._agent = agent
         self._directory = directory
@@ -309,13 +306,14 @@ class _Process:
         ports = 3 if sockets.etcd else 2
         self._connections_max = allow_descriptors() // ports
         self._stop = Event()
-        self._damage: CorruptLog | None = None  # why it runs on scratch storage, if it does
+        self.damage: CorruptLog | None = None  # why it runs on scratch storage, if it does
         self.assignment: Assignment | None = None  # the id to restart with
         self.is_signalled = False  # a stop signal cancels the restart
 
     @property
-    def is_damaged(self) -> bool:
-        return self._damage is not None
+    def _must_find_peers(self) -> bool:
+        """Whether the node has not really started until a peer calls, which can repair it."""
+        return self.damage is not None and not self._settings.other_nodes
 
     async def run(self) -> int:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
@@ -324,7 +322,7 @@ class _Process:
         try:
             with _sighup_handler(self._on_sighup), ExitStack() as scratch:
                 auto_repair = self._settings.auto_repair
-                storage, self._damage = await open_or_stand_in(
+                storage, self.damage = await open_or_stand_in(
                     self._directory,
                     partial(self._open_storage, log_worker, snapshot_worker),
                     scratch_directory,
@@ -335,7 +333,7 @@ class _Process:
                     repairs = open_repair_files(
                         self._directory,
                         log_worker,
-                        self._damage,
+                        self.damage,
                         auto_repair=auto_repair,
                         now_s=time.time,
                     )
@@ -371,7 +369,7 @@ class _Process:
     async def _run_node(self, storage: Storage[StateMachine], repairs: RepairStore) -> int:
         for warning in storage.warnings:
             _log.warning(warning)
-        found, members = storage.recovered, () if self._damage else self._identity.members
+        found, members = storage.recovered, () if self.damage else self._identity.members
         if members not in ((), self._settings.members):
             if storage.snapshot is None and not found.entries:
                 _log.warning(_WRONG_FIRST_MEMBERS, ", ".join(members))
@@ -422,6 +420,8 @@ class _Process:
             stack_since_tick=self._watchdog.tick,
         )
         await node.transport.start()
+        if not self._must_find_peers:
+            self._on_started()
         extra = {
             "node_id": self._identity.node_id,
             "member": self._identity.member_id,
@@ -558,8 +558,8 @@ class _Process:
             yield "auth set-up", warn_of_open_peers(auth, requires_certificate=requires_certificate)
         if settings.tls_client_ca_file is not None and not requires_certificate:
             yield "auth set-up", warn_of_anonymous_access(auth, node.has_been_ready)
-        if self._damage is not None and not settings.other_nodes:
-            yield "repair", fail_if_alone(node.member.integrity.quarantine, self._damage)
+        if self._must_find_peers:
+            yield "repair", self._find_peers(node)
         if self._holds_formation(node):
             node.member.restrictions.add(Cause.FORMATION_HELD)
             awaited = set(self._identity.members) - {settings.self_address}
@@ -570,6 +570,11 @@ class _Process:
         yield "etcd", etcd.run()
         yield "trim memory", keep_trimmed(node)
 
+    async def _find_peers(self, node: Node) -> None:
+        assert self.damage is not None, "a healthy node needs no repair"
+        await fail_if_alone(node.member.integrity.quarantine, self.damage)
+        self._on_started()
+
     def _holds_formation(self, node: Node) -> bool:
         """Return whether this node could form a new cluster, and must not do so at once."""
         is_founder = bool(self._identity.members) and not self._settings.read_replica
@@ -577,7 +582,7 @@ class _Process:
         return is_founder and is_held and self._is_empty(node)
 
     def _is_empty(self, node: Node) -> bool:
-        return self._damage is None and not node.member.raft.log.last_index
+        return self.damage is None and not node.member.raft.log.last_index
 
     async def _report_to_agent(self, node: Node) -> None:
         """Keep the restore agent's view of the node current, and replicate its records.
@@ -595,7 +600,7 @@ class _Process:
                 is_empty=self._is_empty(node),
                 has_leader=member.leadership.leader is not None,
                 revision=member.machine.revision,
-                keys=None if self.is_damaged else member.machine.key_count,
+                keys=member.machine.key_count if self.damage is None else None,
                 last_index=member.raft.log.last_index,
                 voters=tuple(map(address_of, member.raft.membership.voters)),
             )

@@ -2,7 +2,7 @@
 
 A thread serves the calls below on RESTORE_PORT, one at a time. Callers authenticate as they would
 on the peer port, and name their request. The thread does not depend on the node, so a node that
-cannot start can be restored too.
+cannot start can be restored too. It changes nothing in a directory that another process has locked.
 
 =================  =============================================================================
 ``GET /state``     the :class:`NodeState`
@@ -57,7 +57,7 @@ from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, OsFileSystem
-from kvorum.storage.layout import Identity, format_at, read_identity
+from kvorum.storage.layout import Identity, format_at, lock_directory, read_identity
 from kvorum.storage.recover_cluster import surviving_data
 from kvorum.storage.snapshot_file import BackupScan
 from kvorum.transport.hello import PeerAuthenticator
@@ -65,9 +65,12 @@ from kvorum.util.addresses import split_address
 
 _log = logging.getLogger("kvorum.node")
 
+THREAD_NAME = "restore"
+
 _POLL_S = 0.5
 _CALLER_TIMEOUT_S = 30.0
 _CHUNK_BYTES = 1 << 20
+_CALLS_WITHOUT_WRITES = ("/state", "/intent")
 
 
 class _Directory:
@@ -98,8 +101,9 @@ class _Directory:
 class RestoreAgent:
     """Watches for a restore request, and serves it.
 
-    The process calls :meth:`update` once its node has started or has failed to. When ``committed``
-    is set, it must stop the node and call :meth:`prepare_directory`.
+    The process calls :meth:`prepare_directory` before each start, :meth:`update` while its node
+    runs, and :meth:`note_stopped` if that fails. When ``committed`` is set, it must stop the node
+    and start it again.
 
     The thread that holds ``_lock`` owns the participant and the directory. The event loop never
     takes it, because a call can last minutes. It only exchanges immutable values with the owner.
@@ -111,15 +115,24 @@ class RestoreAgent:
         self._path = settings.data_dir
         self._lock = Lock()
         self.committed = Event()
-        self._participant = Participant(_Directory(self._path, self.committed), time.time)
+        self._participant = self._new_participant()
         self._configuration = ChartFiles()
         self._notices = Notices(settings.self_address, settings.members, "")
         self._reported: NodeState | None = None
+        self._is_stopped = False  # from a failure of the node until it runs or is restored
+        self._cluster_id = ""  # of the directory whose history was last read
+        self._why_unprepared = ""
+        self._why_read_only = ""
+
+    def _new_participant(self) -> Participant:
+        return Participant(_Directory(self._path, self.committed), time.time)
 
     # --- For the event loop --------------------------------------------------------------------
 
     def update(self, state: NodeState) -> frozenset[str]:
         """Take the node's state with its replicated history. Return the records that it lacks."""
+        self._is_stopped = False
+        self._why_read_only = ""
         self._reported = state
         return unreplicated(self._participant.history, state)
 
@@ -158,32 +171,71 @@ class RestoreAgent:
             return self._participant.is_pending
 
     def prepare_directory(self) -> None:
-        """Finish a committed switch before the node starts. Raises DataDirectoryError."""
+        """Finish a committed switch before the node starts. Raises DataDirectoryError.
+
+        After :meth:`note_stopped`, calls are still served while the node tries to start again.
+        """
         with self._lock:
-            self._reported = None
-            self._participant.node = None
-            self.committed.clear()
+            if self.committed.is_set() or not self._is_stopped:
+                self._is_stopped = False
+                self._reported = None
+                self._participant.node = None
+                self.committed.clear()
             try:
-                if aside := staging.finish_switch(self._fs, self._path):
-                    text = "the cluster was restored; the old data was set aside"
-                    _log.warning(text, extra={"aside": str(aside)})
-                if self._settings.restore_request_file is not None:
-                    saved = frozenset(staging.read_history(self._fs, self._path))
-                    self._participant.recover(saved, staging.cluster_of(self._fs, self._path))
-            except OSError as error:
-                raise DataDirectoryError(
-                    f"{error.filename or self._path}: {error.strerror}. Fix that, and start again."
-                ) from error
+                self._prepare_directory()
+            except DataDirectoryError as error:
+                self._why_unprepared = self._why_read_only = str(error)
+                raise
+            self._why_unprepared = ""
+
+    def _prepare_directory(self) -> None:
+        try:
+            if aside := staging.finish_switch(self._fs, self._path):
+                text = "the cluster was restored; the old data was set aside"
+                _log.warning(text, extra={"aside": str(aside)})
+            if self._settings.restore_request_file is not None:
+                self._read_history()
+        except OSError as error:
+            raise DataDirectoryError(
+                f"{error.filename or self._path}: {error.strerror}. Fix that, and start again."
+            ) from error
+
+    def _read_history(self) -> None:
+        """Pass the directory's history to the participant. Raises OSError."""
+        cluster_id = staging.cluster_of(self._fs, self._path)
+        saved = frozenset(staging.read_history(self._fs, self._path))
+        if self._is_stopped and cluster_id != self._cluster_id:
+            # Another volume is mounted, which must not get the records of the previous one.
+            self._participant = self._new_participant()
+            self._reported = self._stopped_state()
+            self._configure(self._configuration)
+        self._cluster_id = cluster_id
+        self._participant.recover(saved, cluster_id)
 
     def note_stopped(self) -> None:
         """Keep responding although the node has failed."""
+        with self._lock:
+            self._is_stopped = True
+            self._why_read_only = self._why_unprepared or self._why_locked()
+            self._reported = self._stopped_state()
+
+    def _why_locked(self) -> str:
+        """Say which other process has locked the directory, or return ""."""
+        try:
+            lock_directory(self._fs, self._path).close()
+        except DataDirectoryError as error:
+            return str(error)
+        except OSError:  # A call that writes will fail too, and name its own file.
+            return ""
+        return ""
+
+    def _stopped_state(self) -> NodeState:
         try:
             identity = read_identity(self._fs, self._path)
         except (OSError, DataDirectoryError):  # The node has logged why it cannot start.
-            self._reported = NodeState()
-        else:
-            uid = identity.uid if isinstance(identity, Identity) else ""
-            self._reported = NodeState(cluster_id=identity.cluster_id, directory_uid=uid)
+            return NodeState()
+        uid = identity.uid if isinstance(identity, Identity) else ""
+        return NodeState(cluster_id=identity.cluster_id, directory_uid=uid)
 
     def rejoin(self, cluster_id: str) -> None:
         """Set the stopped node's data aside for the cluster that has replaced its own."""
@@ -199,7 +251,7 @@ class RestoreAgent:
         stop = Event()
         if self._settings.restore_request_file is not None:
             self._configure(read_chart_files(self._settings))
-            Thread(target=self._run, args=(stop,), name="restore", daemon=True).start()
+            Thread(target=self._run, args=(stop,), name=THREAD_NAME, daemon=True).start()
         try:
             yield
         finally:
@@ -212,7 +264,11 @@ class RestoreAgent:
         self._participant.see(configuration.request, configuration.operation, time.monotonic())
 
     def _take_report(self) -> None:
-        if (state := self._reported) is not None and not self.committed.is_set():
+        if self.committed.is_set():
+            return
+        if self._is_stopped and not self._why_read_only:
+            self._read_history()  # A volume may have been mounted, with a history of its own.
+        if (state := self._reported) is not None:
             self._participant.update(state)
 
     def _run(self, stop: Event) -> None:
@@ -236,7 +292,7 @@ class RestoreAgent:
         with self._lock, error_handling:
             self._take_report()
             self._configure(configuration)
-            if not self.committed.is_set():
+            if not (self.committed.is_set() or self._why_read_only):
                 self._participant.save()
         return configuration.opens_port
 
@@ -294,6 +350,8 @@ class RestoreAgent:
         self._participant.admit(request, query["operation"], query["attempt"], time.monotonic())
         if self.committed.is_set():
             raise ParticipantUnavailable("it is starting")
+        if (why := self._why_read_only) and urlsplit(call.path).path not in _CALLS_WITHOUT_WRITES:
+            raise ParticipantUnavailable(why)
 
     def _dispatch(self, call: "_Call") -> None:
         participant = self._participant
