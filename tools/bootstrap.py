@@ -77,9 +77,12 @@ def fingerprint(lock: str = ALL) -> str:
 
 def is_current(stamp: Path, lock: str) -> bool:
     """Return whether the environment matches the lock and its interpreter still exists."""
-    if not stamp.is_file() or not (VENV / "bin" / "python").exists():
+    try:
+        found = stamp.read_text()
+    except (FileNotFoundError, NotADirectoryError):  # Another process may be replacing it.
         return False
-    found = stamp.read_text()
+    if not (VENV / "bin" / "python").exists():
+        return False
     if os.environ.get("PYTHON", "python3") != "python3":  # An explicit interpreter must match.
         return found == fingerprint(lock)
     return found.partition("\n")[0] == fingerprint(lock).partition("\n")[0]

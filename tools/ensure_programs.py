@@ -116,8 +116,10 @@ def link_system_helm(helm: Path, reason: str) -> None:
             f"{reason}. Install helm 3.14 or newer so that it is on the PATH "
             "(https://helm.sh/docs/intro/install)"
         )
-    helm.unlink(missing_ok=True)  # It may be a dangling symlink.
-    helm.symlink_to(system_helm)
+    with tempfile.TemporaryDirectory(dir=helm.parent, prefix="helm-") as scratch:
+        link = Path(scratch) / helm.name
+        link.symlink_to(system_helm)
+        link.replace(helm)  # It may be a dangling symlink, or another process's new one.
 
 
 def ensure_oldest_pip() -> Path:

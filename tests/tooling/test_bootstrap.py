@@ -129,6 +129,21 @@ def test_an_environment_of_another_python_stays(
     assert steps.count("new") == 2
 
 
+def test_an_environment_that_another_process_removes_meanwhile_is_not_current(
+    bootstrap: ModuleType, steps: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bootstrap.ensure(everything=False)
+    assert steps
+    read_text = Path.read_text
+
+    def remove_and_read(path: Path) -> str:
+        path.unlink(missing_ok=True)
+        return read_text(path)
+
+    monkeypatch.setattr(Path, "read_text", remove_and_read)
+    assert not bootstrap.has_runtime()
+
+
 def test_a_python_that_is_gone_needs_a_new_one(bootstrap: ModuleType, steps: list[str]) -> None:
     bootstrap.ensure(everything=False)
     (bootstrap.VENV / "bin" / "python").unlink()

@@ -12,7 +12,7 @@ from kvorum.backup.targets import Directory, Target
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.restore.checks import log_warnings, survivor_warnings
 from kvorum.restore.load import Backup, Download, chunks_of, load_backup, load_directory
-from kvorum.storage.fs import Opener, OsFileSystem
+from kvorum.storage.fs import ExclusiveFileSystem, Opener, OsFileSystem
 from kvorum.storage.layout import IDENTITY, WAL
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 
@@ -56,7 +56,7 @@ def open_target(
         raise InvalidOption(
             "--no-read-back is only for s3://: backups in a directory are always read back"
         )
-    return Directory(OsFileSystem(), where, unfinished)
+    return Directory(ExclusiveFileSystem(), where, unfinished)
 
 
 def is_data_directory(where: Path | S3Location) -> TypeGuard[Path]:

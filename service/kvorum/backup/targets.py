@@ -212,18 +212,23 @@ class Directory:
                 raise ToolError(text) from None
         with self._translate_errors("changed"):
             for name in names.abandoned(found, datetime.now(UTC)):
-                self.fs.remove(self.path / name)
+                with suppress(FileNotFoundError):  # Another backup may have deleted it.
+                    self.fs.remove(self.path / name)
 
     def keep(self, stream: Upload, name: str, on_progress: Progress) -> None:
         """Write a temporary file, read it back, and rename it."""
         unfinished = self.path / (self.unfinished or unfinished_name(name))
+        in_progress = InProgress(f"{unfinished} exists: is another backup running?")
         with self._translate_errors("written"):
             if self.fs.exists(unfinished):
-                raise InProgress(f"{unfinished} exists: is another backup running?")
+                raise in_progress
             parts = iter(partial(stream.read, _CHUNK_BYTES), b"")
-            with written(self.fs, self.path / name, parts, unfinished=unfinished):
-                stored = self.read(unfinished.name)
-                verify_bytes(self.shown(name), stream.content, stored, on_progress)
+            try:
+                with written(self.fs, self.path / name, parts, unfinished=unfinished):
+                    stored = self.read(unfinished.name)
+                    verify_bytes(self.shown(name), stream.content, stored, on_progress)
+            except FileExistsError:  # An ExclusiveFileSystem also sees one that has just appeared.
+                raise in_progress from None
 
     def names(self, prefix: str, after: str = "") -> list[str]:
         with self._translate_errors("listed"):

@@ -26,6 +26,7 @@ from kvorum.client.environment import (
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.wire.retry import socket_in
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
+from kvorum.util.directory_lock import locked_directory
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 
@@ -241,6 +242,9 @@ class Logins:
         self._file = config / "kvorum" / "logins.json"
         self._kept: dict[str, str] = {}
         self.problem = ""
+        self._load()
+
+    def _load(self) -> None:
         try:
             saved = self._file.read_bytes().strip() or b"{}"
             self._kept = msgspec.json.decode(saved, type=dict[str, str])
@@ -268,15 +272,18 @@ class Logins:
     def keep(self, endpoints: Sequence[str], token: str, cert_file: str | None = None) -> None:
         """Save a token for the endpoints. An empty token deletes the saved one."""
         shown = str(Path(cert_file).absolute()) if cert_file and token else ""
-        kept = self._kept | dict.fromkeys(endpoints, token)
-        kept |= dict.fromkeys(map(_certificate_login_key, endpoints), shown)
-        text = json.dumps({name: value for name, value in kept.items() if value})
+        changes = dict.fromkeys(endpoints, token)
+        changes |= dict.fromkeys(map(_certificate_login_key, endpoints), shown)
         unfinished = self._file.with_name(f"{self._file.name}.{os.getpid()}")
         try:
             self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            unfinished.touch(0o600)
-            unfinished.write_text(text, encoding="utf-8")
-            unfinished.replace(self._file)
+            with locked_directory(self._file.parent):
+                self._load()  # Another command may have logged in or out since.
+                kept = self._kept | changes
+                text = json.dumps({name: value for name, value in kept.items() if value})
+                unfinished.touch(0o600)
+                unfinished.write_text(text, encoding="utf-8")
+                unfinished.replace(self._file)
         except OSError as error:
             raise InvalidOption(f"{self._file} cannot be written: {error.strerror}") from error
         self._kept = kept

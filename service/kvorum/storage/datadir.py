@@ -305,8 +305,7 @@ def make_directories(fs: FileSystem, path: Path) -> None:
         with suppress(OSError):
             fs.sync_directory(path.parent)
     else:
-        fs.make_directory(path)
-        fs.sync_directory(path.parent)
+        make_directory_synced(fs, path)
 
 
 def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> Identity:
@@ -418,6 +417,7 @@ def restore_directory(
         check_empty(fs, path)
         make_directories(fs, path)
         with closing(lock_directory(fs, path)):
+            check_empty(fs, path)  # Another process may have filled it before this one locked it.
             write_identity(fs, path, replace(identity, restoring=True))
             for directory in (path / SNAPSHOTS, path / WAL):
                 make_empty(fs, directory)

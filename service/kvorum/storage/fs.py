@@ -597,12 +597,16 @@ def write_file(fs: FileSystem, path: Path, content: bytes) -> None:
 
 
 def make_directory_synced(fs: FileSystem, directory: Path) -> None:
-    """Create a directory if it is missing, and sync its parent.
+    """Create a directory unless it exists or another process creates it, and sync its parent.
 
     The parent is always synced, because an earlier process may have died between the two steps.
     """
     if not fs.exists(directory):
-        fs.make_directory(directory)
+        try:
+            fs.make_directory(directory)
+        except FileExistsError:  # Another process was first, or it is a link to a missing disk.
+            if not fs.exists(directory):
+                raise
     fs.sync_directory(directory.parent)
 
 
@@ -802,6 +806,13 @@ class SequentialFile:
         if self._is_open:
             self._is_open = False
             self._file.close()
+
+
+class ExclusiveFileSystem(OsFileSystem):
+    """A file system whose ``create`` raises FileExistsError instead of truncating a file."""
+
+    def create(self, path: Path) -> OsFile:
+        return OsFile(_open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL), path)
 
 
 class ChownFileSystem(OsFileSystem):

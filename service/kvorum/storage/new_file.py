@@ -48,6 +48,8 @@ def written(
             file.sync()
         yield unfinished
         fs.rename(unfinished, path)
+    except FileExistsError:
+        raise  # The temporary file is another process's.
     except BaseException:
         with suppress(OSError):  # do not hide the original error
             if fs.exists(unfinished):
@@ -63,6 +65,22 @@ def sync_directory_if_supported(fs: FileSystem, directory: Path) -> None:
     except OSError as error:
         if error.errno != errno.EINVAL:  # some network file systems cannot sync a directory
             raise
+
+
+def rename_unless_taken(old: Path, new: Path) -> bool:
+    """Rename a file unless ``new`` exists, and return whether it was renamed. Raises OSError.
+
+    This is atomic on file systems that have hard links.
+    """
+    try:
+        os.link(old, new)
+    except OSError:  # The name is taken, or there are no hard links.
+        if os.path.lexists(new):
+            return False
+        old.rename(new)
+    else:
+        old.unlink()
+    return True
 
 
 def resolve_links(path: Path) -> Path:

@@ -9,9 +9,11 @@ from pathlib import Path
 import pytest
 
 from kvorum.backup.location import Names
+from kvorum.backup.source import open_target
 from kvorum.backup.targets import Directory, Upload, VerifyingStream, store_download
 from kvorum.client import BackupHead
 from kvorum.errors import SnapshotDamaged
+from kvorum.storage.fs import OsFileSystem
 from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.util.reporting import ToolError
 from tests.support.backup.world import Log, Offer
@@ -128,6 +130,31 @@ def test_a_concurrent_backup_in_the_same_second_is_rejected(
         keep(fs, backup)
     assert "is another backup running?" in str(caught.value)
     assert fs.read(PLACE / UNFINISHED) == b"of another process"
+
+
+def test_a_backup_that_begins_just_after_the_check_keeps_its_file(
+    tmp_path: Path, backup: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def exists(_fs: OsFileSystem, path: Path) -> bool:
+        monkeypatch.undo()
+        path.write_bytes(b"of another process")
+        return False
+
+    monkeypatch.setattr(OsFileSystem, "exists", exists)
+    upload = Upload(VerifyingStream("b", iter([backup]), len(backup), ignore_progress))
+    with pytest.raises(ToolError, match="is another backup running"):
+        open_target(tmp_path, {}, UNFINISHED).keep(upload, NAME, ignore_progress)
+    assert (tmp_path / UNFINISHED).read_bytes() == b"of another process"
+
+
+def test_another_backup_may_remove_an_abandoned_file_first(
+    fs: MemoryFileSystem, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    gone, left = "kvorum-20200101T000000Z.unfinished", "kvorum-20200102T000000Z.unfinished"
+    fs.replace(PLACE / left, b"")
+    monkeypatch.setattr(fs, "names", lambda _: [gone, left])
+    Directory(fs, PLACE, UNFINISHED).check_usable(NAMES, needs_names=False)
+    assert not fs.exists(PLACE / left)
 
 
 def test_abandoned_files_are_removed_before_a_backup(fs: MemoryFileSystem) -> None:

@@ -16,6 +16,7 @@ from kvorum.cli.session import connection_of
 from kvorum.client import Client, ClientOptions
 from kvorum.util.addresses import ADMIN_SOCKET
 from tests.support.cli.command_line import CommandLine
+from tests.support.overlap import overlapping
 
 # --- Users and tokens ------------------------------------------------------------------------
 
@@ -175,3 +176,13 @@ def test_a_missing_ca_file_from_the_environment_is_ignored(tmp_path: Path) -> No
     """A chart hook can run before the first certificate is issued."""
     connection = resolved(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
     assert connection_of(connection)["ca_file"] is None
+
+
+@pytest.mark.usefixtures("environ")
+def test_logins_that_overlap_are_both_kept() -> None:
+    overlapping(
+        lambda: Logins().keep(["http://a:1"], "kvt_a"),
+        lambda: Logins().keep(["http://b:1"], "kvt_b"),
+        at=(Path, "touch"),
+    )
+    assert [Logins().token([f"http://{host}:1"]) for host in "ab"] == ["kvt_a", "kvt_b"]

@@ -326,3 +326,19 @@ def test_an_identity_that_is_used_is_durable() -> None:
     found = opened(path, fs=fs).identity
     assert found.format_version == NEWEST_LEVEL
     assert opened(path, fs=fs.after_crash(lambda: False)).identity == found
+
+
+def test_directories_that_another_node_creates_at_the_same_moment_are_used(tmp_path: Path) -> None:
+    class Overtaken(OsFileSystem):
+        def make_directory(self, path: Path) -> None:
+            path.mkdir()
+            super().make_directory(path)
+
+    opened(tmp_path / "clone" / "data" / "Node-1", fs=Overtaken()).close()
+    assert (tmp_path / "clone" / "data" / "Node-1" / "identity.json").is_file()
+
+
+def test_a_link_to_a_missing_disk_is_not_taken_for_a_directory(tmp_path: Path) -> None:
+    (tmp_path / "data").symlink_to(tmp_path / "disk")
+    assert f"{tmp_path / 'data'}: File exists" in refused(tmp_path / "data" / "Node-1")
+    assert not (tmp_path / "disk").exists()

@@ -15,7 +15,7 @@ from kvorum.storage.datadir import restore_directory
 from kvorum.storage.layout import FORMAT_VERSION, Identity
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.snapshot_file import Head
-from kvorum.testing.memory_fs import MemoryFileSystem
+from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
 from tests.support.storage.logs import PowerCut, cut_after, entry, power_cuts, state
 from tests.support.storage.opening import Opened, directory, opened, with_entries
 from tests.support.storage.snaps import BLOCKS, DATA, SNAPSHOTS, at, fails_with, snaps
@@ -138,3 +138,17 @@ async def test_a_concurrent_restore_is_rejected() -> None:
         restored(after)
     lock.close()
     restored(after)
+
+
+async def test_data_that_appears_just_before_the_lock_is_taken_is_kept() -> None:
+    fs = MemoryFileSystem()
+
+    def restore_first(operation: str, _path: Path) -> None:
+        if operation == "lock":
+            fs.fault = no_fault
+            restored(fs)
+
+    fs.fault = restore_first
+    with pytest.raises(DataDirectoryError, match="is not empty"):
+        restored(fs, [b"other"])
+    await check_restored(fs)

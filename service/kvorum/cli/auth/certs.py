@@ -6,7 +6,7 @@ import secrets
 import socket
 import stat
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from itertools import count
@@ -32,6 +32,7 @@ from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import printable
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
+from kvorum.util.directory_lock import locked_directory
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.shell import option_text
 
@@ -205,21 +206,30 @@ def make_node(
 
     Raises OSError or ToolError.
     """
-    former = _former_hosts(directory)
-    names = tuple(hosts) or former or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
-    ca = _load_or_create_ca(directory, NODES, "kvorum authority")
-    validity = _check_validity(ca, directory / f"{NODES}.crt", days, warn)
-    pair = for_node(ca, names, days)
-    if dropped := _dropped_hosts(former, names):
-        copy = _keep_node_files(directory)
-        every = option_text("--host", ",".join([*dropped, *names]))
-        warn(
-            f"kvorum: the new certificate is not valid for {printable(', '.join(dropped))}. The "
-            f"previous one is kept as {printable(str(copy))}. If the nodes share one "
-            f"certificate, run this command again with {every}"
+    with _owning(directory):
+        former = _former_hosts(directory)
+        names = (
+            tuple(hosts) or former or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
         )
-    certificate = _write(directory, NODE, pair)
+        ca = _load_or_create_ca(directory, NODES, "kvorum authority")
+        validity = _check_validity(ca, directory / f"{NODES}.crt", days, warn)
+        pair = for_node(ca, names, days)
+        if dropped := _dropped_hosts(former, names):
+            copy = _keep_node_files(directory)
+            every = option_text("--host", ",".join([*dropped, *names]))
+            warn(
+                f"kvorum: the new certificate is not valid for {printable(', '.join(dropped))}. "
+                f"The previous one is kept as {printable(str(copy))}. If the nodes share one "
+                f"certificate, run this command again with {every}"
+            )
+        certificate = _write(directory, NODE, pair)
     return f"{printable(str(certificate))}: for {', '.join(names)}, {validity}"
+
+
+def _owning(directory: Path) -> AbstractContextManager[None]:
+    """Create and lock the directory. Two commands would otherwise each create a CA in it."""
+    directory.mkdir(parents=True, exist_ok=True)
+    return locked_directory(directory)
 
 
 def _dropped_hosts(former: Sequence[str], hosts: Sequence[str]) -> list[str]:
@@ -247,9 +257,10 @@ def _make_users(
     for user in users:
         if not _USER.fullmatch(user) or user in (NODES, USERS, NODE, ".", ".."):
             raise InvalidOption(f"{user!r} cannot be used as a certificate file name")
-    ca = _load_or_create_ca(directory, USERS, "kvorum users")
-    _check_validity(ca, directory / f"{USERS}.crt", days, warn)
-    made = [(user, _write(directory, user, for_user(ca, user, days))) for user in users]
+    with _owning(directory):
+        ca = _load_or_create_ca(directory, USERS, "kvorum users")
+        _check_validity(ca, directory / f"{USERS}.crt", days, warn)
+        made = [(user, _write(directory, user, for_user(ca, user, days))) for user in users]
     return [f"{printable(str(path))}: for the user {printable(user)}" for user, path in made]
 
 
@@ -315,7 +326,6 @@ def _check_validity(ca: Pair, path: Path, days: int, warn: Callable[[str], None]
 
 def _write(directory: Path, name: str, pair: Pair) -> Path:
     """Write a certificate and its key, and return the certificate's path."""
-    directory.mkdir(parents=True, exist_ok=True)
     certificate, key = directory / f"{name}.crt", directory / f"{name}.key"
     _replace(key, pair.key_pem, _SECRET)
     _replace(certificate, pair.certificate_pem, _PUBLIC)

@@ -30,7 +30,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, reporting, write_snapshot
 from kvorum.storage.fs import FileSystem, OsFileSystem
-from kvorum.storage.new_file import resolve_links, write_advice, written
+from kvorum.storage.new_file import rename_unless_taken, resolve_links, write_advice, written
 from kvorum.storage.snapshot_file import SnapshotScan
 from kvorum.util.reporting import InvalidOption, Progress, ToolError
 from kvorum.util.sizes import size_text
@@ -93,7 +93,7 @@ def _save_directory(source: Path, arguments: SaveArguments, console: Console) ->
         path /= f"kvorum-{backup.head.cluster_id}-r{revision}.snapshot"
         _check_destination(path, force=arguments.force)
     with graceful_termination(), _explaining_errors(path, source):
-        fs, file = OsFileSystem(), resolve_links(path)
+        fs, file = _destination_fs(force=arguments.force), resolve_links(path)
         with progress(console, "writing", None), written(fs, file, ()) as unfinished:
             write_snapshot(fs, unfinished, backup.head, backup.machine, with_past=True)
             saved = _verify(fs, unfinished, file)
@@ -113,9 +113,9 @@ def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console
             path = given / (Path(proposed).name or "kvorum.snapshot")
             _check_destination(path, force=arguments.force)
         with _explaining_errors(path, backup.head.endpoint):
-            file = resolve_links(path)
+            fs, file = _destination_fs(force=arguments.force), resolve_links(path)
             if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
-                directory = Directory(OsFileSystem(), file.parent)
+                directory = Directory(fs, file.parent)
                 reporter = ConsoleReporter(console)
                 _, got = store_download(
                     backup, directory, lambda _: file.name, recipients, reporter
@@ -123,7 +123,7 @@ def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console
                 saved = SaveResult(str(file), got.size_bytes, *astuple(got)[2:])
             else:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
-                    saved = save(OsFileSystem(), file, backup, on_progress)
+                    saved = save(fs, file, backup, on_progress)
     _report_saved(path, saved, arguments, console)
 
 
@@ -209,10 +209,26 @@ def _avoid_unresponsive(client: ToolClient, timeout_s: float) -> None:
         executor.router.failed(endpoint, executor.clock(), BACKUP_START_TIMEOUT_S)
 
 
+def _already_exists(path: Path) -> CommandFailed:
+    return CommandFailed(Exit.CONFLICT, f"{path} already exists; use --force to replace it")
+
+
+class _KeepingFileSystem(OsFileSystem):
+    """Keeps a file that has appeared at the destination while the backup was being written."""
+
+    def rename(self, old: Path, new: Path) -> None:
+        if not rename_unless_taken(old, new):
+            raise _already_exists(new)
+
+
+def _destination_fs(*, force: bool) -> FileSystem:
+    return OsFileSystem() if force else _KeepingFileSystem()
+
+
 def _check_destination(path: Path, *, force: bool) -> None:
     """Reject an unusable destination before anything is downloaded."""
     if path.is_file() and not force:
-        raise CommandFailed(Exit.CONFLICT, f"{path} already exists; use --force to replace it")
+        raise _already_exists(path)
     if path.is_dir():
         return
     if path.exists() and not path.is_file():

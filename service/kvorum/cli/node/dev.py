@@ -33,6 +33,7 @@ from kvorum.errors import ConfigurationError, StartError
 from kvorum.net.listen import bind
 from kvorum.settings import Settings, load_settings, split_address
 from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path
+from kvorum.util.directory_lock import locked_directory
 from kvorum.util.shell import shell_line
 
 # --- Node configuration ----------------------------------------------------------------------
@@ -185,7 +186,7 @@ class Child:
         """Start a node. The log of its previous run is renamed to ``.log.old``."""
         log_file = plan.log_file
         log_file.parent.mkdir(parents=True, exist_ok=True)
-        if log_file.exists():
+        with suppress(FileNotFoundError):
             log_file.replace(log_file.with_name(f"{log_file.name}.old"))
         with log_file.open("ab") as log:
             process = await asyncio.create_subprocess_exec(
@@ -276,35 +277,44 @@ def generated_files(
     is passed to ``report``. ``by_tls`` adds certificates. ``has_users`` enables authentication,
     with root's password in ``users/root``. Raises ConfigurationError.
     """
-    if directory.exists() and not _is_empty(directory):
-        return _present(directory, size, by_tls=by_tls, has_users=has_users), False
-    by_kind = (_free_addresses(kind, size, is_taken, report) for kind in _FIRST_PORTS)
-    addresses = [_Addresses(*own) for own in zip(*by_kind, strict=True)]
-    # Do not replace an existing directory: it may be a mount point or a shell's working directory.
-    unfinished = directory / _UNFINISHED if directory.exists() else Path(f"{directory}.tmp")
     try:
-        shutil.rmtree(unfinished, ignore_errors=True)
-        unfinished.mkdir(parents=True)
-        for number, own in enumerate(addresses, 1):
-            others = ",".join(other.peer for other in addresses if other != own)
-            text = _ENV_FILE.format(number=number, size=size, own=own, others=others)
-            with (unfinished / f"{number}.env").open("w", encoding="utf-8") as file:
-                file.write(text + (_TLS if by_tls else "") + (_USERS if has_users else ""))
-                file.flush()
-                os.fsync(file.fileno())
-        if by_tls:
-            from kvorum.cli.auth.certs import LOCAL, make_node  # noqa: PLC0415  # slow to import
-
-            make_node(unfinished, LOCAL, _DAYS)
-        if has_users:
-            password = unfinished / "users" / "root"
-            password.parent.mkdir(0o700)
-            password.touch(0o600)
-            password.write_text(f"{secrets.token_urlsafe(12)}\n", encoding="utf-8")
-        _finish(unfinished, directory)
+        with suppress(FileExistsError):  # If it is a file, the next step says so.
+            directory.parent.mkdir(parents=True)
+        with locked_directory(directory.parent):  # Another `kvorum dev` may be creating it.
+            if directory.exists() and not _is_empty(directory):
+                return _present(directory, size, by_tls=by_tls, has_users=has_users), False
+            by_kind = (_free_addresses(kind, size, is_taken, report) for kind in _FIRST_PORTS)
+            addresses = [_Addresses(*own) for own in zip(*by_kind, strict=True)]
+            _generate(directory, addresses, by_tls=by_tls, has_users=has_users)
     except OSError as error:
         raise ConfigurationError(f"{directory} cannot be created: {error.strerror}") from error
     return find_env_files(directory), True
+
+
+def _generate(
+    directory: Path, addresses: Sequence[_Addresses], *, by_tls: bool, has_users: bool
+) -> None:
+    # Do not replace an existing directory: it may be a mount point or a shell's working directory.
+    unfinished = directory / _UNFINISHED if directory.exists() else Path(f"{directory}.tmp")
+    shutil.rmtree(unfinished, ignore_errors=True)
+    unfinished.mkdir()
+    for number, own in enumerate(addresses, 1):
+        others = ",".join(other.peer for other in addresses if other != own)
+        text = _ENV_FILE.format(number=number, size=len(addresses), own=own, others=others)
+        with (unfinished / f"{number}.env").open("w", encoding="utf-8") as file:
+            file.write(text + (_TLS if by_tls else "") + (_USERS if has_users else ""))
+            file.flush()
+            os.fsync(file.fileno())
+    if by_tls:
+        from kvorum.cli.auth.certs import LOCAL, make_node  # noqa: PLC0415  # slow to import
+
+        make_node(unfinished, LOCAL, _DAYS)
+    if has_users:
+        password = unfinished / "users" / "root"
+        password.parent.mkdir(0o700)
+        password.touch(0o600)
+        password.write_text(f"{secrets.token_urlsafe(12)}\n", encoding="utf-8")
+    _finish(unfinished, directory)
 
 
 def _is_empty(directory: Path) -> bool:

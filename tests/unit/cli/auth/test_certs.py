@@ -10,9 +10,11 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
+from kvorum.cli.auth import certs as certs_module
 from kvorum.cli.auth.certs import Pair, read_pair
 from kvorum.net.tls.certificates import Certificates, Files
 from tests.support.cli.command_line import CommandLine, Ran
+from tests.support.overlap import overlapping
 
 kvorum = CommandLine("http://localhost:8081")
 
@@ -198,3 +200,17 @@ def test_invalid_options_are_a_usage_error(tmp_path: Path, words: tuple[str, ...
 def test_a_place_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     assert f"{tmp_path}/file" in certs(tmp_path / "file" / "certs", code=1).err
+
+
+def test_commands_that_overlap_share_one_ca(tmp_path: Path) -> None:
+    overlapping(
+        lambda: certs(tmp_path, "--user", "ann"),
+        lambda: certs(tmp_path, "--user", "bob"),
+        at=(certs_module, "new_ca"),
+    )
+    ca, *users = (
+        x509.load_pem_x509_certificate((tmp_path / f"{name}.crt").read_bytes())
+        for name in (certs_module.USERS, "ann", "bob")
+    )
+    for user in users:
+        user.verify_directly_issued_by(ca)

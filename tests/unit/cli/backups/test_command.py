@@ -1,8 +1,10 @@
 """`kvorum backup` against misbehaving nodes."""
 
+import os
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -155,3 +157,17 @@ def test_wrong_usage(words: list[str], expected: str, capsys: pytest.CaptureFixt
     err = capsys.readouterr().err
     assert expected in err
     assert "secret" not in err
+
+
+@pytest.mark.parametrize("has_links", [True, False])
+def test_a_saved_snapshot_replaces_no_file_that_appears_meanwhile(
+    backup: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_links: bool
+) -> None:
+    if not has_links:
+        monkeypatch.setattr(os, "link", Mock(side_effect=PermissionError))
+    file, free = tmp_path / "taken", tmp_path / "free"
+    with serving(Busy(backup, records=[], other=file)) as node:
+        ran = CommandLine(node.url)("snapshot", "save", str(file), code=4)
+        CommandLine(node.url)("snapshot", "save", str(free))
+    assert "use --force" in ran.err
+    assert sorted(tmp_path.iterdir()) == [free, file]

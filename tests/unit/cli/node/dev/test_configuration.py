@@ -13,6 +13,7 @@ from kvorum.errors import ConfigurationError
 from kvorum.util.addresses import rest_url
 from tests.support.cli.command_line import CommandLine
 from tests.support.cli.dev_directory import Directory
+from tests.support.overlap import overlapping
 
 # --- Generated clusters ----------------------------------------------------------------------
 
@@ -29,6 +30,14 @@ def test_nodes_know_each_other_and_share_nothing(tmp_path: Path) -> None:
         f"localhost:{port}" for port in (8081, 8082, 8083)
     ]
     assert nodes[2].settings.data_dir == tmp_path / "dev" / "data" / "Node-3"
+
+
+def test_of_two_commands_that_overlap_only_one_generates_the_cluster(tmp_path: Path) -> None:
+    def generate() -> tuple[list[Path], bool]:
+        return generated_files(tmp_path / "dev", 3, lambda _: False)
+
+    (files, is_new), second = overlapping(generate, generate, at=(Path, "replace"))
+    assert (len(files), is_new, second) == (3, True, (files, False))
 
 
 def test_an_empty_directory_is_as_good_as_none(tmp_path: Path) -> None:
