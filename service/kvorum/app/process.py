@@ -225,6 +225,8 @@ def _start_and_run(settings: Settings, agent: RestoreAgent, wait: RestoreWait) -
             bound = bind(*split_address(settings.etcd_address), variable="ETCD_ADDRESS")
             etcd += map(stack.enter_context, bound)
         directory = stack.enter_context(closing(_open_directory(settings)))
+        if wait.has_begun:
+            _check_peer_port(settings)
         process = _Process(settings, directory, _Sockets(rest, etcd), agent, wait.end)
         code = uvloop.run(process.run())
         if process.assignment is not None and allows_assignment(directory):
@@ -236,6 +238,18 @@ def _start_and_run(settings: Settings, agent: RestoreAgent, wait: RestoreWait) -
     if process.damage is not None:
         raise process.damage
     return None if wait.after_fatal_error() else code
+
+
+def _check_peer_port(settings: Settings) -> None:
+    """Raise StartError if the transport could not bind its port.
+
+    The transport finds that out only after the store is loaded, and gRPC never frees that run's
+    event loop. Both are too expensive for repeated attempts.
+    """
+    address = settings.listen_address
+    variable = "SELF_ADDRESS" if address == settings.self_address else "LISTEN_ADDRESS"
+    for bound in bind(*split_address(address), variable=variable):
+        bound.close()
 
 
 def _join(

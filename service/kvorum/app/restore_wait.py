@@ -8,6 +8,7 @@ Without the chart's files no restore can come, and the process exits at once.
 """
 
 import logging
+import os
 import signal
 import time
 from collections.abc import Iterator
@@ -27,6 +28,7 @@ _CAUSES_MAX: Final = 10
 """How many causes one wait logs. The text of an error can differ in every attempt."""
 _LINES_MAX: Final = 1000
 """How many kinds of log lines one wait remembers. Further ones are repeated."""
+_INTERRUPTED: Final = 128 + signal.SIGINT
 _WAITING: Final = "this node has failed, and waits to be restored; it also keeps trying to start"
 
 
@@ -42,6 +44,10 @@ class RestoreWait:
         self._causes: set[str] = set()
         self._deadline_s: float | None = None
         self._cpu_before_s = 0.0
+
+    @property
+    def has_begun(self) -> bool:
+        return self._deadline_s is not None
 
     @contextmanager
     def attempt(self) -> Iterator[None]:
@@ -62,7 +68,7 @@ class RestoreWait:
 
     def after_failed_start(self, error: StartError) -> bool:
         """Pause until the next attempt is due. Return False at once if the process must exit."""
-        is_first = self._deadline_s is None
+        is_first = not self.has_begun
         if self._deadline_s is None:
             self._deadline_s = time.monotonic() + COMMAND_WAIT_S
         awaits_command = self._agent.accepts_commands and time.monotonic() < self._deadline_s
@@ -92,14 +98,24 @@ class RestoreWait:
         return self._agent.is_pending() or self._agent.committed.is_set()
 
     def _note_stopped(self) -> None:
-        # The first process of a container ignores a signal for which it has no handler. This one
-        # stays during the attempts, until the node has started and installs its own.
-        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        # These handlers stay during the attempts, until the node has started and installs its own.
+        signal.signal(signal.SIGTERM, _exit)
+        if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
+            signal.signal(signal.SIGINT, _exit)
         self._agent.note_stopped()
 
     def _pause(self, seconds: float) -> None:
         if self._agent.committed.wait(seconds):
             self.end()
+
+
+def _exit(_number: int, _frame: object) -> None:
+    """End the process at once, which the data survives like a crash.
+
+    An exception is lost if it interrupts a finalizer, and each attempt runs many of those. The
+    default action does not apply to the first process of a container.
+    """
+    os._exit(_INTERRUPTED)
 
 
 class _RepeatFilter(logging.Filter):

@@ -15,7 +15,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import IDENTITY, LOCK, lock_directory
 from kvorum.storage.staging import read_history, write_history
 from kvorum.util.addresses import split_address
-from tests.support.processes.nodes import NodeProcess, PodCluster
+from tests.support.processes.nodes import PYTHON, NodeProcess, PodCluster
 from tests.support.processes.ports import free_port
 from tests.support.processes.restore_in_place import Release, save_backup
 from tests.support.processes.restore_jobs import Jobs
@@ -24,6 +24,21 @@ from tests.support.wait import eventually
 WAITING = "waits to be restored"
 START_S_MAX = 40
 """Less than the minute after which the process exits, and Kubernetes would start it again."""
+
+SIGNAL_IN_FINALIZER = """
+import signal, sys
+from kvorum.app import process
+from kvorum.cli.main import main
+
+class Garbage:
+    def __del__(self):
+        signal.raise_signal(signal.SIGTERM)
+        for _ in range(100):
+            pass
+
+process._free_previous_run = Garbage
+sys.exit(main(["serve"]))
+"""
 
 Cause = Callable[[Release], AbstractContextManager[object]]
 
@@ -204,9 +219,8 @@ def test_the_right_volume_gets_no_records_of_a_wrong_one(release: Release) -> No
 # --- During the wait ------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("cause", [rest_port, peer_port])
+@pytest.mark.parametrize("cause", [peer_port, audit_volume])
 def test_attempts_leave_no_log_lines_files_or_descriptors(release: Release, cause: Cause) -> None:
-    release.settings["OTHER_NODES"] = f"{release.pods.peer(0)},{release.pods.peer(1)}"  # Logged.
     with cause(release):
         node = start_waiting(release)
         await_attempts(release, 2)
@@ -220,11 +234,27 @@ def test_attempts_leave_no_log_lines_files_or_descriptors(release: Release, caus
         eventually("none has leaked", lambda: len(list(descriptors.iterdir())) <= count + 1)
 
 
+def test_a_node_without_its_log_repeats_no_log_lines(release: Release) -> None:
+    """Each attempt runs for a few seconds, in which a peer could call."""
+    with log_volume(release):
+        node = start_waiting(release)
+        log = node.log
+        await_attempts(release, 3)
+        assert node.log == log
+
+
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 @pytest.mark.parametrize("cause", [locked_directory, peer_port])
 def test_a_signal_ends_the_wait(release: Release, cause: Cause, number: signal.Signals) -> None:
     with cause(release):
         assert start_waiting(release).stop(number) == 130
+
+
+def test_a_signal_that_interrupts_a_finalizer_ends_the_wait(release: Release) -> None:
+    release.pods[0].command = (PYTHON, "-c", SIGNAL_IN_FINALIZER)
+    with locked_directory(release):
+        release.start(0)
+        assert release.pods[0].exit_code() == 130
 
 
 def issue_restore(release: Release) -> dict[str, object]:
