@@ -127,7 +127,7 @@ def test_another_node_is_rejected(tmp_path: Path) -> None:
 def test_another_address_is_rejected(tmp_path: Path) -> None:
     opened(tmp_path).close()
     message = refused(tmp_path, address="localhost:9001")
-    for part in ("at localhost:8001", "localhost:9001", "SELF_ADDRESS", str(tmp_path), "a backup"):
+    for part in ("at localhost:8001", "localhost:9001", "SELF_ADDRESS", str(tmp_path), "--replace"):
         assert part in message
 
 
