@@ -53,7 +53,6 @@ from kvorum.raft.types import (
     EntryKind,
     HardState,
     Index,
-    IsIntroduced,
     NodeId,
     RandomTicks,
     ReadRequest,
@@ -61,7 +60,6 @@ from kvorum.raft.types import (
     Role,
     Term,
     Ticket,
-    always_introduced,
     always_registered,
 )
 
@@ -90,16 +88,14 @@ class Core:
         entries: Sequence[Entry] = (),
         base: EntryId = ORIGIN,
         *,
-        is_introduced: IsIntroduced = always_introduced,
         registered_at: RegisteredAt = always_registered,
     ) -> None:
         """Restore a member from its persistent state. A new member has an empty state and log.
 
         ``base`` is the last entry of the snapshot on disk, ``membership`` is the membership at that
         entry, and ``entries`` must directly follow it. If there is a snapshot, the caller must then
-        pass it to ``offer``, because followers may need it. Only learners for which
-        ``is_introduced`` returns True can be promoted, and ``registered_at`` shows which initial
-        voters have yet to join.
+        pass it to ``offer``, because followers may need it. ``registered_at`` shows which learners
+        can be promoted, and which initial voters have yet to join.
 
         Raises ``ValueError`` if this release cannot read an entry.
         """
@@ -110,7 +106,6 @@ class Core:
             entries,
             random_ticks,
             base=base,
-            is_introduced=is_introduced,
             registered_at=registered_at,
         )
         self.log_bytes_max = sys.maxsize
@@ -271,6 +266,10 @@ class Core:
         """The membership in effect: the latest in the log, committed or not (§4.1)."""
         return self.state.membership
 
+    def joined_voters(self) -> list[NodeId]:
+        """Return the voters that have joined, as far as this node's log shows."""
+        return late_voters.joined_voters(self.state, self.state.membership.voters)
+
     def membership_at(self, index: Index) -> Membership:
         """Return the membership in effect at ``index``, which must not be below the log's base."""
         return self.state.memberships.at(index)
@@ -388,8 +387,10 @@ def _on_response(
         return
     elif isinstance(response, VoteResponse):
         election.on_vote(state, response)
-    elif state.role is not Role.LEADER or late_voters.must_wait(state, response.sender):
+    elif state.role is not Role.LEADER:
         return
+    elif late_voters.must_wait(state, response.sender):
+        return  # Late voters join one at a time, so this response is treated as lost.
     elif isinstance(response, AppendResponse):
         replication.on_append_response(state, response)
     else:

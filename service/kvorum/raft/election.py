@@ -101,7 +101,7 @@ def on_durable(state: State, hard_state: HardState) -> None:
 def on_vote(state: State, response: VoteResponse) -> None:
     """Count a vote or pre-vote, unless it belongs to a campaign that is over."""
     if state.role is Role.PRE_CANDIDATE and state.earlier_votes and not response.pre:
-        _count_late_vote(state, response)
+        _count_delayed_vote(state, response)
         return
     if state.role is not (Role.PRE_CANDIDATE if response.pre else Role.CANDIDATE):
         return
@@ -112,7 +112,7 @@ def on_vote(state: State, response: VoteResponse) -> None:
     _count_vote(state, response.sender, granted=response.granted)
 
 
-def _count_late_vote(state: State, response: VoteResponse) -> None:
+def _count_delayed_vote(state: State, response: VoteResponse) -> None:
     """Count a vote that arrives after the campaign timed out.
 
     A pre-vote changes neither the term nor the log, so this node is still the candidate that the
@@ -197,7 +197,7 @@ def has_no_term_or_entry(state: State) -> bool:
 
 def may_vote_when_empty(state: State, request: RequestVote) -> bool:
     """Return whether the candidate is empty too, or has confirmed that this node is new."""
-    return request.last == ORIGIN or (request.is_new_voter and state.options.votes_when_new)
+    return request.last == ORIGIN or (request.is_new_voter and state.options.allows_late_voters)
 
 
 def check_vote(state: State, request: RequestVote) -> str:

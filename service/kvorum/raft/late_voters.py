@@ -31,17 +31,24 @@ def _count_committed(state: State, registrations: Mapping[NodeId, Index]) -> int
     return sum(index <= state.log.commit for index in registrations.values())
 
 
-def late_voters(state: State) -> set[NodeId]:
-    """Return the voters that have yet to join. There are none before a majority has registered.
+def joined_voters(state: State, voters: Sequence[NodeId]) -> list[NodeId]:
+    """Return those of ``voters`` that have joined: their registrations are committed.
 
-    The first majority to register is never late, because it must commit its own registrations.
+    The first majority to register has joined at once, because it must commit its own registrations.
     """
+    registrations = _registrations(state, voters)
+    in_log_order = sorted(registrations, key=lambda voter: registrations[voter])
+    return in_log_order[: max(majority(len(voters)), _count_committed(state, registrations))]
+
+
+def late_voters(state: State) -> set[NodeId]:
+    """Return the voters that have yet to join. There are none before a majority has joined."""
     late: set[NodeId] = set()
+    if not state.options.allows_late_voters:
+        return late
     for voters in state.membership.majorities:
-        registrations, needed = _registrations(state, voters), majority(len(voters))
-        if len(registrations) >= needed:
-            in_log_order = sorted(registrations, key=lambda voter: registrations[voter])
-            joined = in_log_order[: max(needed, _count_committed(state, registrations))]
+        joined = joined_voters(state, voters)
+        if len(joined) >= majority(len(voters)):
             late.update(voter for voter in voters if voter not in joined)
     return late
 
@@ -52,7 +59,7 @@ def confirmed_as_new(state: State, votes: Mapping[NodeId, bool]) -> list[NodeId]
     ``votes`` are the responses so far. A voter grants its vote only to a log that is at least as
     up-to-date as its own (§3.6.1), so it thereby confirms that the candidate lacks no registration.
     """
-    if state.membership.is_joint:
+    if state.membership.is_joint or not state.options.allows_late_voters:
         return []
     voters = state.membership.voters
     registrations = _registrations(state, voters)
@@ -79,7 +86,7 @@ def must_wait(state: State, follower: NodeId) -> bool:
 
     The follower still receives heartbeats, so it can propose its registration meanwhile.
     """
-    if state.is_introduced(follower):  # This is the usual case, and needs no search of the log.
+    if state.is_registered(follower):  # This is the usual case, and needs no search of the log.
         return False
     late = late_voters(state)
     if follower not in late:

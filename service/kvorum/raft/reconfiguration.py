@@ -51,7 +51,7 @@ def _validate_change(state: State, change: Change) -> Membership:
     membership = apply_change(state.membership, change, Index(state.log.last_index + 1))
     if isinstance(change, Promote):
         _require_caught_up(state, change.node)
-        _require_introduction(state, change.node)
+        _require_registration(state, change.node)
     elif isinstance(change, Replace):
         _require_inactive(state, change.node)
     _require_majorities(state, membership)
@@ -75,16 +75,16 @@ def _is_caught_up(state: State, progress: Progress) -> bool:
     return progress.match >= state.log.base.index and progress.lag <= PROMOTE_LAG_MAX
 
 
-def _require_introduction(state: State, learner: NodeId) -> None:
+def _require_registration(state: State, learner: NodeId) -> None:
     """Reject the promotion of a learner whose data directory is not recorded in the log yet.
 
     Until it is recorded, an empty data directory can take over the member's id. That is harmless
     for a learner, but a voter would forget its votes (§3.8).
     """
-    if not state.is_introduced(learner):
+    if not state.is_registered(learner):
         raise ChangeRejected(
-            f"{learner} has not introduced itself yet; try again once it is running and "
-            "connected to the leader"
+            f"{learner} has not registered its data directory yet; try again once it is running "
+            "and connected to the leader"
         )
 
 
@@ -164,5 +164,5 @@ def promote_replacements(state: State) -> None:
     if state.transfer is not None or state.is_resigning:
         return
     for learner in state.membership.learners_to_promote:
-        if state.is_introduced(learner) and _is_caught_up(state, state.progress[learner]):
+        if state.is_registered(learner) and _is_caught_up(state, state.progress[learner]):
             propose(state, encode_change(Promote(learner)))

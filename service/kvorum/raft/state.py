@@ -28,6 +28,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.progress import Progress
 from kvorum.raft.types import (
+    APPLIED,
     ORIGIN,
     CoreOptions,
     Delays,
@@ -36,7 +37,6 @@ from kvorum.raft.types import (
     EntryKind,
     HardState,
     Index,
-    IsIntroduced,
     NodeId,
     RandomTicks,
     ReadRequest,
@@ -109,12 +109,10 @@ class State:
         random_ticks: RandomTicks,
         *,
         base: EntryId,
-        is_introduced: IsIntroduced,
         registered_at: RegisteredAt,
     ) -> None:
         self.options = options
         self.node = options.node
-        self.is_introduced = is_introduced
         self.registered_at = registered_at
         self.log = RaftLog(entries, hard_state.commit, base)
         self.snapshot: Snapshot | None = None  # the latest one that can be sent to followers
@@ -277,6 +275,10 @@ class State:
         if not self.is_eligible:
             return False
         return any(m.is_voter(self.node) for m in self.memberships.since(self.log.commit))
+
+    def is_registered(self, member: NodeId) -> bool:
+        """Return whether an applied entry registers the member's data directory."""
+        return self.registered_at(member) == APPLIED
 
     def refresh_progress(self) -> None:
         """Track the progress of every peer, including those whose removal is uncommitted."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from enum import IntEnum, StrEnum
-from typing import NewType
+from typing import Final, NewType
 
 from msgspec import Struct
 
@@ -92,28 +92,19 @@ class Transfer(Struct):
 RandomTicks = Callable[[int, int], int]
 """Returns a random integer from ``low`` to ``high``, inclusive. The core's only randomness."""
 
-IsIntroduced = Callable[[NodeId], bool]
-"""Returns whether an applied entry records which data directory a member uses."""
-
-
-def always_introduced(_member: NodeId) -> bool:
-    """Return True for any member: the default check that a learner registered its disk's id.
-
-    It is for state machines that do not record data directories.
-    """
-    return True
-
-
 RegisteredAt = Callable[[NodeId], Index | None]
 """Returns the index of the entry that registers a member's data directory, committed or not.
 
-It may return 0 for an applied entry, and returns None if the log has no such entry.
+It returns ``APPLIED`` once that entry is applied, and None if the log has no such entry.
 """
+
+APPLIED: Final = Index(0)
+"""The index of a registration that has been applied. It sorts before all others."""
 
 
 def always_registered(_member: NodeId) -> Index:
-    """Treat every member as registered, so that no voter is late (:mod:`.late_voters`)."""
-    return Index(0)
+    """Treat every member as registered, for a state machine that records no data directories."""
+    return APPLIED
 
 
 class Delays(Struct, frozen=True, kw_only=True):
@@ -140,7 +131,7 @@ class CoreOptions(Struct, frozen=True, kw_only=True):
     election_ticks_min: int
     election_ticks_max: int
     has_run: bool = False  # the node has a term from an earlier run
-    votes_when_new: bool = True  # while it is empty, if a candidate confirms that it is new
+    allows_late_voters: bool = True  # False turns off the rules in kvorum.raft.late_voters
     append_bytes_max: int = APPEND_BYTES_MAX  # size of the entries in one AppendEntries
     inflight_appends_max: int = INFLIGHT_APPENDS_MAX  # unacknowledged AppendEntries per follower
     inflight_bytes_max: int = 8 << 20  # total size of the entries in those messages

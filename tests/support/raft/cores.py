@@ -32,13 +32,11 @@ from kvorum.raft.types import (
     EntryKind,
     HardState,
     Index,
-    IsIntroduced,
     NodeId,
     RandomTicks,
     RegisteredAt,
     Role,
     Term,
-    always_introduced,
     always_registered,
 )
 
@@ -94,7 +92,6 @@ def make_core(
     membership: Membership | None = None,
     random_ticks: RandomTicks = latest,
     core_options: CoreOptions | None = None,
-    is_introduced: IsIntroduced = always_introduced,
     registered_at: RegisteredAt = always_registered,
     **limits: int,
 ) -> Core:
@@ -106,7 +103,6 @@ def make_core(
         HardState(Term(term), None if vote is None else node_id(vote), Index(commit)),
         log,
         base,
-        is_introduced=is_introduced,
         registered_at=registered_at,
     )
 

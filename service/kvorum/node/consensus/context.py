@@ -13,7 +13,7 @@ from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, MemoryUse, Origin, Peers, SnapshotStore
 from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
-from kvorum.raft.types import CoreOptions, EntryKind, Index, NodeId, RandomTicks, always_registered
+from kvorum.raft.types import CoreOptions, EntryKind, Index, NodeId, RandomTicks
 from kvorum.raft.view import RaftView
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -70,6 +70,10 @@ class NodeContext:
                     level = max(level, decode_level(entry.data))
         return level
 
+    def joined_voters(self) -> list[NodeId]:
+        """Return the voters that have joined, as an election counts them."""
+        return self.core.joined_voters()
+
     def is_sole_voter(self) -> bool:
         """Return whether this node alone is a quorum, so that no other must have its data."""
         membership = self.core.membership
@@ -90,8 +94,7 @@ def new_core(options: NodeOptions, origin: Origin, random_ticks: RandomTicks) ->
         origin.hard_state,
         origin.entries,
         origin.base,
-        is_introduced=lambda member: member in machine.members,
-        registered_at=always_registered if options.waits_for_all_nodes else registered_at,
+        registered_at=registered_at,
     )
     return core
 
@@ -104,7 +107,7 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
         election_ticks_min=options.election_ticks_min,
         election_ticks_max=options.election_ticks_max,
         has_run=has_run,
-        votes_when_new=not options.waits_for_all_nodes,
+        allows_late_voters=not options.waits_for_all_nodes,
         append_bytes_max=options.append_bytes_max,
         inflight_appends_max=options.inflight_appends_max,
         save_bytes_max=options.save_bytes_max,

@@ -36,7 +36,7 @@ async def test_a_learner_is_not_promoted_before_it_has_introduced_itself() -> No
         learner = await cluster.add_learner(leader, NEW)
         await cluster.start(learner)
         await _is_caught_up(cluster)
-        with pytest.raises(Conflict, match="has not introduced itself yet"):
+        with pytest.raises(Conflict, match="has not registered its data directory yet"):
             await cluster[leader].service.change_members(Promote(learner))
         cluster.network.release()
         await cluster.until(lambda: learner in cluster[leader].machine.members)

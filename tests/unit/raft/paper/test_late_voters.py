@@ -34,7 +34,6 @@ def core_with(registered, *, commit=3, membership=None):
         term=1,
         log=log_of(1, 1, 1, 1, 1),
         commit=commit,
-        is_introduced=lambda _: False,
         registered_at=indexes.get,
     )
 
@@ -96,13 +95,13 @@ def test_no_voter_is_confirmed_during_joint_consensus():
 
 
 @pytest.mark.parametrize("pre", [True, False])
-@pytest.mark.parametrize("votes_when_new", [True, False])
-def test_an_empty_node_votes_if_it_is_confirmed_and_may_do_so(pre, votes_when_new):
-    core = make_core(core_options=replace(options(), votes_when_new=votes_when_new))
+@pytest.mark.parametrize("allows_late_voters", [True, False])
+def test_an_empty_node_votes_if_it_is_confirmed_and_may_do_so(pre, allows_late_voters):
+    core = make_core(core_options=replace(options(), allows_late_voters=allows_late_voters))
     request = replace(vote_request(2, term=5, last=eid(4, 9), pre=pre), is_new_voter=True)
     [response] = feed(core, request).of(VoteResponse)
-    assert response.granted is votes_when_new
-    assert core.state.term == (5 if votes_when_new and not pre else 0)
+    assert response.granted is allows_late_voters
+    assert core.state.term == (5 if allows_late_voters and not pre else 0)
 
 
 def test_two_late_voters_have_one_vote():

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from kvorum.raft.membership import Membership, Promote, encode_change
 from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.progress import CONTRADICTIONS_MAX
-from kvorum.raft.types import ORIGIN, EntryKind, HardState, NodeId, Term, Ticket
+from kvorum.raft.types import APPLIED, ORIGIN, EntryKind, HardState, Index, NodeId, Term, Ticket
 from tests.support.raft.cluster import Disk, RaftCluster
 from tests.support.raft.cores import (
     HEARTBEAT_TICKS,
@@ -41,35 +41,35 @@ def test_a_follower_with_an_empty_disk_gets_everything_again() -> None:
 
 def test_a_learner_votes_only_once_its_data_directory_is_known() -> None:
     """§3.8: otherwise an empty directory could take its ID and forget its votes."""
-    introduced: set[NodeId] = set()
+    registered = {node_id(1): APPLIED, node_id(2): APPLIED}
     membership = Membership((node_id(1), node_id(2)), learners=(LEARNER,))
-    leader = make_core(membership=membership, is_introduced=introduced.__contains__)
+    leader = make_core(membership=membership, registered_at=registered.get)
     elect(leader)
     feed(leader, ack(2, term=1, match=1), replace(ack(3, term=1, match=1), sender=LEARNER))
     promotion = encode_change(Promote(LEARNER))
     leader.propose(Ticket(1), promotion, EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts
     assert receipt.entry is None
-    assert f"{LEARNER} has not introduced itself yet" in receipt.rejection
-    introduced.add(LEARNER)
+    assert f"{LEARNER} has not registered its data directory yet" in receipt.rejection
+    registered[LEARNER] = APPLIED
     leader.propose(Ticket(2), promotion, EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts
     assert receipt.entry is not None
 
 
 def test_a_replacement_is_promoted_only_once_its_data_directory_is_known() -> None:
-    introduced: set[NodeId] = set()
     voters = (node_id(1), node_id(2))
+    registered = {**dict.fromkeys(voters, APPLIED), LEARNER: Index(1)}  # It is not applied yet.
     leader = make_core(
         membership=Membership(voters, learners=(LEARNER,), learners_to_promote=(LEARNER,)),
-        is_introduced=introduced.__contains__,
+        registered_at=registered.get,
     )
     elect(leader)
     feed(leader, ack(2, term=1, match=1), replace(ack(3, term=1, match=1), sender=LEARNER))
     for _ in range(3 * HEARTBEAT_TICKS):
         leader.tick()
     assert LEARNER not in leader.membership.voters
-    introduced.add(LEARNER)
+    registered[LEARNER] = APPLIED
     for _ in range(HEARTBEAT_TICKS):
         leader.tick()
     assert LEARNER in leader.membership.voters
