@@ -123,6 +123,13 @@ class LocalNodeState:
         known = self.member.machine.members.get(member)
         return None if known is None else known.uid
 
+    def admit_empty_directory(self, member: NodeId, uid: str) -> bool:
+        """Return whether this node may send to ``member``, whose data directory ``uid`` is empty.
+
+        A candidate abandons its campaign when it first sees the directory.
+        """
+        return self.member.driver.empty_directories.admit(member, uid)
+
     def on_lost(self, member: NodeId) -> None:
         """Handle a peer handshake which shows that ``member`` has returned with an empty disk.
 

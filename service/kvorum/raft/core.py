@@ -224,6 +224,15 @@ class Core:
         if not eligible and state.role is not Role.FOLLOWER:
             state.become_follower(state.term, None, "it is not eligible to lead")
 
+    def abandon_campaign(self) -> None:
+        """Discard the votes of the current term, so that only a later election can elect this node.
+
+        Pre-votes elect no leader, so a pre-candidate without real votes continues.
+        """
+        state = self.state
+        if state.role is Role.CANDIDATE or state.earlier_votes:
+            state.become_follower(state.term, None, "it has abandoned its campaign")
+
     # --- Snapshots and membership -----------------------------------------------------
 
     def install(self, snapshot: Snapshot) -> bool:
@@ -381,6 +390,8 @@ def _on_response(
     state: State, response: AppendResponse | InstallSnapshotResponse | VoteResponse
 ) -> None:
     """Handle a peer's response: step down for a higher term, ignore a lower one, else dispatch."""
+    if election.has_no_term_or_entry(state) and not _responds_to_pre_vote(state, response):
+        return  # It is meant for a data directory that this member has lost (§3.8).
     if response.term > state.term and not _is_granted_pre_vote(response):
         _adopt_term(state, response.term, f"{response.sender} is in term {response.term}")
     elif response.term < state.term:
@@ -395,6 +406,13 @@ def _on_response(
         replication.on_append_response(state, response)
     else:
         compaction.on_response(state, response)
+
+
+def _responds_to_pre_vote(
+    state: State, response: AppendResponse | InstallSnapshotResponse | VoteResponse
+) -> bool:
+    """Return whether this responds to a pre-vote, the only request that an empty node sends."""
+    return state.role is Role.PRE_CANDIDATE and isinstance(response, VoteResponse) and response.pre
 
 
 def _is_granted_pre_vote(response: AppendResponse | InstallSnapshotResponse | VoteResponse) -> bool:

@@ -171,6 +171,10 @@ class _Simulation:
         cluster.start_clients()
         await faults.run(kinds, chosen, until_s)
         faults.heal()
+        await cluster.stop_clients()
+        # This comes first, so that a cluster that fails to recover cannot hide a wrong response.
+        if (violation := check(cluster.history.operations)) is not None:
+            raise WrongAnswer(str(violation))
         await self._recover(cluster, operator)
         if not reconciling.cancel():
             reconciling.result()
@@ -195,7 +199,6 @@ class _Simulation:
 
     async def _recover(self, cluster: SimulatedCluster, operator: Operator) -> None:
         """Restart all nodes without faults, and require the cluster to recover in time."""
-        await cluster.stop_clients()
         cluster.network.options = NetworkOptions()
         timeout_s = ELECTION_TIMEOUTS_MAX * NODE_OPTIONS.election_timeout_s_max
         for workload in self._workloads:
@@ -241,9 +244,6 @@ class _Simulation:
 
     def _check_results(self, cluster: SimulatedCluster) -> None:
         history = cluster.history
-        violation = check(history.operations)
-        if violation is not None:
-            raise WrongAnswer(str(violation))
         others = [coordinator.operations for coordinator in cluster.coordinators]
         others += [contender.operations for contender in cluster.contenders]
         others += [workload.operations for workload in self._workloads]

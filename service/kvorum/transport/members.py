@@ -8,6 +8,8 @@ the log:
   replaces that member with a new one.
 - A removed member stays out. If its address is added again, it can start over under the new id.
 - An empty data directory is only given an id that has never voted.
+- A leader sends to an empty data directory only once its log is known to be current
+  (:mod:`kvorum.node.consensus.empty_directories`).
 """
 
 from collections.abc import Collection, Sequence
@@ -465,7 +467,18 @@ class MemberRules:
             return Rejection(RejectionKind.WRONG_RECEIVER, text)
         if reply.has_empty_log and not self._disks.can_check(peer, reply.uid):
             return self.not_ready()
-        return self._check_data_directory(peer, reply.uid, has_empty_log=reply.has_empty_log)
+        rejection = self._check_data_directory(peer, reply.uid, has_empty_log=reply.has_empty_log)
+        return rejection or self._check_leadership(peer, reply)
+
+    def _check_leadership(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
+        """Keep a leader that may have been deposed from sending to an empty data directory."""
+        if not reply.has_empty_log or self._own_node.admit_empty_directory(peer, reply.uid):
+            return None
+        return Rejection(
+            RejectionKind.NOT_READY,
+            "its data directory is empty, so it joins once a quorum has confirmed that "
+            f"{self._options.node_id} is still the leader",
+        )
 
     # --- Shared checks ----------------------------------------------------------------------------
 

@@ -58,6 +58,23 @@ class LateHarness(Harness):
         for machine in machines:
             self.cluster.start(machine)
 
+    async def show_to_leader(self, *machines):
+        """Run empty nodes only until the leader has seen them, so that it admits them at once."""
+        directories = self.leader.node.member.driver.empty_directories
+        for machine in machines:
+            self.switch_on(machine)
+            while machine.member not in directories._seen:
+                await asyncio.sleep(0.001)
+            machine.crash(power=True)
+        await self.rest(0.5)
+
+    def suspend_leader(self):
+        """Pause the leader without letting messages of a later term queue up for it. Return it."""
+        leader = self.leader
+        leader.process.gate.shut()
+        self.split_off(leader)
+        return leader
+
     def run_only(self, *machines):
         self.cluster.network.heal()
         for machine in self.cluster.machines:
@@ -119,6 +136,7 @@ async def emptied_voter_beside_two_stale_voters(harness):
     harness.switch_on(four)
     await harness.until(lambda: harness.have_joined(four), "the fourth voter joins")
     await harness.rest(1)
+    await harness.show_to_leader(five)
     leader = harness.leader
     *stale, follower = [machine for machine in (*harness.early, four) if machine is not leader]
     harness.run_only(leader, follower, five)
@@ -134,12 +152,9 @@ async def two_late_voters_beside_the_leader(harness):
     """Cut the leader off from the registered voters at the moment when two late voters reach it."""
     leader, (four, five) = harness.leader, harness.late
     others = [machine for machine in harness.early if machine is not leader]
-    harness.split_off(four, five)
-    harness.switch_on(four, five)
-    await harness.rest(1)
+    await harness.show_to_leader(four, five)
     harness.split_off(*others)
-    for late in four, five:  # A new process dials at once, before the leader steps down.
-        harness.restart(late)
+    harness.switch_on(four, five)  # A new process dials at once, before the leader steps down.
     await harness.until(lambda: four.node and four.node.core.state.term, "the leader's message")
     harness.try_to_write()
     await harness.rest(1)
@@ -152,10 +167,36 @@ async def two_late_voters_beside_the_leader(harness):
     await harness.recover()
 
 
+async def deposed_leader_beside_an_emptied_voter(harness):
+    """A paused leader and a stopped voter miss a registration, and then meet the emptied node."""
+    four, five = harness.late
+    harness.switch_on(four)
+    await harness.until(lambda: harness.have_joined(four), "the fourth voter joins")
+    await harness.rest(1)
+    deposed = harness.suspend_leader()
+    await harness.until(lambda: harness.leader is not deposed, "the next leader")
+    await harness.write()
+    await harness.show_to_leader(five)
+    stale = next(m for m in (*harness.early, four) if m not in (deposed, harness.leader))
+    stale.crash(power=True)
+    harness.switch_on(five)
+    await harness.until(lambda: harness.have_joined(five), "the leader takes the fifth voter in")
+    await harness.write()
+    harness.lose_disk(five)
+    harness.run_only(deposed, five)
+    await harness.rest(1)
+    deposed.process.gate.open()
+    await harness.rest(1)
+    harness.switch_on(stale)
+    await harness.require_no_leader("the deposed leader has given the emptied node no term")
+    await harness.recover()
+
+
 SCENARIOS = (
     emptied_voter_beside_one_stale_voter,
     emptied_voter_beside_two_stale_voters,
     two_late_voters_beside_the_leader,
+    deposed_leader_beside_an_emptied_voter,
 )
 
 

@@ -7,14 +7,14 @@ import pytest
 from kvorum.errors import NoLeader
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulation import Focus, run_seed
+from kvorum.testing.workloads._late_starts import LateStarts
 from tests.faults.simulation.late_voter_scenarios import SCENARIOS, play, play_random_steps
-from tests.faults.simulation.workloads.late_starts import LateStarts
 from tests.support.sampling import sampled
 
 LONG = pytest.mark.long
 FAULTS = FaultOptions(
     kinds=(
-        "late start",
+        "pause",
         "lost disk",
         "partition",
         "one-way partition",

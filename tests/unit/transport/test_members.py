@@ -167,6 +167,17 @@ def test_only_an_id_at_its_own_address_is_taken(assigned: str) -> None:
     assert not four.own_node.assigned
 
 
+def test_an_unconfirmed_leader_opens_no_link_to_an_empty_node() -> None:
+    one, two = member_one(uids={}), fresh(TWO)
+    one.own_node.is_confirmed = False
+    assert "once a quorum has confirmed" in rejected(dial(one, two), RejectionKind.NOT_READY).text
+    assert one.own_node.empty_directories == [(TWO, two.options.uid)]
+    assert dial(two, one) is None, "the empty node's own link gives it no term"
+    assert dial(one, Party(THREE)) is None
+    one.own_node.is_confirmed = True
+    assert dial(one, two) is None
+
+
 def test_a_node_with_entries_keeps_its_id() -> None:
     one, four = member_one(members=FIVE, index=0x17), fresh(FOUR)
     reply = one.answer(four.hello(ONE))

@@ -35,6 +35,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import Applier, LogMemory
 from kvorum.node.consensus.connectivity import LINKS_NOTE_START, Links
 from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.empty_directories import EmptyDirectories
 from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
 from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.consensus.log_time import (
@@ -197,6 +198,7 @@ class Driver:
             stack_since_tick=context.stack_since_tick,
         )
         self.links = Links(context, self.stall)
+        self.empty_directories = EmptyDirectories(context)
         self._observer = NodeObserver(metrics.raft, context.name_of)
         self._timing = WaitTimes(context)
         metrics.replication.sample_from(lambda: replication_sample(self._state, context.name_of))

@@ -37,7 +37,7 @@ from kvorum.node.restrictions import Cause
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import ChunkWanted, InstallSnapshot, InstallSnapshotResponse, Snapshot
-from kvorum.raft.types import EntryId, Index, NodeId
+from kvorum.raft.types import EntryId, Index, NodeId, Role
 from kvorum.util.logs import Throttle
 
 _log = logging.getLogger("kvorum.node")
@@ -368,12 +368,15 @@ class SnapshotSender(_Component):
             if not (isinstance(error, OSError) and error.errno == errno.ENOSPC):
                 await self._discard(snapshot, error)
             return
+        state = self._core.state
+        if state.role is not Role.LEADER or state.term != chunk.term:
+            return  # A former leader's chunk could reach an empty node, and give it a term.
         if chunk.offset + len(data) >= snapshot.size_bytes:
             self._fully_sent[peer] = snapshot
         self._metrics.snapshot_bytes_sent.inc(len(data))
         message = InstallSnapshot(
             to=peer,
-            sender=self._core.state.node,
+            sender=state.node,
             term=chunk.term,
             snapshot=snapshot,
             offset=chunk.offset,

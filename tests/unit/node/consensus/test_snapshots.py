@@ -415,6 +415,15 @@ async def test_a_snapshot_whose_check_hit_a_full_disk_is_sent_later() -> None:
     assert len(peers.sent) == 1
 
 
+async def test_a_chunk_is_not_sent_once_its_leader_has_stepped_down() -> None:
+    """A follower's link to an empty node opens at once, and the chunk would give it a term."""
+    store, peers = CheckedDuringATick(), RecordingPeers()
+    sender = store.sender = sender_of(store, peers)
+    sender._core.set_eligible(False)
+    await sender._send(ChunkWanted(OTHER, Term(1), SNAPSHOT, 0))
+    assert not peers.sent
+
+
 async def test_a_chunk_is_as_large_as_the_core_wants() -> None:
     store, peers = CheckedDuringATick(), RecordingPeers()
     sender = store.sender = sender_of(store, peers, snapshot_chunk_bytes=1)

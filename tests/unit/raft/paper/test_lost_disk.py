@@ -1,5 +1,6 @@
 """A member that loses its disk must not block replication or vote twice (§3.8)."""
 
+import pytest
 from msgspec.structs import replace
 
 from kvorum.raft.membership import Membership, Promote, encode_change
@@ -16,6 +17,7 @@ from tests.support.raft.cores import (
     feed,
     make_core,
     node_id,
+    time_out,
 )
 
 LEARNER = NodeId("3#1")
@@ -89,10 +91,24 @@ def test_an_empty_node_can_vote_after_learning_a_term_from_its_pre_vote() -> Non
     """It campaigns only while the handshake has shown it no node with data."""
     core = make_core(voters=3)
     own, other = core.state.node, node_id(2)
+    time_out(core)
     feed(core, VoteResponse(to=own, sender=other, term=Term(5), granted=False, pre=True))
     ask = RequestVote(to=own, sender=other, term=Term(6), last=eid(4, 9))
     [response] = feed(core, ask).of(VoteResponse)
     assert response.granted
+
+
+@pytest.mark.parametrize("is_pre_candidate", [False, True])
+def test_an_empty_node_takes_no_term_from_a_response_that_it_did_not_request(is_pre_candidate):
+    """A peer that was paused can still respond to a request from the lost data directory."""
+    core = make_core(voters=3)
+    if is_pre_candidate:
+        time_out(core)
+    vote = VoteResponse(to=core.state.node, sender=node_id(2), term=Term(5), granted=False)
+    feed(core, vote, replace(vote, granted=True), ack(2, term=5, match=3))
+    if not is_pre_candidate:
+        feed(core, replace(vote, pre=True))
+    assert core.state.term == 0
 
 
 def test_empty_nodes_elect_each_other() -> None:
