@@ -63,8 +63,7 @@ class LateHarness(Harness):
         directories = self.leader.node.member.driver.empty_directories
         for machine in machines:
             self.switch_on(machine)
-            while machine.member not in directories._seen:
-                await asyncio.sleep(0.001)
+            await self.until(lambda m=machine: m.member in directories._seen, "the handshake")
             machine.crash(power=True)
         await self.rest(0.5)
 
@@ -168,7 +167,7 @@ async def two_late_voters_beside_the_leader(harness):
 
 
 async def deposed_leader_beside_an_emptied_voter(harness):
-    """A paused leader and a stopped voter miss a registration, and then meet the emptied node."""
+    """Let a paused leader and a stopped voter miss a registration, and meet the emptied node."""
     four, five = harness.late
     harness.switch_on(four)
     await harness.until(lambda: harness.have_joined(four), "the fourth voter joins")

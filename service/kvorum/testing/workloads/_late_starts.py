@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from kvorum.raft.membership import majority
 from kvorum.raft.types import ORIGIN, EntryId
+from kvorum.testing.history import WrongAnswer
 from kvorum.testing.sim_cluster import ClusterOptions
 from kvorum.testing.sim_faults import Action
 from kvorum.testing.sim_node import SimulatedMachine
@@ -23,6 +24,7 @@ from kvorum.testing.workloads.base import Workload
 
 _STEPS: Final = (1, 1, 2, 2, 3, 4)
 """The numbers of changes before the oldest logs meet."""
+_READERS: Final = 3
 _SETTLE_S: Final = 1.5
 """Time for a few elections, and for clients to write."""
 
@@ -33,7 +35,7 @@ class LateStarts(Workload):
     @classmethod
     def configure(cls, options: ClusterOptions, random: Random) -> ClusterOptions:
         # With a long timeout, all clients would soon be waiting for a suspended machine.
-        clients = replace(options.clients, pause_s=0.1, patience_s=0.4)
+        clients = replace(options.clients, pause_s=0.2, patience_s=0.4)
         return replace(options, nodes=random.choice((4, 5, 5, 5, 5, 7)), clients=clients)
 
     def start(self) -> None:
@@ -45,6 +47,9 @@ class LateStarts(Workload):
         self._joined: list[str] = []  # The directories that know of their cluster, oldest first.
         for machine in self._unstarted:  # The simulation is about to start all machines.
             self.loop.call_soon(self._switch_off, machine)
+        self._revision = 0  # The highest that a read has returned.
+        for _ in range(_READERS):
+            self.add_client(self._read, pause_s=0.05)
         self._steps = asyncio.ensure_future(self._run())
 
     def heal(self) -> None:
@@ -62,6 +67,16 @@ class LateStarts(Workload):
         await self._settle()
         for machine in self._voters:
             self._bring_back(machine)
+
+    async def _read(self) -> None:
+        """Check that a linearizable read is at least as recent as all that ended before it."""
+        earlier = self._revision
+        read = await self.attempt(lambda service: service.get("", b"any"))
+        if read is None:
+            return
+        if read.revision < earlier:
+            raise WrongAnswer(f"a stale read: revision {read.revision} after {earlier}")
+        self._revision = max(self._revision, read.revision)
 
     # --- Steps ---
 

@@ -2,6 +2,7 @@
 
 from random import Random
 
+from kvorum.testing.workloads._late_starts import LateStarts
 from kvorum.testing.workloads.administration import Administration
 from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.bulk import Bulk
@@ -37,8 +38,11 @@ WORKLOADS: tuple[type[Workload], ...] = (
 def workloads_of(seed: int) -> list[type[Workload]]:
     """Return all workloads for every fifth seed, and for other seeds about a third of them.
 
-    A new workload does not change which of the others a seed runs.
+    A new workload does not change which of the others a seed runs. Every seventh seed of the rest
+    runs only ``LateStarts``, because the other workloads need all initial voters to have started.
     """
+    if seed % 5 and seed % 7 == 0:
+        return [LateStarts]
     return [
         workload
         for workload in WORKLOADS
