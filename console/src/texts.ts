@@ -69,6 +69,9 @@ export const isVoter = (member: MemberStatus): boolean => member.role !== "learn
 /** Return whether a member can persist log entries, and so counts towards the quorum. */
 export const canStore = (member: MemberStatus): boolean => member.answers !== false && !member.isCutOff && !member.isDiskStalled;
 
+/** Describe a member that sends no reports. One that runs but is rejected has a `refusal`. */
+export const silence = (member: MemberStatus): string => (member.refusal ? "not serving" : "not responding");
+
 const isHealthy = (member: MemberStatus): boolean => canStore(member) && !member.refusal;
 
 export interface Headline {

@@ -33,7 +33,7 @@ export function events(members: MemberStatus[], receivedAt: number): Event[] {
     found.push({ id, at: time(id, receivedAt - ageMs), text });
   };
   for (const member of members) {
-    if (member.answers === false && member.ageMs !== null) {
+    if (member.answers === false && !member.refusal && member.ageMs !== null) {
       add(`${member.id} silent`, member.ageMs, `${nameOf(member)} is not responding`);
     }
     for (const change of member.recent) {

@@ -6,6 +6,7 @@
 
 import { count, duration } from "../format.ts";
 import { type MemberStatus, nameOf, type State } from "../status.ts";
+import { silence } from "../texts.ts";
 
 export const WINDOW_MS = 180_000;
 
@@ -31,19 +32,19 @@ export function bands(member: MemberStatus, windowMs = WINDOW_MS): Band[] {
   return found.reverse();
 }
 
-const WORDS: Record<Band["kind"], string> = {
+const WORDS: Record<State, string> = {
   leader: "leader",
   follower: "follower",
   candidate: "candidate",
   "pre-candidate": "pre-candidate",
   unknown: "unknown",
-  silent: "not responding",
 };
 
-function describe(band: Band): string {
+function describe(band: Band, member: MemberStatus): string {
+  const what = band.kind === "silent" ? silence(member) : WORDS[band.kind];
   const term = band.kind === "leader" ? ` in term ${count(band.term)}` : "";
   const until = band.to < 1000 ? "until now" : `until ${duration(band.to)} ago`;
-  return `${WORDS[band.kind]}${term} from ${duration(band.from)} ago ${until}`;
+  return `${what}${term} from ${duration(band.from)} ago ${until}`;
 }
 
 interface Properties {
@@ -62,14 +63,14 @@ export function Lane({ member, windowMs = WINDOW_MS, untilMs = 0 }: Properties) 
   const all = bands(member, windowMs + untilMs)
     .map((band) => cut(band, untilMs))
     .filter((band) => band.from > 0);
-  const spoken = all.filter((band) => band.kind === "leader" || band.kind === "silent").map(describe);
+  const spoken = all.filter((band) => band.kind === "leader" || band.kind === "silent").map((band) => describe(band, member));
   return (
     <div class="lane" role="img" aria-label={`${nameOf(member)}: ${spoken.join("; ") || "follower"}`}>
       {all.map((band, index) => (
         <span
           key={index}
           class={`band ${band.kind}`}
-          title={describe(band)}
+          title={describe(band, member)}
           style={{
             left: `${(100 * (windowMs - band.from)) / windowMs}%`,
             width: `${(100 * (band.from - band.to)) / windowMs}%`,

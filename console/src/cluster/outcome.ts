@@ -6,7 +6,7 @@
 
 import { plural } from "../format.ts";
 import { type MemberStatus, nameOf } from "../status.ts";
-import { canStore, isVoter, majority } from "../texts.ts";
+import { canStore, isVoter, majority, silence } from "../texts.ts";
 
 export interface Outcome {
   /** Why the change is not possible now. */
@@ -24,7 +24,7 @@ const countHealthy = (members: MemberStatus[]): number => members.filter(canStor
 export function unhealthyReason(member: MemberStatus): string | undefined {
   if (canStore(member)) return undefined;
   if (member.isCutOff) return "The member is cut off from the leader.";
-  return member.isDiskStalled ? "The member's disk is stalled." : "The member is not responding.";
+  return member.isDiskStalled ? "The member's disk is stalled." : `The member is ${silence(member)}.`;
 }
 
 function tolerance(voters: number, spare: number): string {

@@ -106,6 +106,7 @@ function badge(member: MemberStatus): IconName {
 }
 
 function standing(member: MemberStatus): string {
+  if (member.refusal) return "not serving";
   if (member.isCutOff) return "cut off from the leader";
   if (member.answers === false) {
     return member.ageMs === null ? "never reached" : `not responding for ${duration(member.ageMs)}`;

@@ -6,6 +6,7 @@ import { route } from "../route.ts";
 import { isRoot } from "../session.ts";
 import { cluster, type ClusterStatus, type MemberStatus, nameOf } from "../status.ts";
 import { Tabs } from "../tabs.tsx";
+import { silence } from "../texts.ts";
 import { Lane } from "../cluster/lanes.tsx";
 import { Log } from "./log.tsx";
 import { lastElection, sinceFirst } from "./story.ts";
@@ -36,7 +37,7 @@ function Strip({ member, first }: { member: MemberStatus; first: number }) {
       >
         <span class="stored" style={{ width: share(member.lastIndex) }} />
         <span class="committed" style={{ width: share(member.commitIndex) }} />
-        {isBehind && <span class="far">{isSilent ? "not responding" : `${count(member.lag ?? 0)} behind`}</span>}
+        {isBehind && <span class="far">{isSilent ? silence(member) : `${count(member.lag ?? 0)} behind`}</span>}
       </div>
       <span class="last">{member.lastIndex === null ? "–" : count(member.lastIndex)}</span>
     </li>

@@ -257,7 +257,8 @@ class ProcessRules:
         if is_at_address:
             is_quarantined = reply.refusal == RejectionKind.QUARANTINED
             condition = condition_of(reply, reply.reason if is_quarantined else "")
-            self._note_condition(peer, reply, condition)
+            is_excluded = reply.refusal == RejectionKind.DISOWNED
+            self._note_condition(peer, reply, replace(condition, is_excluded=is_excluded))
         if is_at_address and reply.cluster_id == own.cluster_id:
             comparison = compare(node.own_history(reply.member), history_of_receiver(reply))
             if is_report(own.member_id, reply, comparison):

@@ -10,6 +10,7 @@ from kvorum.testing.sim_cluster import ClusterOptions
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulate import run_seed
 from kvorum.testing.simulation import Focus, Report
+from kvorum.testing.workloads._late_starts import LateStarts
 from tests.faults.accidents import sample
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Search
@@ -75,6 +76,12 @@ def late_attempts(seed: int) -> Report:
     return run_seed(seed, seconds=45.0, focus=Focus(workloads=[LateAttempts], faults=faults))
 
 
+def late_starts(seed: int) -> Report:
+    """Simulate first starts, suspended machines and a lost disk, without the other faults."""
+    focus = Focus(workloads=[LateStarts], faults=FaultOptions(kinds=()))
+    return run_seed(seed, seconds=8.0, focus=focus)
+
+
 def busy_client(seed: int) -> Report:
     """Simulate a client that reads after each write, sooner than the nodes reach each other."""
     clients = ClientOptions(
@@ -114,6 +121,7 @@ KITS: Mapping[str, Kit] = {
     "model": model,
     "simulator": simulator,
     "late attempts": late_attempts,
+    "late starts": late_starts,
     "busy client": busy_client,
     "long queues": long_queues,
     "explorer": explorer,

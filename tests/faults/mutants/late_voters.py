@@ -1,5 +1,6 @@
 """Mutants of the rules for initial voters that start late."""
 
+from kvorum.node.consensus.empty_directories import EmptyDirectories
 from kvorum.raft import election, late_voters
 from tests.faults.mutants.mutant import Edit, Mutant
 
@@ -56,5 +57,11 @@ LATE_VOTERS = (
         "two late voters elect a leader that cannot commit",
         ("late voters",),
         (Edit(late_voters, "countable_votes", "[1:]", "[:0]"),),
+    ),
+    Mutant(
+        "deposed-leader-reaches-empty-node",
+        "a leader links to an empty data directory without being confirmed by a quorum",
+        ("late starts",),
+        (Edit(EmptyDirectories, "admit", "return is_confirmed or ", "return True or "),),
     ),
 )

@@ -13,6 +13,10 @@ from tests.faults.mutants.__main__ import main, row
 from tests.faults.mutants.catalogue import MUTANTS
 from tests.faults.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, limited
 from tests.faults.mutants.mutant import Edit, Mutant, planted
+from tests.faults.simulation.late_voter_scenarios import (
+    SCENARIOS,
+    deposed_leader_beside_an_emptied_voter,
+)
 from tests.support.sampling import sampled
 
 SAMPLE = (
@@ -62,6 +66,21 @@ def test_the_simulator_detects_a_client_that_does_not_read_its_own_write() -> No
     mutant = MUTANTS["reads-ignore-report"]
     failures = (fails(mutant, "busy client", seed) for seed in range(1, 11))
     assert any(re.search(r"c1: get.*before it .* c1: ", failure) for failure in failures)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("fault", ["leader completeness", "a stale read|not linearizable"])
+def test_random_runs_detect_a_deposed_leader_that_reaches_an_empty_node(fault: str) -> None:
+    mutant = MUTANTS["deposed-leader-reaches-empty-node"]
+    failures = (fails(mutant, "late starts", seed) for seed in range(1, 501))
+    assert any(re.search(fault, failure) for failure in failures)
+
+
+def test_a_scenario_detects_a_deposed_leader_that_reaches_an_empty_node() -> None:
+    seed = SCENARIOS.index(deposed_leader_beside_an_emptied_voter) + 1
+    failure = fails(MUTANTS["deposed-leader-reaches-empty-node"], "late voters", seed)
+    assert "leader completeness" in failure
 
 
 @pytest.mark.parametrize("name", MUTANTS)

@@ -519,25 +519,32 @@ def run_in_harness(scenario, new_harness):
     """Run a scenario in virtual time, on the harness that ``new_harness`` builds from a trace."""
     loop = VirtualTimeLoop()
     trace = Trace(LoopClock(loop))
+    harnesses = []
+
+    async def play():
+        harnesses.append(harness := new_harness(trace))
+        try:
+            await harness.start()
+            await scenario(harness)
+            harness.cluster.check()
+        finally:
+            _close(harness, loop)
+
     with trace.with_logs():
         try:
-            loop.run_until_complete(_play(scenario, new_harness, trace))
+            loop.run_until_complete(play())
         finally:
+            for harness in harnesses:  # A broken invariant stops the loop while the scenario waits.
+                _close(harness, loop)
             loop.run_until_complete(_cancel_all())
             loop.close()
 
 
-async def _play(scenario, new_harness, trace):
-    harness = new_harness(trace)
-    try:
-        await harness.start()
-        await scenario(harness)
-        harness.cluster.check()
-    finally:
-        asyncio.get_running_loop().set_exception_handler(lambda _loop, _context: None)
-        harness.cluster.close()
-        for clone in harness.clones:
-            clone.bury()
+def _close(harness, loop):
+    loop.set_exception_handler(lambda _loop, _context: None)
+    harness.cluster.close()
+    for clone in harness.clones:
+        clone.bury()
 
 
 async def _cancel_all():

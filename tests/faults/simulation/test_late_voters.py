@@ -5,6 +5,7 @@ from itertools import combinations
 import pytest
 
 from kvorum.errors import NoLeader
+from kvorum.schemas.health_issues import Kind
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulation import Focus, run_seed
 from kvorum.testing.workloads._late_starts import LateStarts
@@ -122,6 +123,55 @@ def test_nodes_with_data_name_an_emptied_voter_and_those_that_can_replace_it():
         assert (f"{three.name} has lost its data" in cause, len(to_start)) == (True, 2)
         harness.switch_on(harness.late[0])
         await harness.until(lambda: harness.have_joined(one, two, harness.late[0]), "they serve")
+
+    play(scenario, seed=1)
+
+
+@pytest.mark.parametrize("founder", ["leader", "follower"])
+def test_two_voters_with_uncommitted_registrations_count_as_not_joined(founder):
+    """A follower's log is shorter than theirs, and lacks the registrations."""
+
+    async def scenario(harness):
+        leader, late = harness.leader, harness.late
+        followers = [machine for machine in harness.early if machine is not leader]
+        await harness.show_to_leader(*late)
+        harness.run_only(leader, *late)
+        logs = [leader.node.core.state.log]
+        await harness.until(lambda: all(machine.node for machine in late), "the starts")
+        logs += [machine.node.core.state.log for machine in late]
+        await harness.until(lambda: all(log.last_index for log in logs), "both have entries")
+        await harness.rest(1)
+        running = leader if founder == "leader" else followers[0]
+        harness.run_only(running, *late)
+        await require_advice(harness, late, [m for m in harness.early if m is not running])
+        await harness.recover()
+
+    play(scenario, seed=1)
+
+
+def test_all_nodes_name_an_emptied_voter_although_a_founder_missed_its_registration():
+    async def scenario(harness):
+        (one, two, three), four = harness.early, harness.late[0]
+        await harness.rest(1)
+        harness.run_only(one, two, four)
+        await harness.until(lambda: harness.have_joined(one, two, four), "the late voter joins")
+        await harness.write()
+        harness.run_only(one)
+        harness.lose_disk(four)
+        harness.switch_on(four)
+        await harness.rest(1)
+        harness.switch_on(three)
+        await harness.require_no_leader("the emptied voter cannot vote")
+        for machine in one, three, four:
+            cause, to_start = await advice_of(machine)
+            assert (f"{four.name} has lost its data" in cause, two.name in to_start) == (True, True)
+        for machine in one, three:
+            overview = await machine.node.service.overviews.collect()
+            [kind] = [issue.kind for issue in overview.findings if issue.member == four.name]
+            assert kind == Kind.NOT_SERVING
+        assert "If its volume is not mounted" in cause
+        harness.switch_on(two)
+        await harness.until(lambda: harness.have_joined(one, two, three, four), "the replacement")
 
     play(scenario, seed=1)
 

@@ -117,7 +117,7 @@ def _row(
         return Row(_state_of_failed(endpoint), member, endpoint, member)
     own = endpoint.status.own
     if member is not None and not own.refusal and (member.is_cut_off or not member.answers):
-        return Row(Health.CUT_OFF if member.is_cut_off else Health.SILENT, member, endpoint, own)
+        return Row(health_of(member), member, endpoint, own)
     return Row(health_of(own), member, endpoint, own)
 
 

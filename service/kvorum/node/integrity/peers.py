@@ -40,8 +40,9 @@ class Condition(Struct, frozen=True, kw_only=True):
     The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
     that a member at the node's address had another directory, and ``is_replaced`` that a later
-    member has taken the place of the one that it runs as. ``is_too_old`` means that its release is
-    not supported as a peer, so that only an empty log is known of it.
+    member has taken the place of the one that it runs as. ``is_excluded`` means that it accepts no
+    peer, because another member has rejected it. ``is_too_old`` means that its release is not
+    supported as a peer, so that only an empty log is known of it.
     """
 
     name: str
@@ -56,6 +57,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     is_other_cluster: bool = False
     has_lost_disk: bool = False
     is_replaced: bool = False
+    is_excluded: bool = False
     is_too_old: bool = False
 
     @property
@@ -63,9 +65,14 @@ class Condition(Struct, frozen=True, kw_only=True):
         return self.last_entry is not None and not self.last_entry.index
 
     @property
+    def is_emptied(self) -> bool:
+        """Whether it is empty, and this node or another member rejects it for that."""
+        return self.is_empty and (self.has_lost_disk or self.is_excluded)
+
+    @property
     def may_catch_up(self) -> bool:
         """Whether it is empty, and nothing keeps it from receiving the leader's entries."""
-        return self.is_empty and not (self.has_lost_disk or self.quarantine)
+        return self.is_empty and not (self.is_emptied or self.quarantine)
 
     @property
     def data_end(self) -> EntryId | None:
@@ -143,6 +150,11 @@ class SuspectPeers:
         """Return whether a member's node was empty when it was last heard, however long ago."""
         heard = self._conditions.get(address_of(member))
         return heard is not None and heard.condition.is_empty
+
+    def had_quorum(self, member: NodeId) -> bool:
+        """Return whether a member was in a working majority when it was last heard."""
+        heard = self._conditions.get(address_of(member))
+        return heard is not None and heard.condition.has_quorum
 
     def last_index_of(self, member: NodeId) -> int:
         """Return where a member's log ended when it was last heard, or 0 if that is unknown."""

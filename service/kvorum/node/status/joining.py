@@ -1,8 +1,8 @@
 """Explains a missing leader if some of the running voters have not joined the cluster yet.
 
-Such a voter is empty, and votes only under the rules of :mod:`kvorum.raft.late_voters`. A majority
-can therefore be running and connected without electing a leader. The same holds if a voter has lost
-its data. The remedy is to start further members, usually those that have the data.
+Such a voter votes only under the rules of :mod:`kvorum.raft.late_voters`, which also define who has
+joined. A majority can therefore be running and connected without electing a leader. The same holds
+if a voter has lost its data. The remedy is to start further members, usually those that have the data.
 """
 
 from collections.abc import Iterable, Iterator
@@ -12,7 +12,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.registrations import registration_index
 from kvorum.node.integrity.peers import SuspectPeers
 from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import address_of, majority
@@ -58,19 +57,25 @@ class Joining:
         leadership = self._context.leadership
         self.stalemate = self._find() if leadership.is_leaderless() else None
         leadership.stalemate = "" if self.stalemate is None else self.stalemate.text
+        if self.stalemate is not None and self._is_excluded() and leadership.rejection:
+            # The rejection has harmless steps that may help, such as mounting the volume.
+            leadership.stalemate = f"{leadership.rejection}. {self.stalemate.text}"
         if leadership.rejection and self._awaits_all_nodes():  # Only the status lacks this text.
             self.stalemate = Stalemate((), leadership.rejection)
 
     def _find(self) -> Stalemate | None:
         context = self._context
-        restrictions, raft = context.restrictions, context.raft
-        if restrictions.reason is not None or restrictions.has(Cause.NOT_ADMITTED):
+        if context.restrictions.reason is not None:
             return None
+        if self._is_excluded():
+            return self._find_from_outside()
+        raft = context.raft
         voters = raft.membership.voters
         needed = majority(len(voters))
         running = [v for v in voters if v == raft.node or context.peers.level_max_of(v)]
-        waiting = [voter for voter in running if not self._has_joined(voter)]
-        emptied = [voter for voter in voters if voter not in running and self._is_emptied(voter)]
+        absent = [voter for voter in voters if voter not in running]
+        waiting = self._waiting(running, needed)
+        emptied = [voter for voter in absent if self._is_emptied(voter)]
         joined = len(running) - len(waiting)
         if raft.log.last_index:  # It blames these voters only if they would complete a majority.
             are_blamed = len(running) + len(emptied) >= needed
@@ -78,7 +83,25 @@ class Joining:
             are_blamed = bool(joined or self._suspects.data_holder())
         if not ((waiting or emptied) and joined < needed and are_blamed):
             return None
-        to_start = self._to_start([voter for voter in voters if voter not in running], joined)
+        return self._advise(emptied, waiting, self._to_start(absent, joined))
+
+    def _find_from_outside(self) -> Stalemate | None:
+        """Find the stalemate on an empty node that members reject, from its handshakes alone."""
+        raft, heard = self._context.raft, self._suspects.conditions()
+        if raft.log.last_index or any(peer.has_quorum for peer in heard.values()):
+            return None
+        others = [voter for voter in raft.membership.voters if voter != raft.node]
+        running = [heard[address_of(voter)] for voter in others if address_of(voter) in heard]
+        joined = sum(not (peer.is_empty or peer.quarantine) for peer in running)
+        to_start = self._to_start([v for v in others if address_of(v) not in heard], joined)
+        if not joined < majority(len(raft.membership.voters)) <= joined + len(to_start):
+            return None
+        return self._advise([raft.node], [], to_start)
+
+    def _advise(
+        self, emptied: list[NodeId], waiting: list[NodeId], to_start: list[NodeId]
+    ) -> Stalemate | None:
+        """Describe the stalemate, or return None if starting a member would not end it."""
         if not to_start:
             return None
         causes = []
@@ -95,31 +118,36 @@ class Joining:
         )
         return Stalemate(tuple(waiting), text)
 
+    def _is_excluded(self) -> bool:
+        return self._context.restrictions.has(Cause.NOT_ADMITTED)
+
     def _awaits_all_nodes(self) -> bool:
         """Return whether WAIT_FOR_ALL_NODES, and not a restore, keeps a cluster from forming."""
         restrictions, held = self._context.restrictions, Cause.FORMATION_HELD
         is_new = not (self._suspects.data_holder() or restrictions.explanation_of(held))
         return is_new and restrictions.has(held)
 
-    def _has_joined(self, voter: NodeId) -> bool:
-        """Return whether a voter has registered. An empty node knows only whether it has data.
+    def _waiting(self, running: list[NodeId], needed: int) -> list[NodeId]:
+        """Return the running voters that have not joined. An empty node knows only who has data.
 
-        A log that is longer than this node's may have a registration that this one lacks.
+        A log that is longer than this node's may have a registration that this one lacks. Its voter
+        is blamed only if it had no leader either, and the others do not explain the stalemate.
         """
-        raft = self._context.raft
+        raft, suspects = self._context.raft, self._suspects
         if not raft.log.last_index:
-            return voter != raft.node and not self._suspects.was_empty(voter)
-        is_ahead = self._suspects.last_index_of(voter) > raft.log.last_index
-        return is_ahead or self._is_registered(voter)
-
-    def _is_registered(self, voter: NodeId) -> bool:
-        context = self._context
-        return registration_index(voter, context.machine, context.raft.log) is not None
+            return [voter for voter in running if voter == raft.node or suspects.was_empty(voter)]
+        joined = self._context.joined_voters()
+        waiting = [voter for voter in running if voter not in joined]
+        ahead = [voter for voter in waiting if suspects.last_index_of(voter) > raft.log.last_index]
+        certain = [voter for voter in waiting if voter not in ahead]
+        if len(running) - len(certain) < needed:
+            return certain
+        return certain + [voter for voter in ahead if not suspects.had_quorum(voter)]
 
     def _is_emptied(self, voter: NodeId) -> bool:
         """Return whether an empty node is running in the place of a registered voter."""
         peer = self._suspects.conditions().get(address_of(voter))
-        return peer is not None and peer.has_lost_disk and peer.is_empty
+        return peer is not None and peer.is_emptied
 
     def _to_start(self, absent: list[NodeId], joined: int) -> list[NodeId]:
         """Return the absent voters whose start may help, given how many joined ones are running."""
@@ -127,14 +155,18 @@ class Joining:
         rejected = {
             address
             for address, peer in self._suspects.conditions().items()
-            if peer.quarantine or peer.has_lost_disk or peer.is_other_cluster or peer.is_too_old
+            if peer.quarantine
+            or peer.has_lost_disk
+            or peer.is_excluded
+            or peer.is_other_cluster
+            or peer.is_too_old
         }
         stopped = [voter for voter in absent if address_of(voter) not in rejected]
         if not context.raft.log.last_index:
             return [voter for voter in stopped if not self._suspects.was_empty(voter)]
-        registered = list(filter(self._is_registered, context.raft.membership.voters))
-        with_data = [voter for voter in stopped if voter in registered]
-        can_confirm = joined >= majority(len(registered))
+        members = context.joined_voters()
+        with_data = [voter for voter in stopped if voter in members]
+        can_confirm = joined >= majority(len(members))
         return with_data or (stopped if can_confirm else [])
 
     def _names(self, members: list[NodeId]) -> str:

@@ -511,9 +511,8 @@ class Overviews:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
         stopped = heard.get(address_of(member))
-        if not status.answers and stopped is not None and stopped.quarantine:
-            # A quarantined member reports only in handshakes.
-            status = replace(status, name=status.name or stopped.name, refusal=stopped.quarantine)
+        if not status.answers and stopped is not None and (why := _why_rejected(stopped)):
+            status = replace(status, name=status.name or stopped.name, refusal=why)
         if last is None:
             return status, None
         report, age_ms = last
@@ -579,6 +578,12 @@ def _kinds_unknown_to(own: Condition, heard: dict[str, Condition]) -> set[Kind]:
         return set()
     has_majority = any(peer.has_quorum for peer in heard.values())
     return {Kind.SILENT, Kind.NO_LEADER} if has_majority else {Kind.SILENT}
+
+
+def _why_rejected(condition: Condition) -> str:
+    """Return why a running node appears only in handshakes, or "" if nothing keeps it out."""
+    emptied = "its data directory is empty, so it can only return as a new member"
+    return condition.quarantine or (emptied if condition.is_emptied else "")
 
 
 def _condition(status: MemberStatusItem, report: MemberReport) -> Condition:

@@ -1,0 +1,58 @@
+"""Empty nodes join a cluster that mixes this version with release 0.13.0.
+
+Only a leader of this version waits for a quorum's confirmation before it admits an empty node.
+"""
+
+import shutil
+
+import pytest
+
+from tests.compat.released.kept import V_0_13
+from tests.support.processes.nodes import ProcessCluster
+from tests.support.wait import eventually
+
+pytestmark = [
+    pytest.mark.long,  # tests/faults/simulation/test_late_voters.py covers the rule.
+    pytest.mark.timeout(300),
+    pytest.mark.parametrize("old_release", [V_0_13], indirect=True, ids=["0.13.0"]),
+    pytest.mark.parametrize(
+        "upgraded",
+        [{1, 2, 3}, {4, 5}, {2, 4}, {1, 3, 5}],
+        ids=["the-founders", "the-late-nodes", "even-nodes", "odd-nodes"],
+    ),
+]
+
+FOUNDERS = (1, 2, 3)
+
+
+def voters_of(node):
+    """Return the member IDs of the voters that have registered, by name."""
+    members = node.request("GET", "/cluster/members").json()["members"]
+    return {each["name"]: each["id"] for each in members if each["name"] and each["role"] == "voter"}
+
+
+def test_empty_nodes_join_and_an_emptied_one_is_replaced(old_release, tmp_path, upgraded):
+    with ProcessCluster(tmp_path, 5) as cluster:
+
+        def launch(number):
+            old = {"PYTHONPATH": str(old_release.path)}
+            cluster[number].launch(**({} if number in upgraded else old))
+
+        for number in FOUNDERS:
+            launch(number)
+        cluster.await_ready(FOUNDERS)
+        eventually("the founders register", lambda: len(voters_of(cluster[2])) == 3)
+        cluster[1].put("greeting", "hello").raise_for_status()
+
+        launch(4)
+        launch(5)
+        cluster.await_ready((4, 5))
+        eventually("the late nodes register", lambda: len(voters_of(cluster[2])) == 5)
+
+        lost = voters_of(cluster[2])["Node-4"]
+        assert cluster[4].stop() == 0
+        shutil.rmtree(cluster[4].data_dir)
+        launch(4)
+        eventually("it is replaced", lambda: voters_of(cluster[2]).get("Node-4", lost) != lost)
+        cluster.await_ready((4,))
+        assert cluster[4].request("GET", "/key/greeting").json()["value"] == "hello"
