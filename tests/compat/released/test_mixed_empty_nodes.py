@@ -28,7 +28,9 @@ FOUNDERS = (1, 2, 3)
 def voters_of(node):
     """Return the member IDs of the voters that have registered, by name."""
     members = node.request("GET", "/cluster/members").json()["members"]
-    return {each["name"]: each["id"] for each in members if each["name"] and each["role"] == "voter"}
+    return {
+        each["name"]: each["id"] for each in members if each["name"] and each["role"] == "voter"
+    }
 
 
 def test_empty_nodes_join_and_an_emptied_one_is_replaced(old_release, tmp_path, upgraded):
@@ -51,7 +53,7 @@ def test_empty_nodes_join_and_an_emptied_one_is_replaced(old_release, tmp_path, 
 
         lost = voters_of(cluster[2])["Node-4"]
         assert cluster[4].stop() == 0
-        shutil.rmtree(cluster[4].data_dir)
+        shutil.rmtree(cluster[4].environ["DATA_DIR"])
         launch(4)
         eventually("it is replaced", lambda: voters_of(cluster[2]).get("Node-4", lost) != lost)
         cluster.await_ready((4,))

@@ -2,7 +2,7 @@
 
 Such a voter votes only under the rules of :mod:`kvorum.raft.late_voters`, which also define who has
 joined. A majority can therefore be running and connected without electing a leader. The same holds
-if a voter has lost its data. The remedy is to start further members, usually those that have the data.
+if a voter has lost its data. The remedy is to start further members, usually those with the data.
 """
 
 from collections.abc import Iterable, Iterator
