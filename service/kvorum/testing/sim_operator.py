@@ -209,7 +209,8 @@ class MemberFaults:
     def _flip(self, where: str) -> None:
         """Corrupt a log or snapshot file. If the node then fails, its disk is replaced."""
         machine = self._faults.machine()
-        if not self._operator.may_lose_disk(machine):
+        # A damaged directory that no member has registered is left to an operator.
+        if machine.member in self._cluster.lost or not self._operator.may_lose_disk(machine):
             return
         machine.crash(power=self._random.random() < 0.5)
         directory, suffix = (WAL, ".wal") if where == "log" else (SNAPSHOTS, ".snap")
