@@ -158,7 +158,7 @@ class MultiWrite:
             cause.fields.pop("kind", None)
         if isinstance(error, StepRejected):
             return self._report(cause, error.reason)
-        if isinstance(error, ClientError) or isinstance(error.__cause__, ClientError):
+        if _comes_from_client(error):
             return self._report(cause, _NOT_APPLIED.sub("", str(cause)))
         return self._report(cause, str(cause))
 
@@ -228,6 +228,13 @@ class MultiWrite:
         """Return whether a second run cannot know the revision at which this one started."""
         has_command = undo.selection is not None or undo.repeats_import
         return has_command and not self.journal.is_start_saved
+
+
+def _comes_from_client(error: BaseException | None) -> bool:
+    """Return whether an error is the client's, or translates one and may repeat its text."""
+    while error is not None and not isinstance(error, ClientError):
+        error = error.__cause__
+    return error is not None
 
 
 def lease_preview(count: int | None) -> list[str]:
