@@ -83,7 +83,7 @@ class PutArguments(WriteArguments, ValueArguments):
 def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> None:
     value = given(arguments, console)
 
-    def put(needs_previous: bool) -> Written:
+    def put(previous: bool) -> Written:
         return client.put(
             arguments.key,
             value.raw,
@@ -92,14 +92,16 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
             lease=arguments.lease or "",
             if_revision=arguments.if_revision,
             if_absent=arguments.if_absent,
-            previous=arguments.previous or needs_previous,
+            previous=previous,
             request_id=arguments.request_id,
         )
 
     if value.is_quoted and not arguments.if_absent:
-        written = put_quoted(client, arguments.connection, arguments.key, put, console)
+        written = put_quoted(
+            arguments.connection, arguments.key, put, console, wants_previous=arguments.previous
+        )
     else:
-        written = put(False)
+        written = put(arguments.previous)
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )

@@ -9,7 +9,7 @@ from kvorum.cli.credentials import Connection, has_credentials
 from kvorum.cli.output import printable_key
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError, PermissionDenied
-from kvorum.client.model import KeyValue, Permission, Written
+from kvorum.client.model import KeyValue, Written
 from kvorum.client.tool_client import ToolClient
 
 _LOOKUP_S = 1.0
@@ -22,23 +22,28 @@ CAS_HINT = (
 
 
 def put_quoted(
-    client: ToolClient,
     connection: Connection,
     key: str,
     put: Callable[[bool], Written],
     console: Console,
+    *,
+    wants_previous: bool,
 ) -> Written:
-    """Write text that has been given quotes, and warn if the key's previous value had none.
+    """Write text that has been given quotes, and warn if the response shows that the key had none.
 
     ``put`` sends the write. Its argument says whether to ask for the previous value, which needs
-    permission to read the key.
+    permission to read the key. A caller with credentials asks only if ``wants_previous``, because
+    the read may be denied, and is then audited and listed by `auth status`.
     """
-    if has_credentials(connection) and not _may_read(client, key):
-        return put(False)
-    try:
+    if wants_previous:
         written = put(True)
-    except PermissionDenied:  # A proxy has added the credentials of a user who may not read.
+    elif has_credentials(connection):
         return put(False)
+    else:
+        try:
+            written = put(True)
+        except PermissionDenied:  # A proxy has added the credentials of a user who may not read.
+            return put(False)
     if _was_plain_text(written):
         console.warn(
             f"kvorum: {printable_key(key)} was plain text, and is now a JSON string, so etcd "
@@ -46,25 +51,6 @@ def put_quoted(
             "this warning"
         )
     return written
-
-
-def _may_read(client: ToolClient, key: str) -> bool:
-    """Ask instead of trying, because a denied request is audited, and listed by `auth status`."""
-    try:
-        me = client.users.me(timeout_s=_LOOKUP_S)
-    except ClientError:  # The write may still succeed, and reports its own error.
-        return False
-    return me.mode == "off" or any(_allows_reading(each, key) for each in me.permissions)
-
-
-def _allows_reading(permission: Permission, key: str) -> bool:
-    if permission.access == "write":
-        return False
-    if permission.key is not None:
-        return key == permission.key
-    if permission.prefix is not None:
-        return key.startswith(permission.prefix)
-    return (permission.start or "") <= key and (permission.end is None or key < permission.end)
 
 
 def _was_plain_text(written: Written) -> bool:

@@ -168,32 +168,38 @@ def test_a_command_does_not_wait_for_lines_after_the_password(node: NodeProcess)
         subprocess.run([sys.executable, *words], stdin=stdin, timeout=TIMEOUT_S, check=True)
 
 
-def test_put_looks_for_plain_text_only_where_the_user_may_read(
+def test_put_with_credentials_reads_the_previous_value_only_on_request(
     node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    audit_log = tmp_path / "audit.jsonl"
+    node.environ |= {"AUDIT_LOG": str(audit_log), "AUDIT_READS": "true"}
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
     run("role", "add", "jobs")
-    for permission in ("write --prefix=", "read a", "read --prefix b", "read --start c --end d"):
-        run("role", "grant", "jobs", *permission.split())
+    run("role", "grant", "jobs", "write", "--prefix=")
     run("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
-    run("auth", "enable", "--optional")
+    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     ann = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", new_token(root, "ann")))
 
-    def warns(user: CommandLine, key: str) -> bool:
+    def warns(user: CommandLine, key: str, *options: str) -> bool:
         user("put", key, "db1", "--raw")
-        return "--raw" in user("put", key, "db2").err
+        return "--raw" in user("put", key, "db2", *options).err
 
-    assert [key for key in ("a", "aa", "bb", "cc", "d") if warns(ann, key)] == ["a", "bb", "cc"]
-    assert warns(root, "d")
-    assert "ann" not in root("auth", "status").out
+    def audited(key: str) -> list[str]:
+        lines = map(json.loads, audit_log.read_text().split("\n")[:-1])
+        return [line["kind"] for line in lines if line.get("keys") == [key]]
 
-    root("auth", "enable", "--open-peers")
+    assert not warns(ann, "a")
+    assert not warns(root, "a")
+    assert warns(root, "b", "--previous")
+    eventually("the audit log has the later write", lambda: audited("b"))
+    assert audited("a") == ["writes"] * 4
+
     monkeypatch.setattr(plain_text, "has_credentials", lambda _: False)  # as behind a proxy
-    assert not warns(ann, "d")
-    assert root("get", "d").out == "db2\n"
+    assert not warns(ann, "c")
+    assert root("get", "c").out == "db2\n"
 
 
 def new_token(root: CommandLine, user: str) -> str:
