@@ -99,8 +99,18 @@ if TYPE_CHECKING:
 
 
 def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
-    """Read the disk metrics from the file system. Unavailable values are None."""
+    """Read the disk metrics from the file system. Unavailable values are None.
+
+    If inodes are scarce, at most their free share of the disk counts as free, so that the alerts
+    for disk space cover them too.
+    """
     free_bytes, size_bytes = _space(directory)
+    if free_bytes and size_bytes:
+        with suppress(OSError):  # the WAL reports disk failures
+            found = os.statvfs(directory.path)
+            # KvorumDiskSpaceLow starts at 15%. A file system without a limit reports 0 or -1.
+            if 0 <= found.f_favail < 0.15 * found.f_files:
+                free_bytes = min(free_bytes, size_bytes * found.f_favail // found.f_files)
     newest, modified_s = storage.snapshots.newest, None
     if newest is not None:
         with suppress(OSError):  # a newer snapshot may have just replaced it

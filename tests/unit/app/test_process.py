@@ -237,10 +237,16 @@ async def test_free_and_total_space(
 
 @pytest.mark.parametrize(
     ("inodes", "free_inodes", "free_bytes"),
-    [(200, 1, 40_960), (200, 0, 0), (0, 0, 40_960)],
-    ids=["one inode left", "no inode left", "no inode counts"],
+    [
+        pytest.param(200, 30, 40_960, id="enough inodes"),
+        pytest.param(200, 25, 10_240, id="below the warning's 15%"),
+        pytest.param(200, 5, 2_048, id="below the critical 5%"),
+        pytest.param(200, 0, 0, id="no inode left"),
+        pytest.param(0, 0, 40_960, id="no inode counts"),
+        pytest.param(200, -1, 40_960, id="no count of free inodes"),
+    ],
 )
-async def test_a_disk_without_free_inodes_is_full(
+async def test_scarce_inodes_are_reported_as_scarce_space(
     directory: DataDirectory,
     storage: Storage[StateMachine],
     monkeypatch: pytest.MonkeyPatch,
