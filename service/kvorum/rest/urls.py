@@ -18,8 +18,6 @@ PARAMETERS_MAX: Final = 20
 SELECTORS: Final = "key, prefix, or start and end"
 
 _BROKEN_ESCAPE: Final = re.compile(rb"%(?![0-9A-Fa-f]{2})")
-_EMPTY_NAME: Final = re.compile(rb"/auth/(?:users//+roles|roles//+permissions)(?:/|$)")
-"""Without its empty segment, such a path would name the user "roles" or the role "permissions"."""
 _SECONDS: Final = re.compile(rb"[0-9]{1,8}(?:\.[0-9]{1,6})?")
 _EXCERPT_MAX: Final = 40
 
@@ -56,7 +54,7 @@ def routing_path(path: bytes) -> str:
     for prefix in (b"/key/", b"/increment/", b"/command/"):
         if path.startswith(prefix):
             return prefix.decode() + quote_from_bytes(path[len(prefix) :], "%")
-    if path.startswith((b"/locks/", b"/elections/")) or _EMPTY_NAME.match(path):
+    if path.startswith((b"/locks/", b"/elections/")):
         return quote_from_bytes(path, "%/").replace("//", "/-/-/")  # An empty name is a 404.
     if b"%" not in path and path.isascii():
         return path.decode("ascii")

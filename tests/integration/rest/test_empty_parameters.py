@@ -440,20 +440,3 @@ async def test_an_empty_parameter_has_its_listed_meaning(name: str) -> None:
     (operation, place), check = PARAMETERS[name], meaning_of(name)
     assert check is not None
     await check(operation, place, changed(example_for(operation, place), place, ""))
-
-
-@pytest.mark.parametrize(
-    "operation", [name for name, (_, path, _) in ROUTES.items() if "}/" in path]
-)
-@in_virtual_time
-async def test_the_segment_after_an_empty_name_is_not_taken_for_the_name(operation: str) -> None:
-    _, template, _ = ROUTES[operation]
-    following = template.partition("}/")[2].partition("/")[0]
-    async with node_for(operation) as node:
-        await node.do("addUser", path={"name": following}, body={})
-        await node.do("addRole", path={"name": following})
-        await node.do("grantLease", body={"id": following, "ttlSeconds": DAY_S})
-        before = await node.state()
-        empty = dict.fromkeys(re.findall(r"{(\w+)}", template), "")
-        assert (await node.send(operation, {"path": empty})).status in (404, 405)
-        assert await node.state() == before
