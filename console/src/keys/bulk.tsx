@@ -33,7 +33,12 @@ export function StopButton({ once }: { once: Once }) {
   );
 }
 
-function Effect({ selection, revision }: { selection: Selection; revision: number }) {
+interface UndoProperties {
+  selection: Selection;
+  revision: number;
+}
+
+function Effect({ selection, revision }: UndoProperties) {
   if ("file" in selection) {
     return (
       <p>
@@ -50,27 +55,20 @@ function Effect({ selection, revision }: { selection: Selection; revision: numbe
   );
 }
 
-interface UndoProperties {
-  /** Ways to select the changed keys. The first that fits a command is used. */
-  selections: Selection[];
-  revision: number;
-}
-
 /** The command that returns the keys of a change to a revision. It outlasts the tab. */
-export function UndoCommand({ selections, revision }: UndoProperties) {
+export function UndoCommand({ selection, revision }: UndoProperties) {
   const uid = useRef("");
   uid.current ||= cluster.value?.clusterUid ?? ""; // the revision is meaningless in a later cluster
-  const undo = useMemo(() => {
+  const command = useMemo(() => {
     const target = { endpoint: url("").href.replace(/\/$/, ""), uid: uid.current };
-    const candidates = selections.map((selection) => ({ selection, command: undoCommand(selection, revision, target) }));
-    return candidates.find(({ command }) => command !== null);
-  }, [selections, revision, uid.current]);
-  if (!undo) return <p class="note">No command undoes this. Before this run, the keys were at revision {count(revision)}.</p>;
+    return undoCommand(selection, revision, target);
+  }, [selection, revision, uid.current]);
+  if (!command) return <p class="note">No command undoes this. Before this run, the keys were at revision {count(revision)}.</p>;
   return (
     <div class="note undo">
       <p>To undo it, also after this page is closed:</p>
-      <code tabIndex={0}>{undo.command}</code>
-      <Effect selection={undo.selection} revision={revision} />
+      <code tabIndex={0}>{command}</code>
+      <Effect selection={selection} revision={revision} />
     </div>
   );
 }

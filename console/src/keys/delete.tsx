@@ -147,7 +147,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
       )}
       {deleted.value > 0 && <VerdictNotes />}
       <Problem text={problem.value || once.note.value} />
-      {showsUndo && <UndoCommand selections={[{ folder: prefix }]} revision={start.value} />}
+      {showsUndo && <UndoCommand selection={{ folder: prefix }} revision={start.value} />}
       <div class="buttons">
         {((stage.value === "asking" && total.value > 0) || stage.value === "stopped") && (
           <button type="button" class="danger" disabled={!isLive.value} onClick={() => void remove()}>

@@ -16,10 +16,9 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   const choices = useMemo(() => destinations(keys, prefix), [file, prefix]);
   const chosen = useSignal(choices[0]!);
   const planner = useMemo(() => writesPlanner(wantedAt(chosen.value, file.entries)), [file, chosen.value]);
-  const selectionsOf = (changed: string[]): Selection[] => {
+  const selectionOf = (changed: string[]): Selection => {
     const { importOptions } = chosen.value;
-    if (importOptions) return [{ file: file.name, format: file.format, ...importOptions }];
-    return [{ keys: changed }, { folder: prefix }]; // renamed keys are all in the folder
+    return importOptions ? { file: file.name, format: file.format, ...importOptions } : { keys: changed };
   };
   const options = outside.length > 0 && (
     <div class="note destinations" role="radiogroup" aria-label="Keys outside this folder">
@@ -37,7 +36,7 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   );
   const title = `Import ${visible(file.name)}`;
   return (
-    <Review title={title} button="Import" planner={planner} selectionsOf={selectionsOf} options={options} onClose={onClose}>
+    <Review title={title} button="Import" planner={planner} selectionOf={selectionOf} options={options} onClose={onClose}>
       {file.leftOut > 0 && <p>{plural(file.leftOut, "key", "keys")} skipped (leased, internal or not UTF-8).</p>}
       {!keys.length && !file.leftOut && <p>The file has no keys.</p>}
     </Review>

@@ -65,8 +65,8 @@ interface Properties {
   /** The preview is made again when this function changes. */
   planner: Planner;
   onClose: () => void;
-  /** Return the ways in which an undo command can select the changed keys. The default names them. */
-  selectionsOf?: (keys: string[]) => Selection[];
+  /** Return how an undo command selects the changed keys. The default names them. */
+  selectionOf?: (keys: string[]) => Selection;
   /** Choices that change the plan. They end with the first write, so that one command undoes all attempts. */
   options?: ComponentChildren;
   /** Notes, which are shown until the user confirms. */
@@ -85,7 +85,7 @@ interface Run {
 }
 
 const changesOf = (plan: Plan | undefined): KeyChange[] => plan?.transactions.flatMap((one) => one.changes) ?? [];
-const byName = (keys: string[]): Selection[] => [{ keys }];
+const byName = (keys: string[]): Selection => ({ keys });
 const mayHaveWritten = (run: Run | null): run is Run => run !== null && run.applied.length + run.unconfirmed.length > 0;
 
 function Report({ run, end, button }: { run: Run; end: Result["end"]; button: string }) {
@@ -106,7 +106,7 @@ function Report({ run, end, button }: { run: Run; end: Result["end"]; button: st
   );
 }
 
-export function Review({ title, button, planner, onClose, selectionsOf = byName, options, children }: Properties) {
+export function Review({ title, button, planner, onClose, selectionOf = byName, options, children }: Properties) {
   const attempt = useSignal(0);
   const { plan, problem, keysRead } = usePreview(planner, attempt.value);
   const changes = useMemo(() => changesOf(plan), [plan]);
@@ -116,9 +116,9 @@ export function Review({ title, button, planner, onClose, selectionsOf = byName,
   const once = useOnce();
   const written = mayHaveWritten(run.value) ? run.value : null;
   const first = written?.first ?? plan;
-  const selections = useMemo(() => {
+  const selection = useMemo(() => {
     const earlier = written ? [...written.applied, ...written.unconfirmed] : [];
-    return selectionsOf([...new Set([...earlier, ...changes].map(({ key }) => key))]);
+    return selectionOf([...new Set([...earlier, ...changes].map(({ key }) => key))]);
   }, [changes]);
   useLeaveGuard(phase.value === "writing");
   if (undo.value) return <Review title="Undo these changes" button="Undo" planner={undo.value} onClose={onClose} />;
@@ -167,7 +167,7 @@ export function Review({ title, button, planner, onClose, selectionsOf = byName,
       {end === "stopped" && !written && <p role="status">Nothing was changed.</p>}
       {end === "conflict" && <Problem text={`${CONFLICT} Nothing ${written ? "else " : ""}was changed.`} />}
       <Problem text={problem ?? once.note.value} />
-      {showsUndo && <UndoCommand selections={selections} revision={first.revision} />}
+      {showsUndo && <UndoCommand selection={selection} revision={first.revision} />}
       {isAsking && changes.length > 0 && <ChangeList changes={changes} />}
       <div class="buttons pinned">
         {isAsking && changes.length > 0 && (

@@ -156,6 +156,17 @@ def test_the_undo_of_an_import_touches_only_the_keys_of_its_destination(
     assert (values(store, folder), values(store, "origin/")) == ({"later": 2}, {"other": 1})
 
 
+def test_no_command_undoes_an_import_of_more_renamed_keys_than_a_shell_can_name(
+    page: ConsolePage, tmp_path: Path
+) -> None:
+    """A rollback of the folder would also revert keys that the import never touched."""
+    page.open("keys", "long/")
+    choose_file(page, tmp_path, {f"origin/{number:0200}": 1 for number in range(513)})
+    page.choose("Change their prefix from origin/ to long/")
+    page.sees("Preview: 513 keys added", "No command undoes this")
+    assert page.all(".undo code") == []
+
+
 def test_the_destination_is_fixed_once_an_import_may_have_written(
     page: ConsolePage, tmp_path: Path
 ) -> None:
