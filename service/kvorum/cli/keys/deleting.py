@@ -176,7 +176,7 @@ class _KeysDeletion(MultiWrite):
         super().__init__(invocation, console, as_json=as_json)
         self.deleted: list[str] = []
         self._keys = keys
-        self._leased: set[str] | None = None
+        self._stored: dict[str, KeyValue] | None = None  # at the start, if they can be read
         self._position = 0  # of the key that is being deleted
         self._request_id = ""  # of that key's request
 
@@ -187,7 +187,7 @@ class _KeysDeletion(MultiWrite):
         journal = self.journal
         revision = current_revision(client, self._keys[0])
         journal.begin(Undo(revision, cluster_uid=cluster_uid_of(client)))
-        self._leased = _leased_keys(client, self._keys)
+        self._stored = _stored_keys(client, self._keys)
         code: int = Exit.DONE
         unprintable: Unprintable | None = None
         for position, key in enumerate(self._keys):
@@ -223,13 +223,15 @@ class _KeysDeletion(MultiWrite):
     def finish_command(self) -> str | None:
         keys = self._remaining
         commands = []
-        if keys and self.journal.unconfirmed:  # By its ID, the request is applied only once.
+        # By its ID, the request is applied only once. A missing key needs none, and its exit code
+        # would keep the second command from running.
+        if keys and self.journal.unconfirmed and (self._stored is None or keys[0] in self._stored):
             words = positionals(keys[0], options=option("--request-id", self._request_id))
             commands.append(self.invocation.command("del", *words))
             keys = keys[1:]
         if keys:
             commands.append(self.invocation.command("del", *positionals(*keys)))
-        return "; ".join(commands) or None
+        return " && ".join(commands) or None
 
     def details(self) -> dict[str, object]:
         fields: dict[str, object] = {"deleted": len(self.deleted)}
@@ -240,7 +242,8 @@ class _KeysDeletion(MultiWrite):
         keys = [*self.deleted, *self._remaining[: self.journal.unconfirmed]]
         if undo is None or not keys:
             return None
-        leased = None if self._leased is None else len(self._leased.intersection(keys))
+        stored = self._stored
+        leased = None if stored is None else leased_count(map(stored.get, set(keys)))
         return undo._replace(selection=named(keys), leased=leased)
 
     def print_undo(self) -> None:
@@ -253,11 +256,11 @@ class _KeysDeletion(MultiWrite):
         return self.journal.may_have_changed
 
 
-def _leased_keys(client: ToolClient, keys: Sequence[str]) -> set[str] | None:
-    """Return those of the keys that have a lease, or None if one cannot be read."""
+def _stored_keys(client: ToolClient, keys: Sequence[str]) -> dict[str, KeyValue] | None:
+    """Return those of the keys that exist, without values, or None if one cannot be read."""
     ranges = (client.range(start=key, end=f"{key}\0", keys_only=True) for key in keys)
     try:
-        return {item.key for items in ranges for item in items if item.lease}
+        return {item.key: item for items in ranges for item in items}
     except Refused:
         return None
 

@@ -3,7 +3,7 @@
 import io
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import partial
 
 import httpx
@@ -23,12 +23,19 @@ NOBODY = problem_response(503, "unavailable", "there is no leader")
 UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")
 
 
-def run_of(monkeypatch: pytest.MonkeyPatch, handler: Handler) -> CommandLine:
-    """Let ``handler`` respond to the writes. Reads find 30,000 keys at revision 5."""
+def run_of(
+    monkeypatch: pytest.MonkeyPatch, handler: Handler, *, stored: Collection[str] = ()
+) -> CommandLine:
+    """Let ``handler`` respond to the writes.
+
+    Reads count 30,000 keys at revision 5, and find those of ``stored`` by name.
+    """
 
     def node(request: httpx.Request) -> httpx.Response:
         if request.method == "GET" and request.url.path == "/keys":
-            return ok(items=[], more=False, count=30_000, revision=5)
+            key = request.url.params.get("start")
+            found = {"key": key, "createRevision": 1, "modRevision": 1, "version": 1}
+            return ok(items=[found] if key in stored else [], more=False, count=30_000, revision=5)
         return handler(request)
 
     monkeypatch.setattr(
@@ -121,10 +128,10 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("virtual_clock")
 def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
-    run = run_of(monkeypatch, answers(written(6), last=UNKNOWN))
+    run = run_of(monkeypatch, answers(written(6), last=UNKNOWN), stored={"b b"})
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
     assert err.startswith("kvorum: deleted 1 key before b b, then: ")
-    assert re.search(r"To finish it: kvorum del 'b b' --request-id \w+; kvorum del c\n", err)
+    assert re.search(r"To finish it: kvorum del 'b b' --request-id \w+ && kvorum del c\n", err)
     assert err.endswith("To undo it: kvorum rollback a 'b b' --to 5 --batched\n")
 
     run = run_of(monkeypatch, answers(written(6), last=NOBODY))
@@ -133,6 +140,15 @@ def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
 
     run = run_of(monkeypatch, answers(last=NOBODY))
     run("del", "a", "b", "--timeout", "1s", code=Exit.UNAVAILABLE)
+
+
+@pytest.mark.usefixtures("virtual_clock")
+def test_a_missing_key_with_an_unknown_outcome_does_not_block_the_rest(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    run = run_of(monkeypatch, answers(written(6), last=UNKNOWN), stored={"a", "c"})
+    err = run("del", "a", "missing", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
+    assert "To finish it: kvorum del missing c\n" in err
 
 
 def test_an_unavailable_previous_value_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
