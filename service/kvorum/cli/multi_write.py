@@ -202,7 +202,7 @@ class MultiWrite:
         if undo.selection is None:
             return None
         names = undo.selection.names
-        return self.invocation.rollback_of(
+        return self.invocation.rollback(
             names,
             undo.selection.bounds,
             undo.revision,

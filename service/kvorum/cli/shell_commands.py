@@ -21,13 +21,6 @@ class Invocation(NamedTuple):
         return shell_line(["kvorum", *command.split(), *self.connection_words, *words])
 
     def rollback(
-        self, name: str, revision: int, *, is_prefix: bool, fits: bool = True
-    ) -> str | None:
-        """Return the command that rolls a key or a prefix back, as :meth:`rollback_of` does."""
-        names, bounds = ((), {"prefix": name}) if is_prefix else ((name,), {})
-        return self.rollback_of(names, bounds, revision, fits=fits)
-
-    def rollback_of(
         self,
         names: Sequence[str],
         bounds: Mapping[str, object],
@@ -53,12 +46,19 @@ class Invocation(NamedTuple):
         return self.command("rollback", *positionals(*names, options=options))
 
     def import_undo(self, revision: int, cluster_uid: str) -> str:
-        """Return the command that undoes the running import."""
+        """Return the command that undoes the running import.
+
+        It omits --type, because the shell that runs it may be unable to import that class.
+        """
         pinning = self._pinning(cluster_uid)
-        same = self.without_flag("--again")
+        same = self.without_flag("--again").without_option("--type")
         if pinning:  # An empty value may have been given.
             same = same.without_option("--cluster-uid")
         return same.repeated("--undo", str(revision), *pinning)
+
+    def pinned(self, cluster_uid: str) -> "Invocation":
+        """Add a cluster's UID to the connection options of :meth:`command`."""
+        return self._replace(connection_words=[*self.connection_words, *self._pinning(cluster_uid)])
 
     def _pinning(self, cluster_uid: str) -> list[str]:
         """Return the option that keeps a command from running against another shell's cluster."""

@@ -54,6 +54,7 @@ class Shop:
     def follow(self, advice: str) -> Settings:
         """Run the one advised command, and return the workers' settings."""
         [command] = re.findall(r"kvorum (rollback .*)", advice)
+        assert " --cluster-uid " in command  # Another cluster's would fail below.
         self.cli(*shlex.split(command))
         self.mirror.catch_up()
         assert self.mirror.error is None
@@ -136,6 +137,14 @@ def test_a_valid_change_stays_and_the_other_changes_are_named(shop: Shop) -> Non
     for advice in (warning, shop.status()):
         assert f"shop v1 also takes these changes: {listed}\n" in advice
     assert shop.follow(warning) == Settings("db-1", password="new")
+
+
+def test_several_rejected_keys_are_restored_in_one_transaction(shop: Shop) -> None:
+    shop.transact({f"{shop.folder}rate": "x", f"{shop.folder}maintenance": "x"})
+    warning = shop.put("password", "new")
+    assert shop.follow(warning) == replace(BEFORE, password="new")
+    restored = [shop.client.get(f"{shop.folder}{name}") for name in ("rate", "maintenance")]
+    assert restored[0].mod_revision == restored[1].mod_revision
 
 
 def test_a_valid_change_stays_although_its_write_is_invalid_too(shop: Shop) -> None:

@@ -62,7 +62,7 @@ class _RollbackRun(MultiWrite):
             added = ["--batched"] if is_batched else []
             return self.invocation.without_flag("--batched").repeated(*added)
         scope, revision = self.target
-        return self.invocation.rollback_of(scope.names, scope.bounds, revision, fits=not is_batched)
+        return self.invocation.rollback(scope.names, scope.bounds, revision, fits=not is_batched)
 
     def finish_command(self) -> str | None:
         return self.command(is_batched=self._is_batched)

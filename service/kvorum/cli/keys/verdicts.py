@@ -71,7 +71,9 @@ def show_verdicts(
     with suppress(BrokenPipeError):  # It must not replace the command's exit code.
         console.flush()
     write = _Write(keys, prefix, revision)
-    for release in _by_release(_wait(client, write, console)):
+    verdicts = _wait(client, write, console)
+    invocation = _pinned(invocation, client)
+    for release in _by_release(verdicts):
         for line in _describe_release(release, write, invocation):
             console.warn(printable(line))
 
@@ -100,6 +102,7 @@ def standing_rejections(client: ToolClient, invocation: Invocation) -> list[str]
         if error.status == 404:  # Nodes up to 0.9 lack the route.
             return []
         return [printable(f"cannot read the applications' verdicts: {error}")]
+    invocation = _pinned(invocation, client)
     notes: list[str] = []
     for release in _by_release(verdicts):
         for verdict in release:
@@ -128,6 +131,11 @@ def _read(
 ) -> list[Verdict]:
     call = read_call("verdicts", "/verdicts", reader(_Verdicts), query, stale=stale)
     return client.executor.run(call, timeout_s).verdicts
+
+
+def _pinned(invocation: Invocation, client: ToolClient) -> Invocation:
+    """Restrict the advised commands to the cluster that has returned the verdicts."""
+    return invocation.pinned(client.executor.router.cluster.uid)
 
 
 # --- Descriptions ----------------------------------------------------------------------------
@@ -229,16 +237,13 @@ def _remedy(verdict: Verdict, cause: _Write | None) -> Remedy:
 
 
 def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | None:
-    """Return a remedy as a command line, or None if it is empty or a shell cannot name a key."""
+    """Return a remedy as one command, or None if it is empty or a shell cannot name a key."""
     if remedy.prefix:
         from kvorum.bulk.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
 
         fits = remedy.key_count <= CHANGES_MAX
-        return invocation.rollback(remedy.prefix, revision, is_prefix=True, fits=fits)
-    commands = [invocation.rollback(key, revision, is_prefix=False) for key in remedy.keys]
-    if not commands or None in commands:
-        return None
-    return " && ".join(filter(None, commands))
+        return invocation.rollback((), {"prefix": remedy.prefix}, revision, fits=fits)
+    return invocation.rollback(remedy.keys, {}, revision, fits=True) if remedy.keys else None
 
 
 def _history_advice(verdict: Verdict, invocation: Invocation) -> list[str]:

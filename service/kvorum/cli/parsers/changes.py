@@ -145,8 +145,8 @@ Import keys from a file, in batches. The format is detected from the file name, 
 
 Invalid lines and rejected keys are reported with their line numbers, and the rest is imported.
 To resume an interrupted import, run the same command again: its position is saved in
-FILE.kvorum-import. It keeps other clients' changes to the imported keys, and starts over only if
-its own changes are all gone.
+FILE.kvorum-import. It keeps other clients' changes to the keys before that position, and starts
+over only if its own changes are all gone.
 
 With --undo REVISION, each key that still has the file's value returns to its state at REVISION.
 Keys that other clients have changed since are listed, and left alone. Like `kvorum rollback`, it

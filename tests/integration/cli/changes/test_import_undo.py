@@ -7,9 +7,11 @@ import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from kvorum.bulk.batching import OPERATIONS_MAX
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.errors import Unavailable
@@ -127,6 +129,17 @@ def test_a_stopped_import_can_leave_any_value_of_a_repeated_key(
 ) -> None:
     write_file((f"{own}a", 1), (f"{own}{'k' * 5000}", 1), (f"{own}a", 2))
     kvorum(*undo_in(stopped_import(kvorum, "a.jsonl", after=1)))
+    assert values(client, own) == {}
+
+
+def test_the_undo_does_not_need_the_class_that_validated_the_import(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_file(*((f"{number}", 1) for number in range(OPERATIONS_MAX + 1)))
+    with monkeypatch.context() as patch:
+        patch.setitem(sys.modules, "application", SimpleNamespace(Settings=dict[str, int]))
+        printed = kvorum("import", "a.jsonl", "--prefix", own, "--type", "application:Settings")
+    kvorum(*undo_in(printed.err))
     assert values(client, own) == {}
 
 

@@ -47,11 +47,9 @@ def state(client: Client, prefix: str) -> dict[str, tuple[bytes, str]]:
 
 
 def follow(kvorum: CommandLine, message: str) -> str:
-    """Run the last line of commands in a message, and return the output of its last command."""
-    commands = message[message.rindex(": kvorum ") + 2 :].splitlines()[0]
-    for command in commands.split(" && "):
-        message = kvorum(*shlex.split(command)[1:]).out
-    return message
+    """Run the last command in a message, and return its output."""
+    command = message[message.rindex(": kvorum ") + 2 :].splitlines()[0]
+    return kvorum(*shlex.split(command)[1:]).out
 
 
 def fill(client: Client, prefix: str, count: int, value: object) -> int:

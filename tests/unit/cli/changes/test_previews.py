@@ -143,5 +143,5 @@ def test_a_long_name_is_not_copied_for_each_difference(changed: Callable[[int], 
 
 def test_no_command_is_given_for_a_key_that_an_argument_cannot_hold() -> None:
     invocation = Invocation((), ())
-    assert invocation.rollback("a\0b", 1, is_prefix=False) is None
-    assert invocation.rollback("a\nb", 1, is_prefix=False) == r"kvorum rollback $'a\nb' --to 1"
+    assert invocation.rollback(["a", "a\0b"], {}, 1, fits=True) is None
+    assert invocation.rollback(["a\nb"], {}, 1, fits=True) == r"kvorum rollback $'a\nb' --to 1"
