@@ -5,7 +5,7 @@ from itertools import combinations
 import pytest
 
 from kvorum.errors import NoLeader
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import Health, health_of
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulation import Focus, run_seed
 from kvorum.testing.workloads._late_starts import LateStarts
@@ -165,10 +165,14 @@ def test_all_nodes_name_an_emptied_voter_although_a_founder_missed_its_registrat
         for machine in one, three, four:
             cause, to_start = await advice_of(machine)
             assert (f"{four.name} has lost its data" in cause, two.name in to_start) == (True, True)
-        for machine in one, three:
             overview = await machine.node.service.overviews.collect()
-            [kind] = [issue.kind for issue in overview.findings if issue.member == four.name]
-            assert kind == Kind.NOT_SERVING
+            health = {member.id: health_of(member) for member in overview.members}
+            assert [health[each.name] for each in (one, three, four)] == [
+                Health.OK,
+                Health.OK,
+                Health.NOT_SERVING,
+            ]
+            assert not any(member.unreachable for member in overview.members)
         assert "If its volume is not mounted" in cause
         harness.switch_on(two)
         await harness.until(lambda: harness.have_joined(one, two, three, four), "the replacement")

@@ -206,6 +206,8 @@ class KnownLeader:
         """Set the current leader, or None if there is none."""
         if leader is None and self.leader is not None:
             self._leaderless_since_s = self._clock.monotonic_s()
+        if leader is not None:
+            self._rejection = ""  # If it still applies, the peer repeats it.
         if self.is_leader and leader != self._self:
             self.on_leader_message()  # It was in contact with a leader, itself, until now.
         if leader == self._self and not self.is_leader:

@@ -112,8 +112,9 @@ class Joining:
             have = "has" if len(waiting) == 1 else "have"
             causes.append(f"{self._names(waiting)} {have} not joined the cluster yet")
         choice = "one or more of " if len(to_start) > 1 else ""
+        remedy = "vote" if waiting else "be replaced"
         text = (
-            f"{' and '.join(causes)}, and cannot vote until more members are running: "
+            f"{' and '.join(causes)}, and cannot {remedy} until more members are running: "
             f"start {choice}{self._names(to_start)}"
         )
         return Stalemate(tuple(waiting), text)

@@ -202,6 +202,10 @@ class OwnReport:
         """Describe the prefixes that retain their history."""
         return describe_tables(self._context.machine, self._context.unix_ms())
 
+    def is_excluded(self) -> bool:
+        """Return whether this node is empty, and exchanges no messages because peers reject it."""
+        return self.is_left_out() and self._context.restrictions.has(Cause.NOT_ADMITTED)
+
     def is_left_out(self) -> bool:
         """Return whether this node is empty, and knows of a cluster that has not taken it in.
 
@@ -362,6 +366,7 @@ class Reports:
 
 FRESH_MS = 2000
 """A report older than this no longer describes the member's current state."""
+_EMPTIED = "its data directory is empty, and members reject it"
 
 
 class Overview(Struct, frozen=True):
@@ -398,6 +403,8 @@ class Overviews:
         condition, heard = integrity.quarantine.condition(), integrity.suspects.conditions()
         rows, margin = self._rows(membership, own, heard)
         members = tuple(status for status, _ in rows)
+        if self._reports.own.is_excluded():
+            members = tuple(self._from_outside(member, heard) for member in members)
         stalemate = self._reports.joining.stalemate
         if stalemate is not None:
             members = tuple(map(stalemate.mark, members))
@@ -433,6 +440,17 @@ class Overviews:
         connectivity = self._connectivity([member for member, _ in found], leader)
         rows = [(_with_links(member, report, connectivity), report) for member, report in found]
         return rows, connectivity.margin()
+
+    def _from_outside(
+        self, member: MemberStatusItem, heard: dict[str, Condition]
+    ) -> MemberStatusItem:
+        """Correct a member's status on an excluded node, which has only seen handshakes."""
+        if member.id == self._reports.node:
+            return replace(member, refusal=_EMPTIED)
+        peer = heard.get(address_of(NodeId(member.id)))
+        if peer is None or peer.is_empty or peer.causes:
+            return member
+        return replace(member, name=member.name or peer.name, answers=True)
 
     def _connectivity(
         self, members: Sequence[MemberStatusItem], leader: MemberReport
@@ -582,8 +600,7 @@ def _kinds_unknown_to(own: Condition, heard: dict[str, Condition]) -> set[Kind]:
 
 def _why_rejected(condition: Condition) -> str:
     """Return why a running node appears only in handshakes, or "" if nothing keeps it out."""
-    emptied = "its data directory is empty, so it can only return as a new member"
-    return condition.quarantine or (emptied if condition.is_emptied else "")
+    return condition.quarantine or (_EMPTIED if condition.is_emptied else "")
 
 
 def _condition(status: MemberStatusItem, report: MemberReport) -> Condition:

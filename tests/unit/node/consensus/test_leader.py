@@ -131,6 +131,14 @@ def test_a_recent_rejection_explains_a_missing_leader(clock: FakeClock) -> None:
     assert "fewer than a majority" in watch.no_leader_message()
 
 
+def test_a_rejection_from_before_the_last_leader_explains_nothing(clock: FakeClock) -> None:
+    watch = KnownLeader(OPTIONS, clock)
+    watch.on_rejected("this node is empty")
+    watch.report(OTHER)
+    watch.report(None)
+    assert "empty" not in watch.no_leader_message()
+
+
 # --- Freshness ------------------------------------------------------------------------
 
 TERM = Term(2)
