@@ -45,9 +45,9 @@ function undoWords(selection: Selection, revision: number, { endpoint, uid }: Cl
   if ("file" in selection) {
     const { file, format, only, prefix } = selection;
     const reading = ["--format", format, ...option("--only", only), ...option("--prefix", prefix)];
-    return ["import", ...connection, file.startsWith("-") ? `./${file}` : file, ...reading, "--undo", String(revision), ...pinning];
+    return ["import", ...connection, file.startsWith("-") ? `./${file}` : file, ...reading, ...pinning, "--undo", String(revision)];
   }
-  const options = ["--to", String(revision), "--batched", ...pinning];
+  const options = [...pinning, "--to", String(revision), "--batched"];
   if ("folder" in selection) {
     return ["rollback", ...connection, ...(selection.folder ? option("--prefix", selection.folder) : ["--all"]), ...options];
   }

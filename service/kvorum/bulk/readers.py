@@ -71,6 +71,10 @@ class ArrayEntry(Entry):
     """An entry of a JSON array that looks like one for Consul, but has no number in ``flags``."""
 
 
+class BareEntry(ArrayEntry):
+    """An :class:`ArrayEntry` that has only a key and a value."""
+
+
 def flattened(entry: Entry) -> Iterator[Entry]:
     """Split an entry whose value is a JSON object into one for each member, recursively.
 
@@ -306,15 +310,28 @@ def read_array(text: str, line: int = 1) -> Iterator[Entry | InvalidEntry]:
     for at in cursor.parts("]"):
         raw = cursor.value()
         entry = _entry(at, raw.decode())
-        yield ArrayEntry(*entry) if isinstance(entry, Entry) and _lacks_flags(raw) else entry
+        yield _classified(entry, raw) if isinstance(entry, Entry) else entry
     cursor.end("array")
 
 
-def _lacks_flags(raw: bytes) -> bool:
-    """Return whether an object has only Consul's fields, but is not decoded from Base64."""
+def _classified(entry: Entry, raw: bytes) -> Entry:
+    """Mark an entry whose object has only Consul's fields, but is not decoded from Base64."""
     members = _members_of(raw)
+    if members.keys() == _BARE:
+        return BareEntry(*entry)
     has_flags = _INTEGER.fullmatch(bytes(members.get("flags", b"")))
-    return _BARE <= members.keys() <= _CONSUL_IMPORT_FIELDS and not has_flags
+    lacks_flags = _BARE <= members.keys() <= _CONSUL_IMPORT_FIELDS and not has_flags
+    return ArrayEntry(*entry) if lacks_flags else entry
+
+
+CONSUL_FIELDS_WARNING = (
+    'this looks like a file for Consul, but an entry without a number in "flags" is not decoded '
+    'from Base64. To decode the values, give each entry "flags": 0'
+)
+_CONSUL_BARE_WARNING = (
+    'this looks like a file for Consul, but an entry without "flags" is not decoded from Base64. '
+    'To decode the values, add "flags": 0 to each entry'
+)
 
 
 class ConsulHint:
@@ -326,10 +343,12 @@ class ConsulHint:
 
     def __init__(self) -> None:
         self._is_possible = True
+        self._is_bare = True
         self._line = 0
 
     def inspected(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
         if self._is_possible and isinstance(entry, ArrayEntry):
+            self._is_bare &= isinstance(entry, BareEntry)
             try:
                 decoded = msgspec.json.decode(entry.raw, type=bytes | None) or b""
             except ValueError:
@@ -340,11 +359,7 @@ class ConsulHint:
 
     def warn(self, warn: "Warn") -> None:
         if self._is_possible and self._line:
-            warn(
-                self._line,
-                'this looks like a file for Consul, but an entry without a number in "flags" is '
-                'not decoded from Base64. To decode the values, give each entry "flags": 0',
-            )
+            warn(self._line, _CONSUL_BARE_WARNING if self._is_bare else CONSUL_FIELDS_WARNING)
 
 
 def _is_text(raw: bytes) -> bool:

@@ -210,7 +210,8 @@ def run_with_warnings(
         f"{name} is given more than once with different values; only the last one is used"
         for name in overridden_options(arguments.given_arguments)
     ]
-    warnings += empty_argument_warnings(command_name(arguments), arguments.given_arguments)
+    if not console.shares_json(arguments.output):
+        warnings += empty_argument_warnings(command_name(arguments), arguments.given_arguments)
     if arguments.output != "json":
         for warning in warnings:
             console.warn(f"warning: {warning}")

@@ -7,7 +7,7 @@ applied, and gives the commands that finish it and that undo it::
     kvorum: changed 1024 keys at revisions 8 to 9, then: the store is full
       To finish it: kvorum import new.jsonl --only app/ --replace
       Keep this undo: that of a second run restores only the half-changed state.
-      To undo it: kvorum rollback --prefix app/ --to 7 --batched --cluster-uid 5f0c…
+      To undo it: kvorum rollback --prefix app/ --cluster-uid 5f0c… --to 7 --batched
 
 SIGKILL leaves no time for a report, so the undo of several transactions is also printed before the
 first one. With ``-o json``, both are parts of one object.

@@ -59,8 +59,11 @@ def replay_text(outcome: str) -> str:
 def warn_of_replay(result: Replayable, arguments: CommandArguments, console: Console) -> None:
     """Warn if --request-id matched an earlier request, so that nothing was applied this time.
 
-    The warning is omitted for a JSON error, which must be the only output on stderr.
+    The warning is omitted for a JSON error, which must be the only output on stderr. The commands
+    that get a :class:`Reply` had no warning up to 0.13, so they keep it out of their JSON.
     """
+    if isinstance(result, Reply) and console.shares_json(arguments.output):
+        return
     is_json_alone = isinstance(result, ClientError) and arguments.output == "json"
     if is_replay(result, arguments) and not is_json_alone:
         console.warn(

@@ -33,16 +33,17 @@ class Invocation(NamedTuple):
 
         ``fits`` says whether one transaction is enough. The result is None if a name has a NUL:
         an argument ends there, so the command would select another key.
+
+        Scripts read the revision from the end of the command, so further options precede --to.
         """
         selection = [word for name, key in bounds.items() for word in option(f"--{name}", str(key))]
         if any("\0" in word for word in (*names, *selection)):
             return None
         if bounds == {"prefix": ""}:
             selection = ["--all"]
-        options = [*selection, "--to", str(revision)]
+        options = [*selection, *self._pinning(cluster_uid), "--to", str(revision)]
         if not fits:
             options.append("--batched")
-        options += self._pinning(cluster_uid)
         return self.command("rollback", *positionals(*names, options=options))
 
     def import_undo(self, revision: int, cluster_uid: str) -> str:
@@ -54,7 +55,7 @@ class Invocation(NamedTuple):
         same = self.without_flag("--again").without_option("--type")
         if pinning:  # An empty value may have been given.
             same = same.without_option("--cluster-uid")
-        return same.repeated("--undo", str(revision), *pinning)
+        return same.repeated(*pinning, "--undo", str(revision))
 
     def pinned(self, cluster_uid: str) -> "Invocation":
         """Add a cluster's UID to the connection options of :meth:`command`."""

@@ -99,5 +99,5 @@ def reading_passwords(arguments: ClientArguments, console: Console) -> Iterator[
     finally:
         if passwords.has_further_lines and not as_json:
             console.warn(f"warning: {_FURTHER_LINES}")
-    if passwords.has_further_lines and as_json:
+    if passwords.has_further_lines and as_json and not console.shares_json(arguments.output):
         console.warn(json_line({"warning": _FURTHER_LINES}))

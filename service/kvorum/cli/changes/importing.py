@@ -12,6 +12,7 @@ from kvorum.bulk.importing import (
     SentKeys,
 )
 from kvorum.bulk.journal import Undo
+from kvorum.bulk.readers import CONSUL_FIELDS_WARNING
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
 from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
@@ -190,6 +191,8 @@ def _print_warnings(
     for text in filter(None, (prefix_warning(source.prefix), prefix_warning(unmatched))):
         warnings.add({"warning": text}, text)
     for line, text in sorted(source.warnings):
+        if text == CONSUL_FIELDS_WARNING and warnings.console.shares_json(arguments.output):
+            continue
         warnings.add({"line": line, "warning": text}, f"line {line}: {printable(text)}")
     warnings.finish()
 

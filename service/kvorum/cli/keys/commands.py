@@ -96,7 +96,7 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
             request_id=arguments.request_id,
         )
 
-    if value.is_quoted and not arguments.if_absent:
+    if value.is_quoted and not (arguments.if_absent or console.shares_json(arguments.output)):
         written = put_quoted(
             arguments.connection, arguments.key, put, console, wants_previous=arguments.previous
         )
