@@ -16,7 +16,7 @@ test("a word is quoted so that it can be copied from a page", () => {
 test("an undo selects what its change selected, in the same cluster", () => {
   equal(
     undo({ file: "my app.json", format: "json", only: "app/" }, "c41d"),
-    "kvorum import --endpoint http://a:1 'my app.json' --format json --only app/ --cluster-uid c41d --undo 7",
+    "kvorum import --endpoint http://a:1 'my app.json' --format json --only app/ --undo 7 --cluster-uid c41d",
   );
   equal(undo({ folder: "app/" }, "c41d"), "kvorum rollback --endpoint http://a:1 --prefix app/ --cluster-uid c41d --to 7 --batched");
   equal(undo({ keys: ["log", "app/a"] }, "c41d"), "kvorum rollback --endpoint http://a:1 log app/a --cluster-uid c41d --to 7 --batched");

@@ -45,7 +45,7 @@ function undoWords(selection: Selection, revision: number, { endpoint, uid }: Cl
   if ("file" in selection) {
     const { file, format, only, prefix } = selection;
     const reading = ["--format", format, ...option("--only", only), ...option("--prefix", prefix)];
-    return ["import", ...connection, file.startsWith("-") ? `./${file}` : file, ...reading, ...pinning, "--undo", String(revision)];
+    return ["import", ...connection, file.startsWith("-") ? `./${file}` : file, ...reading, "--undo", String(revision), ...pinning];
   }
   const options = [...pinning, "--to", String(revision), "--batched"];
   if ("folder" in selection) {

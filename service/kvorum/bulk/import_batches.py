@@ -23,6 +23,7 @@ from msgspec import Struct
 from kvorum.bulk.batching import Batch
 from kvorum.bulk.journal import Journal
 from kvorum.bulk.readers import Entry
+from kvorum.bulk.written_keys import WrittenKeys
 from kvorum.client import Client
 from kvorum.client.errors import Full, NotSignedIn, Refused
 from kvorum.client.txn import delete, put
@@ -190,10 +191,13 @@ class Importer:
     on_failure: Callable[[Failure], None]
     save: Callable[[ImportState], None]
     journal: Journal = field(default_factory=Journal)
+    written_keys: WrittenKeys = field(default_factory=lambda: WrittenKeys(0))
 
     def __post_init__(self) -> None:
         self.total = self.state.counts
         """All results so far, including those beyond the position of ``state``."""
+        self.has_ended = False
+        """Whether all writers have exited. A second signal can end :meth:`run` before that."""
         self._invalid = Counts()  # read since the last batch was sent
         self._in_flight: list[_InFlight] = []  # in the file's order
         self._saved_s = time.monotonic()
@@ -226,6 +230,7 @@ class Importer:
                 self._requests.put(None)
             for writer in writers:
                 writer.join()
+            self.has_ended = True
 
     def add_invalid(self, position: int, failure: Failure) -> None:
         """Count and report an invalid entry.
@@ -289,8 +294,9 @@ class Importer:
             else put(entry.key, entry.raw, content_type=entry.content_type)
             for entry in entries
         )
+        names = [entry.key for entry in entries]
         try:
-            with self.journal.sending(changes=len(entries)):
+            with self.journal.sending(changes=len(entries)), self.written_keys.sending(names):
                 self.journal.record(len(entries), self.client.batch(operations).revision)
         except (Full, NotSignedIn):  # not caused by any one entry
             raise

@@ -34,6 +34,7 @@ from kvorum.bulk.resuming import Differing, compare_written
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.source import Source
 from kvorum.bulk.validating import validate_each
+from kvorum.bulk.written_keys import NAMES_BYTES_MAX, WrittenKeys
 from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
@@ -55,6 +56,7 @@ class ImportOptions:
     replace: bool = False
     dry_run: bool = False
     again: bool = False
+    undo_names_bytes_max: int = NAMES_BYTES_MAX
     # Each of these must accept the resulting keys. They are named as on the command line.
     settings_types: Mapping[str, type] = field(default_factory=dict)
 
@@ -366,10 +368,18 @@ class FileImport:
         # Only the complete result was validated, so it is one transaction if it fits.
         batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
         journal = self._journal
-        importer = Importer(client, state, parallel, self._report_failure, self._save, journal)
+        is_first_run = not state.done and self._earlier_start is None
+        names_keys = self._source.is_transient and is_first_run
+        written = WrittenKeys(self._options.undo_names_bytes_max if names_keys else 0)
+        importer = Importer(
+            client, state, parallel, self._report_failure, self._save, journal, written
+        )
         remaining = self._with_undo(client, importer, batches(self._remaining(importer), batch))
-        with self._reporter.progress("importing", total) as on_progress:
-            importer.run(remaining, on_progress)
+        try:
+            with self._reporter.progress("importing", total) as on_progress:
+                importer.run(remaining, on_progress)
+        finally:
+            self._name_keys_in_undo(importer)
         journal.mark_complete()
         if not self._source.is_stream:
             self._remove_state()
@@ -407,9 +417,17 @@ class FileImport:
     def _undo(self, client: ToolClient, revision: int) -> Undo:
         source = self._source
         undo = Undo(revision, cluster_uid=cluster_uid_of(client), leased=None)
-        if source.is_stream and source.folder:  # This form needs no input.
+        if source.is_transient and source.folder:  # This form needs no input.
             return undo._replace(selection=Scope(source.folder, is_prefix=True))
         return undo._replace(repeats_import=True)
+
+    def _name_keys_in_undo(self, importer: Importer) -> None:
+        """Replace an undo that needs the input again with a rollback of the written keys."""
+        undo = self._journal.undo
+        if undo is None or not (undo.repeats_import and importer.has_ended):
+            return
+        if selection := importer.written_keys.selection():
+            self._journal.correct_undo(undo._replace(selection=selection, repeats_import=False))
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""

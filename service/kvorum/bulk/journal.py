@@ -125,7 +125,7 @@ class Journal:
         try:
             yield
         except Exception as error:
-            if _shows_no_effect(error, rejections):
+            if shows_no_effect(error, rejections):
                 self._add_unconfirmed(-1, -changes)
             raise
         self._add_unconfirmed(-1, -changes)
@@ -145,7 +145,7 @@ class Journal:
             self.unconfirmed_changes += changes
 
 
-def _shows_no_effect(error: Exception, rejections: tuple[type[Exception], ...]) -> bool:
+def shows_no_effect(error: Exception, rejections: tuple[type[Exception], ...] = ()) -> bool:
     """Return whether an error, or the client's error that it translates, rules out the write."""
     cause = error if isinstance(error, ClientError) else error.__cause__
     if isinstance(cause, ClientError):

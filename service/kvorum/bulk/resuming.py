@@ -3,9 +3,13 @@
 Since it stopped, its keys may have been rolled back, or applications may have used them. Starting
 over would overwrite what those wrote. So it starts over only if its changes are all gone: none of
 the keys before the position exists, or each is as it was before the first run.
+
+That earlier state is unknown if the history has been compacted, or if a release up to 0.13 saved
+the position. The changes then count as gone if no key shows a trace of them.
 """
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from kvorum.bulk.batching import OPERATIONS_MAX, Batch, batches
@@ -66,7 +70,7 @@ def compare_written(
             if not is_as_written(entry, stored.get(entry.key)):
                 differing.add(entry)
         on_progress(batch.end)
-    if differing and (not has_any_key or _is_rolled_back(client, written, start_revision)):
+    if differing and (not has_any_key or _are_changes_gone(client, written, start_revision)):
         return None
     return differing
 
@@ -78,15 +82,56 @@ def is_as_written(entry: Entry, item: KeyValue | None) -> bool:
     return not (entry.is_delete or item.lease) and is_same(item, entry)
 
 
-def _is_rolled_back(client: ToolClient, written: Written, revision: int | None) -> bool:
-    """Return whether each key is known to be as a rollback to ``revision`` leaves it."""
-    if revision is None:
-        return False
-    for batch, stored in _with_stored(client, written):
+def _are_changes_gone(client: ToolClient, written: Written, start_revision: int | None) -> bool:
+    if start_revision is not None:
+        with suppress(BeyondHistory, FutureRevision):
+            return _is_rolled_back(client, written, start_revision)
+    return not any(
+        _has_trace(client, batch, stored, start_revision)
+        for batch, stored in _with_stored(client, written)
+    )
+
+
+def _has_trace(
+    client: ToolClient, batch: Batch, stored: dict[str, KeyValue], start_revision: int | None
+) -> bool:
+    """Return whether a key may still have the import's change, or was used after the import.
+
+    A key with the file's value is no trace if it is known to have had that value before.
+    """
+    by_revision: dict[int, list[str]] = {}
+    for entry in batch.entries:
+        item = stored.get(entry.key)
+        if is_as_written(entry, item):
+            if item is None:
+                return True
+            by_revision.setdefault(item.mod_revision, []).append(entry.key)
+        elif item is not None and _was_created_and_used(item, start_revision):
+            return True
+    for revision, keys in by_revision.items():
         try:
-            past = past_keys(client, batch.keys, revision)
-        except (BeyondHistory, FutureRevision):
-            return False
+            past = past_keys(client, keys, revision - 1)
+        except BeyondHistory:
+            return True
+        if not all(is_same(past.get(key), stored[key]) for key in keys):
+            return True
+    return False
+
+
+def _was_created_and_used(item: KeyValue, start_revision: int | None) -> bool:
+    """Return whether a key is new, and has changed since. A rollback would have deleted it.
+
+    A key that a rollback has restored has version 1 if it had been deleted. Otherwise it has at
+    least three writes: its old value, the import's, and the rollback's.
+    """
+    is_new = start_revision is not None and item.create_revision > start_revision
+    return item.version == 2 or (is_new and item.version > 1)
+
+
+def _is_rolled_back(client: ToolClient, written: Written, revision: int) -> bool:
+    """Return whether each key is as a rollback to ``revision`` leaves it."""
+    for batch, stored in _with_stored(client, written):
+        past = past_keys(client, batch.keys, revision)
         for key in batch.keys:
             old = past.get(key)
             if not (is_same(old, stored.get(key)) or (old is not None and old.lease)):

@@ -49,6 +49,7 @@ _UNPACKING = {
 
 _SIGNATURES = {b"<?xml": "XML", b"SQLite format": "SQLite", b"REDIS00": "Redis dump"}
 _START_BYTES = 64
+_DESCRIPTORS = ("/dev/stdin", "/dev/fd/", "/proc/self/fd/")
 _EXPORTED = re.compile(r'\s*\{"key":.*,\s*"value|\s*\{"key":\s*"[^"]*$')
 """The start of JSON Lines, which `kvorum export` writes whatever the file's extension."""
 
@@ -93,6 +94,8 @@ class Source:
         self.path = Path(name)
         self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
         """True for standard input and for process substitution, `<(command)`."""
+        self.is_transient = self.is_stream or name.startswith(_DESCRIPTORS)
+        """Whether a later command cannot get the same input from the same name."""
         self._is_guessed = options.form is None
         self._is_ambiguous = False
         self._is_failed_export = False

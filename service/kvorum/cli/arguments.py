@@ -192,7 +192,8 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
             connection = Connection.of(arguments, environ, is_signing_in=is_signing_in)
         except InvalidRequest as error:
             parser.error(str(error))
-    invocation = Invocation(words, _connection_words(arguments))
+    options = {given.name for given in arguments.given_arguments if given.name.startswith("--")}
+    invocation = Invocation(words, _connection_words(arguments), {"-o", *options})
     return Namespace(**vars(arguments), connection=connection, invocation=invocation)
 
 

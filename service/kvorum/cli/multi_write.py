@@ -44,6 +44,7 @@ class MultiWrite:
 
     def __init__(self, invocation: Invocation, console: Console, *, as_json: bool) -> None:
         self.invocation = invocation
+        self.undo_invocation = invocation  # the command that `import --undo` repeats
         self.console = console
         self.as_json = as_json
         self.journal = Journal(self._announce)
@@ -198,7 +199,7 @@ class MultiWrite:
 
     def _undo_command(self, undo: Undo) -> str | None:
         if undo.repeats_import:
-            return self.invocation.import_undo(undo.revision, undo.cluster_uid)
+            return self.undo_invocation.import_undo(undo.revision, undo.cluster_uid)
         if undo.selection is None:
             return None
         names = undo.selection.names

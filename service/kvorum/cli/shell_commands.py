@@ -1,7 +1,7 @@
 """Commands that a message offers for copying, and that reach the cluster of the running one."""
 # ruff: noqa: PLC0414  # Commands import the quoting functions from here.
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from kvorum.util.shell import option as option
@@ -15,6 +15,7 @@ class Invocation(NamedTuple):
 
     argv: Sequence[str]
     connection_words: Sequence[str]
+    options_with_values: Collection[str] = ()
 
     def command(self, command: str, *words: str) -> str:
         """Quote a command that reaches the same cluster, as the same user, as the running one."""
@@ -55,7 +56,7 @@ class Invocation(NamedTuple):
         same = self.without_flag("--again").without_option("--type")
         if pinning:  # An empty value may have been given.
             same = same.without_option("--cluster-uid")
-        return same.repeated(*pinning, "--undo", str(revision))
+        return same.repeated("--undo", str(revision), *pinning)
 
     def pinned(self, cluster_uid: str) -> "Invocation":
         """Add a cluster's UID to the connection options of :meth:`command`."""
@@ -86,6 +87,16 @@ class Invocation(NamedTuple):
             elif not word.startswith(f"{name}="):
                 kept.append(word)
         return self._replace(argv=[*kept, *rest])
+
+    def with_positional(self, old: str, new: str) -> "Invocation":
+        """Replace the only positional argument."""
+        argv = list(self.argv)
+        # The search starts at the end, because the command's name can be the same word.
+        for index in range(len(argv) - 1, 0, -1):
+            if argv[index] == old and argv[index - 1] not in self.options_with_values:
+                argv[index] = new
+                break
+        return self._replace(argv=argv)
 
     def _split(self) -> tuple[Sequence[str], Sequence[str]]:
         """Return the arguments before ``--``, and the others, none of which is an option."""

@@ -28,6 +28,7 @@ from tests.compat.released.kept import (
     V_0_9,
     V_0_10,
     V_0_11,
+    V_0_12,
     V_0_13,
     Released,
     Unpacker,
@@ -54,6 +55,7 @@ KNOWN_FAULTS = {
     },
     V_0_10: {"json_with_merged_streams"},
     V_0_11: {"converter_with_a_table"},
+    V_0_12: {"undo_of_an_import"},
     V_0_13: {
         "converter_with_a_table",
         "delete_from_cron",

@@ -33,6 +33,7 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     again: bool
     undo: int | None
     yes: bool
+    batched: bool
     batch: int
     parallel: int
 

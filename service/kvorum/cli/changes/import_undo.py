@@ -10,6 +10,7 @@ from kvorum.bulk.undoing import UndoPlan, plan_undo, write_undo
 from kvorum.cli.changes.change_set import change_counts, change_fields
 from kvorum.cli.changes.declarations import ImportArguments
 from kvorum.cli.changes.rollback import confirm_rollback, leased_lines, show_preview
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, counted, json_block, printable
@@ -32,11 +33,11 @@ def undo_import(
     arguments: ImportArguments,
     console: Console,
 ) -> int:
-    """Undo an import. Exit with code 1 if one of its keys cannot be read."""
+    """Undo an import. Exit with code 1 if a key cannot be read, or if none can be undone."""
     as_json = arguments.output == "json"
     reporter = ConsoleReporter(console, as_json=as_json)
     run = _UndoRun(arguments.invocation, console, as_json=as_json)
-    run.reads_stream = source.is_stream
+    run.reads_stream = source.is_transient
     connected = partial(connect, arguments.connection, options_of(arguments.connection))
     imported = FileImport(source, options, connected, reporter, run.journal)
     entries = imported.entries_by_key()
@@ -59,15 +60,28 @@ def undo_import(
             confirm_rollback(len(plan.changes), console)
         previewed = set(plan.others)
         revisions = write_undo(client, plan, run.journal) if writes else []
-        if not (arguments.dry_run or plan.unreadable):
-            imported.forget_position(client)
         overtaken = [key for key in plan.others if key not in previewed]
         show_preview((), _others_lines(overtaken), arguments, console, asks=False)
+        if plan.others and not plan.changes:
+            raise _nothing_undone(plan, revision)
+        if not (arguments.dry_run or plan.unreadable):
+            imported.forget_position(client)
         _print_result(run, plan, revision, revisions, arguments)
         if revisions:
             written = [change.key for change in plan.changes]
             show_verdicts(client, run.invocation, console, keys=written, revision=revisions[-1])
     return Exit.FAILED if plan.unreadable else Exit.DONE
+
+
+def _nothing_undone(plan: UndoPlan, revision: int) -> CommandFailed:
+    keys = counted(len(plan.others), "key")
+    return CommandFailed(
+        Exit.FAILED,
+        f"nothing was undone: {keys} changed after revision {revision}, but not to the file's "
+        "values. The file must be the one that was imported. To restore keys whatever their values "
+        f"are, use `kvorum rollback` with those keys or their --prefix, and --to {revision}",
+        changedByOthers=plan.others,
+    )
 
 
 def _others_lines(keys: list[str]) -> Iterator[str]:
@@ -101,6 +115,7 @@ def _print_result(
         "revision": revisions[-1] if revisions else None,
         "dryRun": arguments.dry_run,
         **run.undo_fields(undo),
+        "warnings": [],  # as in the result of `rollback`
     }
     run.console.print_result(
         arguments.output,

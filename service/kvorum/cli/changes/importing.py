@@ -15,6 +15,7 @@ from kvorum.bulk.journal import Undo
 from kvorum.bulk.readers import CONSUL_FIELDS_WARNING
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
+from kvorum.bulk.written_keys import NAMES_BYTES_MAX
 from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.changes.declarations import ImportArguments
 from kvorum.cli.credentials import password_file_of
@@ -24,12 +25,16 @@ from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.tool_client import ToolClient
 from kvorum.util import shell
 from kvorum.util.reporting import InvalidOption, ToolError
+
+_TERMINAL_NAMES_BYTES_MAX = 2000
+"""The most that an undo names on a terminal, where it would otherwise fill the screen."""
 
 
 class _ImportRun(MultiWrite):
@@ -82,12 +87,15 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         flatten=arguments.flatten,
         raw=arguments.raw,
     )
+    as_json = arguments.output == "json"
+    is_for_terminal = console.stderr.isatty() and not as_json
     options = ImportOptions(
         batch=arguments.batch,
         parallel=arguments.parallel,
         replace=arguments.replace,
         dry_run=arguments.dry_run,
         again=arguments.again,
+        undo_names_bytes_max=_TERMINAL_NAMES_BYTES_MAX if is_for_terminal else NAMES_BYTES_MAX,
         settings_types={name: load_type(name) for name in arguments.type or ()},
     )
     source = Source(file, reading, console.stdin)
@@ -95,11 +103,11 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         from kvorum.cli.changes.import_undo import undo_import  # noqa: PLC0415  # slow to import
 
         return undo_import(source, options, arguments.undo, arguments, console)
-    as_json = arguments.output == "json"
     reporter = ConsoleReporter(console, as_json=as_json)
     kind = _ReplaceRun if options.replace else _ImportRun
     run = kind(arguments.invocation, console, as_json=as_json)
-    run.reads_stream = source.is_stream
+    run.reads_stream = source.is_transient
+    run.undo_invocation = _with_absolute_path(source, arguments)
     connect = partial(_connect, arguments)
     with run.running(is_enabled=not options.dry_run):
         try:
@@ -124,6 +132,9 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             if result.replaced:
                 for line in run.undo_lines(undo):
                     console.say(line)
+            elif undo and undo.selection and undo.selection.names:  # It was not announced.
+                console.flush()
+                console.warn("\n".join(run.undo_lines(undo)))
         if result.written and result.written.keys:
             revision = result.replaced.revision if result.replaced else 0
             _show_verdicts(result.written, revision, arguments, console)
@@ -166,6 +177,17 @@ def _without_prepending(arguments: ImportArguments) -> str:
     only = max(arguments.only or "", arguments.prefix, key=len)  # the narrower one
     without = arguments.invocation.without_option("--prefix").without_option("--only")
     return without.repeated(*shell.option("--only", only))
+
+
+def _with_absolute_path(source: Source, arguments: ImportArguments) -> Invocation:
+    """Return the running command in a form that finds its file from any directory."""
+    if source.is_transient:
+        return arguments.invocation
+    try:
+        path = str(source.path.absolute())
+    except FileNotFoundError:  # The current directory has been removed.
+        return arguments.invocation
+    return arguments.invocation.with_positional(source.name, path)
 
 
 def _undo_of(result: ImportResult, run: MultiWrite) -> Undo | None:

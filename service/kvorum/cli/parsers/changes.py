@@ -248,6 +248,7 @@ def _add_import(commands: Commands) -> None:
     summary = "undo an import of this input that started at REVISION"
     load.add("--undo REVISION", summary, type=number("revision", 0))
     load.flag("--yes", "with --undo: do not ask for confirmation")
+    load.flag("--batched", "with --undo: accepted as by `rollback`, and always in effect")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
     load.add("--batch N", summary, type=COUNT, default=100)
     load.add("--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4)

@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from kvorum.bulk.batching import OPERATIONS_MAX
+from kvorum.bulk.import_batches import SUFFIX
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.errors import Unavailable
@@ -47,11 +48,11 @@ def values(client: Client, prefix: str) -> dict[str, object]:
     return {item.key.removeprefix(prefix): item.value for item in client.range(prefix=prefix)}
 
 
-def undo_in(printed: str) -> list[str]:
-    return pasted(re.findall("To undo it[^:]*: (.*)", printed)[-1])
+def undo_in(printed: str, *, announced: bool = False) -> list[str]:
+    return pasted(re.findall("To undo it[^:]*: (.*)", printed)[0 if announced else -1])
 
 
-def stopped_import(kvorum: CommandLine, *words: str, after: int) -> str:
+def stopped_import(kvorum: CommandLine, *words: str, after: int, stdin: bytes = b"") -> str:
     """Import one key at a time until an outage, and return the report."""
     batch = ToolClient.batch
     allowed = iter(range(after))
@@ -64,7 +65,8 @@ def stopped_import(kvorum: CommandLine, *words: str, after: int) -> str:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ToolClient, "batch", failing)
         code = Exit.FAILED if after else Exit.UNAVAILABLE
-        return kvorum("import", *words, "--batch", "1", "--parallel", "1", code=code).err
+        words += ("--batch", "1", "--parallel", "1")
+        return kvorum("import", *words, stdin=stdin, code=code).err
 
 
 # --- --undo ----------------------------------------------------------------------------------
@@ -82,7 +84,7 @@ def test_only_keys_with_the_files_values_return(
     stdin = write_file(*((own + name, value) for name, value in new.items()))
     preview = kvorum("import", file, "--dry-run", stdin=stdin).out
     assert "would not bring back 1 key with a lease" in preview
-    undo = undo_in(kvorum("import", file, "--batch", "2", stdin=stdin).err)
+    undo = undo_in(kvorum("import", file, "--batch", "2", stdin=stdin).err, announced=True)
     others = {"taken": "other", "changed-not": "other"}
     client.batch([delete(f"{own}removed"), *(put(own + name, "other") for name in others)])
     imported = values(client, own)
@@ -93,10 +95,37 @@ def test_only_keys_with_the_files_values_return(
     assert values(client, own) == restored | others | {"leased": "new"}
     assert result["changedByOthers"] == [f"{own}removed", f"{own}taken"]
     assert result["leased"] == [f"{own}leased"]
-    repeated = kvorum(*undo, stdin=stdin).out
-    assert f"have changed:\n  {own}removed\n  {own}taken\nnothing to change" in repeated
+    assert result["warnings"] == []
+    repeated = kvorum(*undo, stdin=stdin, code=Exit.FAILED)
+    assert f"have changed:\n  {own}removed\n  {own}taken\n" in repeated.out
+    assert "nothing was undone" in repeated.err
     kvorum(*pasted(result["undo"]))
     assert values(client, own) == imported
+
+
+@pytest.mark.parametrize("line", ["import", "--prefix import import", "import --prefix import"])
+def test_it_finds_its_file_from_another_directory(
+    kvorum: CommandLine, client: Client, own: str, line: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The file has the name of the command, which is also the value of an option."""
+    Path("import").write_bytes(write_file((f"{own}a", 1), (f"{own}b", 1)))
+    undo = undo_in(kvorum("import", *line.split(), "--batch", "1").err)
+    monkeypatch.chdir("/")
+    assert "2 deleted" in kvorum(*undo, "--batched").out
+
+
+@pytest.mark.parametrize("options", [(), ("--dry-run",)])
+def test_it_fails_if_the_file_was_reverted_first(
+    kvorum: CommandLine, client: Client, own: str, options: tuple[str, ...]
+) -> None:
+    client.batch(put(own + name, "old") for name in "ab")
+    write_file(*((own + name, "new") for name in "ab"))
+    undo = undo_in(kvorum("import", "a.jsonl", "--batch", "1").err)
+    write_file(*((own + name, "old") for name in "ab"))
+    error = json.loads(kvorum(*undo, *options, "-o", "json", code=Exit.FAILED).err)
+    assert "nothing was undone" in error["error"]
+    assert "kvorum rollback" in error["error"]
+    assert error["changedByOthers"] == [f"{own}a", f"{own}b"]
 
 
 def test_it_previews_and_asks(kvorum: CommandLine, client: Client, own: str) -> None:
@@ -185,6 +214,42 @@ def test_it_needs_permission_only_for_the_files_keys(kvorum: CommandLine, tmp_pa
         assert "0 added, 2 changed, 1 deleted" in limited(*undo).out
 
 
+# --- An import from a stream -----------------------------------------------------------------
+
+
+def test_the_undo_of_a_stopped_stream_names_only_its_written_keys(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    rejected = "k" * 5000
+    stdin = write_file(*((own + name, "new") for name in ("a", rejected, "b", "c", "d")))
+    report = stopped_import(kvorum, "-", after=3, stdin=stdin)
+    assert f"To undo it: kvorum rollback {own}a {own}b --cluster-uid " in report
+    client.put(f"{own}c", "other")
+    kvorum(*undo_in(report))
+    assert values(client, own) == {"c": "other"}
+
+
+def test_the_undo_of_a_file_descriptor_needs_no_input(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    write_file((f"{own}a", 1), (f"{own}b", 1))
+    with Path("a.jsonl").open() as file:
+        printed = kvorum("import", f"/dev/fd/{file.fileno()}", "--batch", "1").err
+    kvorum(*undo_in(printed))
+    assert values(client, own) == {}
+
+
+@pytest.mark.parametrize("names", [["a", "b\0"], [f"{number:01000}" for number in range(101)]])
+def test_the_undo_needs_the_stream_again_if_no_command_can_name_its_keys(
+    kvorum: CommandLine, client: Client, own: str, names: list[str]
+) -> None:
+    stdin = write_file(*((own + name, 1) for name in names))
+    printed = kvorum("import", "-", "--batch", str(len(names) - 1), stdin=stdin).err
+    assert "To undo it: " not in printed
+    kvorum(*undo_in(printed), stdin=stdin)
+    assert values(client, own) == {}
+
+
 # --- A resumed import ------------------------------------------------------------------------
 
 
@@ -238,6 +303,46 @@ def test_it_continues_if_applications_have_used_all_its_keys(
     assert values(client, own) == {"a": "done", "b": "done", "d": "new", "e": "new"}
     assert f"{own}a, {own}b, {own}c. " in ran.err
     assert ran.out == "imported 2 keys from a.jsonl\n"
+
+
+def forget_start(client: Client, how: str) -> None:
+    """Make the state before the first run unknown to the second one."""
+    if how == "compaction":
+        client.cluster.compact(client.put("compacted", 1).revision)
+    else:
+        file = Path(f"a.jsonl{SUFFIX}")
+        state = json.loads(file.read_text())
+        del state["startRevision"]
+        file.write_text(json.dumps(state))
+
+
+@pytest.mark.parametrize(
+    ("how", "before"), [("compaction", "old"), ("old release", "old"), ("old release", "new")]
+)
+def test_it_starts_over_after_a_rollback_to_an_unknown_state(
+    kvorum: CommandLine, client: Client, own: str, how: str, before: str
+) -> None:
+    start = client.batch([put(f"{own}a", "old"), put(f"{own}b", before)]).revision
+    write_file(*((own + name, "new") for name in "abcde"))
+    stopped_import(kvorum, "a.jsonl", after=3)
+    kvorum("rollback", "--prefix", own, "--to", str(start))
+    forget_start(client, how)
+    assert "starting over" in kvorum("import", "a.jsonl").err
+    assert values(client, own) == dict.fromkeys("abcde", "new")
+
+
+@pytest.mark.parametrize("how", ["compaction", "old release"])
+@pytest.mark.parametrize(("existing", "finished"), [("", "abc"), ("abc", "a")])
+def test_it_continues_after_workers_although_the_earlier_state_is_unknown(
+    kvorum: CommandLine, client: Client, own: str, how: str, *, existing: str, finished: str
+) -> None:
+    client.batch(put(own + name, "old") for name in f"{existing}e")
+    write_file(*((own + name, "new") for name in "abcde"))
+    stopped_import(kvorum, "a.jsonl", after=3)
+    client.batch(put(own + name, "done") for name in finished)
+    forget_start(client, how)
+    kvorum("import", "a.jsonl")
+    assert values(client, own) == dict.fromkeys("abcde", "new") | dict.fromkeys(finished, "done")
 
 
 # --- The output ------------------------------------------------------------------------------
