@@ -150,7 +150,8 @@ over only if its own changes are all gone.
 
 With --undo REVISION, each key that still has the file's value returns to its state at REVISION.
 Keys that other clients have changed since are listed, and left alone. Like `kvorum rollback`, it
-shows its changes, and asks on a terminal.
+shows its changes, and asks on a terminal. It fails if keys have changed, but none has the file's
+value.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
 others, also those with a lease, are deleted. This is one transaction if at most 511 keys differ,
