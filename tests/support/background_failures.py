@@ -55,7 +55,9 @@ class LoopErrors:
 
     def _recording(self, log_error):
         def record(message, *args, exc_info=None, **options):
-            if isinstance(exc_info, tuple) and not _is_unread_result(message, exc_info[1]):
+            if isinstance(exc_info, tuple):
+                if _is_unread_result(message, exc_info[1]):
+                    return  # The garbage collector reports it, often in a later test's log.
                 self._errors.append(f"{message}\n{''.join(traceback.format_exception(*exc_info))}")
             log_error(message, *args, exc_info=exc_info, **options)
 
