@@ -12,6 +12,8 @@ Two rules extend the thesis, and "Late voters" in docs/internals/design.md shows
   stored by enough registered voters that every majority of them includes one.
 
 To Raft, an ignored vote or acknowledgement is a lost message, so its own guarantees still hold.
+The first rule assumes that a node that has lost its disk stays empty. That is ensured by
+``kvorum.node.consensus.empty_directories``.
 """
 
 from collections.abc import Mapping, Sequence
