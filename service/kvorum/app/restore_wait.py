@@ -1,7 +1,7 @@
 """What the process does after its node has failed, as long as a restore may come.
 
 A pod must stay up to be restored, so its process cannot exit and leave the next start to the
-kubelet. It starts the node again by itself instead, whatever the cause was: it cannot tell a lock,
+kubelet. It restarts the node itself instead, whatever the cause was: it cannot distinguish a lock,
 a port or a volume that is about to become available from one that never will.
 
 Without the chart's files no restore can come, and the process exits at once.
@@ -60,7 +60,7 @@ class RestoreWait:
             self._repeats.remove()
 
     def end(self) -> None:
-        """Forget the failed attempts, so that the node logs everything, and can wait anew."""
+        """Forget the failed attempts, so that the node logs everything, and can wait again."""
         self._repeats.remove()
         self._repeats = _RepeatFilter()
         self._causes.clear()
@@ -136,7 +136,7 @@ class _RepeatFilter(logging.Filter):
             handler.removeFilter(self)
 
     def filter(self, record: logging.LogRecord) -> bool:
-        if record.threadName == THREAD_NAME:  # The restore goes on beside the attempts.
+        if record.threadName == THREAD_NAME:  # The restore continues beside the attempts.
             return True
         template = str(record.msg)
         if len(self._seen) < _LINES_MAX:
