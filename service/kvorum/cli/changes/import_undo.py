@@ -17,6 +17,7 @@ from kvorum.cli.output import LISTED_MAX, counted, json_block, printable
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of
 from kvorum.cli.stdio import Console, Exit
+from kvorum.util.reporting import ToolError
 from kvorum.util.text import ELLIPSIS
 
 _OLDER_STATE_HINT = "Restore the keys from a backup, with `kvorum rollback --from BACKUP`."
@@ -40,7 +41,11 @@ def undo_import(
     run.reads_stream = source.is_transient
     connected = partial(connect, arguments.connection, options_of(arguments.connection))
     imported = FileImport(source, options, connected, reporter, run.journal)
-    entries = imported.entries_by_key()
+    try:
+        entries = imported.entries_by_key()
+    except ToolError as error:
+        error.hint = error.hint or f"The undo needs the imported file. {_alternative(revision)}."
+        raise
     with connected() as client, run.running(is_enabled=not arguments.dry_run):
         try:
             with reporter.progress("comparing", len(entries)) as on_progress:
@@ -78,9 +83,15 @@ def _nothing_undone(plan: UndoPlan, revision: int) -> CommandFailed:
     return CommandFailed(
         Exit.FAILED,
         f"nothing was undone: {keys} changed after revision {revision}, but not to the file's "
-        "values. The file must be the one that was imported. To restore keys whatever their values "
-        f"are, use `kvorum rollback` with those keys or their --prefix, and --to {revision}",
+        f"values. The file must be the one that was imported. {_alternative(revision)}",
         changedByOthers=plan.others,
+    )
+
+
+def _alternative(revision: int) -> str:
+    return (
+        "To restore keys whatever their values are, use `kvorum rollback` with those keys or "
+        f"their --prefix, and --to {revision}"
     )
 
 
@@ -103,7 +114,7 @@ def _print_result(
     elif plan.changes:
         done = f"would roll back {what}: {counts}"
     else:
-        done = f"nothing to change: no key can be rolled back from {what}"
+        done = "nothing to change: no key that is now in the file can be rolled back"
     if plan.unreadable:
         done += f"; {counted(len(plan.unreadable), 'key')} could not be read"
     fields = {

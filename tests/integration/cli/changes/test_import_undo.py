@@ -128,6 +128,30 @@ def test_it_fails_if_the_file_was_reverted_first(
     assert error["changedByOthers"] == [f"{own}a", f"{own}b"]
 
 
+def test_without_the_file_it_names_the_alternative(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    start = client.batch(put(own + name, "old") for name in "ab").revision
+    write_file(*((own + name, "new") for name in "ab"))
+    undo = undo_in(kvorum("import", "a.jsonl", "--batch", "1").err)
+    Path("a.jsonl").unlink()
+    error = kvorum(*undo, code=Exit.FAILED).err
+    assert "a.jsonl cannot be read" in error
+    assert f"`kvorum rollback` with those keys or their --prefix, and --to {start}" in error
+    assert values(client, own) == {"a": "new", "b": "new"}
+
+
+def test_it_does_not_vouch_for_keys_that_were_removed_from_the_file(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.put(f"{own}a", "same")
+    write_file((f"{own}a", "same"), (f"{own}b", "added"))
+    undo = undo_in(kvorum("import", "a.jsonl", "--batch", "1").err)
+    write_file((f"{own}a", "same"))
+    assert "no key that is now in the file can be rolled back" in kvorum(*undo).out
+    assert values(client, own) == {"a": "same", "b": "added"}
+
+
 def test_it_previews_and_asks(kvorum: CommandLine, client: Client, own: str) -> None:
     start = client.put(f"{own}a", "old").revision
     write_file(("a", "new"))
