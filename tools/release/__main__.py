@@ -33,7 +33,7 @@ DIST = ROOT / "dist"
 
 def source_url() -> str:
     """Return the URL of this commit's files, or "" if SOURCE does not name the repository."""
-    source = os.environ.get("SOURCE", "").rstrip("/")
+    source = os.environ.get("SOURCE", "").rstrip("/").removesuffix(".git")
     return f"{source}/blob/{git('rev-parse', 'HEAD')}" if source else ""
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tools.release import build
-from tools.release.__main__ import main
+from tools.release.__main__ import main, source_url
 from tools.release.build import CHECKSUMS, check_source, checksums, verify
 from tools.release.chart import parse_registry
 from tools.release.common import ReleaseError
@@ -35,6 +35,12 @@ def test_a_registry_is_normalized(text: str, registry: str) -> None:
 def test_a_registry_needs_a_host_and_no_scheme_or_tag(text: str) -> None:
     with pytest.raises(ReleaseError, match="must be a host"):
         parse_registry(text)
+
+
+@pytest.mark.parametrize("ending", ["", "/", ".git", ".git/"])
+def test_the_source_may_be_a_clone_url(ending: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SOURCE", f"https://git.example/team/kvorum{ending}")
+    assert source_url().startswith("https://git.example/team/kvorum/blob/")
 
 
 def test_the_command_reports_a_missing_registry_without_a_traceback(
