@@ -91,9 +91,9 @@ def test_an_open_page_costs_a_node_next_to_nothing(page: ConsolePage, nodes: Pod
     idle = share()
     page.open("cluster")
     page.sees("live")
-    paint_ms = page.browser.execute_script(
-        "return performance.getEntriesByName('first-contentful-paint')[0]?.startTime"
-    )
+    # The browser can record the paint after the text is in the document.
+    first_paint = "return performance.getEntriesByName('first-contentful-paint')[0]?.startTime"
+    paint_ms = eventually("the page is painted", lambda: page.browser.execute_script(first_paint))
     open_page = share()
     print(f"first paint {paint_ms:.0f} ms; a node: {idle:.1%} idle, {open_page:.1%} with the page")
     assert open_page - idle < 0.01
