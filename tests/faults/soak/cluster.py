@@ -127,9 +127,14 @@ def count_series(metrics: list[bytes]) -> int:
 
     The table of users fills and is halved in cycles of 32 rounds, which a short run sees as growth.
     A node creates a histogram of round trips for each peer when it first leads, which can be at any
-    time. Its sum and count show a leak of these histograms, so its buckets are omitted.
+    time. Its sum and count show a leak of these histograms, so its buckets are omitted, also under
+    etcd's name.
     """
-    omitted = b"#", b"kvorum_peer_round_trip_seconds_bucket"
+    omitted = (
+        b"#",
+        b"kvorum_peer_round_trip_seconds_bucket",
+        b"etcd_network_peer_round_trip_time_seconds_bucket",
+    )
     series = sum(not line.startswith(omitted) for line in metrics)
     of_users = sum(line.startswith(b"kvorum_user_") for line in metrics)
     return series - min(of_users, USER_SERIES_MAX)

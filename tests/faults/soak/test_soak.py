@@ -5,7 +5,9 @@ from collections.abc import Iterable
 from pathlib import Path
 
 import uvloop
+from prometheus_client import Histogram, generate_latest
 
+from kvorum.etcd.metrics import EtcdAliasRegistry
 from tests.faults.soak.cluster import DESCRIPTORS, USER_SERIES_MAX, count_series
 from tests.faults.soak.growth import leaks
 from tests.faults.soak.node import SNAPSHOT_ROWS
@@ -60,7 +62,11 @@ def test_the_series_of_users_count_only_beyond_their_limit():
 
 
 def test_a_new_leaders_round_trip_histogram_counts_without_its_buckets():
-    name = b"kvorum_peer_round_trip_seconds"
-    buckets = [name + b'_bucket{peer="a",le="%d"} 1' % n for n in range(40)]
+    registry = EtcdAliasRegistry()
+    round_trips = Histogram("kvorum_peer_round_trip_seconds", "", ["peer"], registry=registry)
+    round_trips.labels("a").observe(0.1)
+    lines = generate_latest(registry).splitlines()
+    totals = [line for line in lines if not line.startswith(b"#") and b"_bucket" not in line]
 
-    assert count_series([*buckets, name + b'_sum{peer="a"} 1', name + b'_count{peer="a"} 1']) == 2
+    assert any(line.startswith(b"etcd_") for line in totals)
+    assert count_series(lines) == len(totals)
