@@ -65,7 +65,7 @@ clean: ## remove the environment, caches and the data of the local cluster
 
 help: ## show this help
 	@awk -F ':.*## ' '/^##@ / {printf "%s%s:\n", gap, substr($$0, 5); gap = "\n"} \
-	  /^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	  /^[a-z%-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 ##@ More tests
 
@@ -75,8 +75,11 @@ test-long: setup programs ## tests that are too slow for CI, then `make accident
 	@$(BIN)/pytest --tier=long $(ARGS)
 	$(if $(ARGS),,@$(MAKE) --no-print-directory accidents)
 
+test-python%: ## `make test` on one version of Python, in a temporary clone (make test-python3.14)
+	@$(PYTHON) -m tools.pythons $*
+
 # A release is recorded after its gate, so the newest record is that of the last release.
-PRINT_LAST_RELEASE := from tests.compat.released.kept import COMMIT_OF, COMMITS; print(COMMIT_OF[COMMITS[-1].name])
+PRINT_LAST_RELEASE := from tests.compat.released.kept import LAST_COMMIT; print(LAST_COMMIT)
 
 test-changed: setup programs ## the long tests whose files were added or changed since the last release; needs root
 	@$(BIN)/python -m tools.gate.changed_tests "$$($(BIN)/python -c '$(PRINT_LAST_RELEASE)')"
@@ -121,7 +124,7 @@ bench: setup ## benchmark kvorum against etcd, 100 minutes (TABLE=1: 60; QUICK=1
 ##@ Fault injection
 
 sim: setup ## run random simulation seeds until one fails (SEED=7 replays one with a trace)
-	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
+	@$(BIN)/python -m tests.simulator.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
 
 sim-coverage: setup ## report what the fixed simulation seeds do not reach (ARGS="etcd node" adds packages)
 	@$(BIN)/python -m tests.faults.simulation.reach $(ARGS)
@@ -245,10 +248,10 @@ compiled-package: setup
 	@$(BIN)/python -m zipfile -e $(COMPILED_DIR)/*.whl $(COMPILED_DIR) && rm -rf $(COMPILED_DIR)/source
 
 types:
-	$(BIN)/mypy service tools bench examples/shop.py
+	$(BIN)/mypy service tests/simulator tools bench examples/shop.py
 
 # tools/generate_*.py, in the order in which they must run.
-GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs frozen_names settings dashboards runbooks
+GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs settings dashboards runbooks
 
 rules:
 	$(BIN)/ruff check .

@@ -1,6 +1,6 @@
 info:
   title: kvorum
-  version: 0.14.0
+  version: 0.15.0-dev
   description: A key-value store replicated with Raft. Every node accepts every request, and reads are
     linearizable by default.
   license:
@@ -56,7 +56,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -197,11 +198,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       - name: If-Match
         in: header
         required: false
@@ -257,6 +274,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -275,6 +299,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -332,11 +358,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       - name: If-Match
         in: header
         required: false
@@ -388,6 +430,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -406,6 +455,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -446,11 +497,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       - name: If-Match
         in: header
         required: false
@@ -493,6 +560,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -509,6 +583,8 @@ paths:
           $ref: '#/components/responses/PreconditionFailed'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -550,11 +626,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       - name: If-Match
         in: header
         required: false
@@ -600,6 +692,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -618,6 +717,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -673,11 +774,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       responses:
         '200':
           description: The increment is committed and applied.
@@ -698,6 +815,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -708,6 +832,8 @@ paths:
           $ref: '#/components/responses/Conflict'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -863,7 +989,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -922,14 +1049,13 @@ paths:
       - name: prefix
         in: query
         required: false
-        description: Select keys with this prefix, or all if empty.
-        example: config/
+        description: Select keys with this prefix; it cannot be empty.
         schema:
           type: string
       - name: start
         in: query
         required: false
-        description: First key of the range, inclusive.
+        description: First key of the range. Omit it to select all earlier keys; it cannot be empty.
         schema:
           type: string
       - name: end
@@ -961,11 +1087,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       responses:
         '200':
           description: The result of deleting a range.
@@ -986,6 +1128,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -996,6 +1145,8 @@ paths:
           $ref: '#/components/responses/Conflict'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -1066,7 +1217,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -1103,6 +1255,8 @@ paths:
                   timeMs: 1795444269000
                   author: user
                   user: ann
+                  changeset: 40
+                  message: deploy 1a2b
                   ageMs: 120000
                   value:
                     colour: green
@@ -1158,6 +1312,16 @@ paths:
         description: End of the range, exclusive.
         schema:
           type: string
+      - name: changeset
+        in: query
+        required: false
+        description: Return only the changes of this changeset. Without a selection of keys, those that
+          the caller may not read are omitted.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
       - name: limit
         in: query
         required: false
@@ -1200,7 +1364,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -1252,6 +1417,8 @@ paths:
                   timeMs: 1795444269000
                   author: user
                   user: ann
+                  changeset: 40
+                  message: deploy 1a2b
                   ageMs: 120000
                   ageMaxMs: 120000
                 oldestAgeMs: 86400000
@@ -1356,7 +1523,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -1397,6 +1565,211 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /changesets/{number}/revert:
+    get:
+      tags:
+      - keys
+      summary: Preview the revert of a changeset
+      description: Returns a page of its keys, with what a revert would do now. It fails as the revert
+        would.
+      operationId: previewRevert
+      parameters:
+      - name: number
+        in: path
+        required: true
+        description: The changeset.
+        example: '46'
+        schema:
+          type: string
+          pattern: ^[1-9][0-9]{0,18}$
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous response.
+        schema:
+          type: string
+      - name: values
+        in: query
+        required: false
+        description: Include `old` and `new` for the keys that would change.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A page of a revert, and the changeset that is reverted.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RevertAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                changeset: 46
+                message: deploy 1a2b
+                timeMs: 1795444269000
+                author: user
+                user: ann
+                keys: 1200
+                items:
+                - key: colour
+                  action: restore
+                unchanged: 0
+                changed: 512
+                revision: 42
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '410':
+          $ref: '#/components/responses/Compacted'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    post:
+      tags:
+      - keys
+      summary: Revert a changeset
+      description: 'Each key that still has the value that the changeset gave it returns to its earlier
+        state. One request is one transaction of up to 512 keys. Repeat it with `cursor`, a new `Idempotency-Key`
+        and the same `X-Kvorum-Changeset` until the response has no `cursor`.
+
+
+        The first request fails unless the caller may read and write all of the changeset''s keys, and
+        the history has all of its changes.'
+      operationId: revertChangeset
+      parameters:
+      - name: number
+        in: path
+        required: true
+        description: The changeset.
+        example: '46'
+        schema:
+          type: string
+          pattern: ^[1-9][0-9]{0,18}$
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous response.
+        schema:
+          type: string
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
+      responses:
+        '200':
+          description: A page of a revert, and the changeset that is reverted.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RevertAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                changeset: 46
+                message: deploy 1a2b
+                timeMs: 1795444269000
+                author: user
+                user: ann
+                keys: 1200
+                items:
+                - key: colour
+                  action: restore
+                unchanged: 0
+                changed: 512
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '410':
+          $ref: '#/components/responses/Compacted'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
   /usage:
     get:
       tags:
@@ -1460,7 +1833,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -1542,7 +1916,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -1600,11 +1975,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       requestBody:
         content:
           application/json:
@@ -1641,6 +2032,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -1655,6 +2053,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -1680,11 +2080,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       requestBody:
         content:
           application/json:
@@ -1730,6 +2146,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -1744,6 +2167,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -1940,7 +2365,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -1978,8 +2404,7 @@ paths:
       tags:
       - leases
       summary: Revoke a lease
-      description: Its keys are deleted at one revision. Below format level 8, keys beyond the first 10,000
-        are deleted at later revisions, and can be read until then.
+      description: Its keys are deleted at one revision.
       operationId: revokeLease
       parameters:
       - name: id
@@ -1996,11 +2421,27 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
       responses:
         '200':
           description: The lease was revoked.
@@ -2020,6 +2461,13 @@ paths:
               schema:
                 type: string
               example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, the write changed a key, and the cluster has format level 11.
+              schema:
+                type: integer
+                format: int64
+              example: 46
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2030,6 +2478,8 @@ paths:
           $ref: '#/components/responses/LeaseNotFound'
         '409':
           $ref: '#/components/responses/Conflict'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2068,7 +2518,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2117,7 +2568,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2170,6 +2622,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2202,7 +2656,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2237,6 +2692,8 @@ paths:
           $ref: '#/components/responses/LeaseNotFound'
         '409':
           $ref: '#/components/responses/Conflict'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2278,7 +2735,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2344,7 +2802,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2390,6 +2849,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2430,7 +2891,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2455,6 +2917,8 @@ paths:
           $ref: '#/components/responses/PermissionDenied'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2493,7 +2957,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2557,7 +3022,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2622,7 +3088,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2667,6 +3134,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2700,7 +3169,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2746,6 +3216,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2786,7 +3258,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2811,6 +3284,8 @@ paths:
           $ref: '#/components/responses/PermissionDenied'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2849,7 +3324,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -2977,6 +3453,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -2990,8 +3468,8 @@ paths:
       tags:
       - users
       summary: Log out
-      description: Revokes the token that this request was sent with. Returns 409 if there is none. An
-        API token in a cookie stays valid, because applications may use it too.
+      description: Revokes the login token that this request was sent with. Returns 409 if there is none.
+        An API token stays valid; if it is in a cookie, the cookie is emptied.
       operationId: logout
       parameters:
       - name: Idempotency-Key
@@ -3000,7 +3478,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3036,6 +3515,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3133,7 +3614,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3170,6 +3652,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3192,7 +3676,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3244,7 +3729,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3280,6 +3766,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3310,7 +3798,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3365,7 +3854,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3407,6 +3897,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3436,7 +3928,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3464,6 +3957,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3493,7 +3988,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3529,6 +4025,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3567,7 +4065,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3595,6 +4094,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3632,7 +4133,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3660,6 +4162,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3682,7 +4186,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3739,7 +4244,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3794,7 +4300,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3826,6 +4333,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3855,7 +4364,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3883,6 +4393,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3913,7 +4425,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -3954,6 +4467,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -3966,7 +4481,8 @@ paths:
       tags:
       - users
       summary: Revoke a permission from a role
-      description: Returns 409 unless the role has a permission on exactly these keys.
+      description: 'Returns 409 unless the role has a permission on exactly these keys. Name them as the
+        role lists them: the permission on every key has an empty `prefix`.'
       operationId: revokePermission
       parameters:
       - name: name
@@ -4009,7 +4525,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4041,6 +4558,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -4063,7 +4582,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4118,7 +4638,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4158,7 +4679,8 @@ paths:
       tags:
       - users
       summary: Create an API token
-      description: Returns 409 if the user already has a token with this name.
+      description: Returns 409 if the user already has a token with this name, and 403 if the request
+        is authenticated with an API token.
       operationId: createToken
       parameters:
       - name: Idempotency-Key
@@ -4167,7 +4689,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4206,6 +4729,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -4241,7 +4766,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4269,6 +4795,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -4282,7 +4810,8 @@ paths:
       tags:
       - users
       summary: Revoke a token
-      description: 'Returns `ended: 0` if the token does not exist.'
+      description: 'A login token takes the API tokens that it created with it. Returns `ended: 0` if
+        the token does not exist.'
       operationId: revokeToken
       parameters:
       - name: id
@@ -4299,7 +4828,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4327,6 +4857,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -4357,7 +4889,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -4395,6 +4928,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -4690,9 +5225,11 @@ paths:
                     sizeBytes: 98304
                     quotaBytes: 2147483648
                     isFull: false
+                    reservedBytes: 0
                   syncMs: 1.7
                   memoryBytes: 133000000
                   diskFreeBytes: 9000000000
+                  diskSizeBytes: 20000000000
                   release: 0.3.0
                   upMs: 600000
                   recent:
@@ -5107,7 +5644,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -5152,6 +5690,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -5307,7 +5847,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -5351,6 +5892,8 @@ paths:
           $ref: '#/components/responses/Conflict'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -5384,7 +5927,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -5454,7 +5998,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -5508,6 +6053,8 @@ paths:
           $ref: '#/components/responses/TooLarge'
         '415':
           $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -5547,7 +6094,8 @@ paths:
         description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
           an id that was already used is not applied again. Any node returns the first outcome instead,
           for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
         schema:
           type: string
           maxLength: 130
@@ -5592,6 +6140,8 @@ paths:
           $ref: '#/components/responses/Conflict'
         '413':
           $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
         '429':
           $ref: '#/components/responses/Overloaded'
         '500':
@@ -5998,7 +6548,7 @@ components:
           type: string
         clusterUid:
           description: Random id, which differs if the cluster is created again, and survives a restore.
-            Empty below format level 9.
+            Empty until the cluster has recorded it.
           examples:
           - c41d7e09a2b65f38
           type: string
@@ -6331,11 +6881,10 @@ components:
       - revision
     DeleteOperation:
       title: DeleteOperation
-      description: 'Delete the keys selected by `key`, by `prefix`, or by `start` and `end`.
+      description: 'Delete the keys selected by `key`, by `prefix`, by `start` and `end`, or by `all`.
 
 
-        An empty `prefix`, or an empty `start` without `end`, deletes every key. An empty `end` is rejected;
-        omit it to select all later keys.'
+        Empty strings are rejected. Omit `start` or `end` to select all earlier or later keys.'
       type: object
       properties:
         key:
@@ -6345,7 +6894,7 @@ components:
           minLength: 1
           type: string
         prefix:
-          description: Select keys with this prefix, or all if empty.
+          description: Select keys with this prefix.
           type: string
         start:
           description: First key of the range, inclusive.
@@ -6353,6 +6902,9 @@ components:
         end:
           description: End of the range, exclusive.
           type: string
+        all:
+          $ref: '#/components/schemas/DeleteOperationAll'
+          description: Select every key.
         limit:
           description: Delete at most this many keys.
           minimum: 1
@@ -6361,6 +6913,10 @@ components:
           format: int64
       required: []
       additionalProperties: false
+    DeleteOperationAll:
+      description: Select every key.
+      type: boolean
+      default: false
     Discards:
       title: Discards
       description: The retained changes that a request would discard, which are the oldest of their prefix.
@@ -6758,6 +7314,21 @@ components:
           anyOf:
           - type: string
           - type: 'null'
+        changeset:
+          description: The changeset of the change. Null if the change is older than the history.
+          examples:
+          - 40
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        message:
+          description: The message of the changeset, if it has one.
+          examples:
+          - deploy 1a2b
+          anyOf:
+          - type: string
+          - type: 'null'
         ageMs:
           description: Milliseconds since the change. Without `timeMs`, this excludes time when all nodes
             were down. Null if the time has been compacted.
@@ -6822,6 +7393,8 @@ components:
       - timeMs
       - author
       - user
+      - changeset
+      - message
       - ageMs
     HistoryAnswer:
       title: HistoryAnswer
@@ -7102,6 +7675,19 @@ components:
           anyOf:
           - type: string
           - type: 'null'
+        changeset:
+          description: The revision at which the change's changeset starts.
+          examples:
+          - 40
+          type: integer
+          format: int64
+        message:
+          description: The message of the changeset, if it has one.
+          examples:
+          - deploy 1a2b
+          anyOf:
+          - type: string
+          - type: 'null'
         ageMs:
           description: The change is at least this many milliseconds old.
           examples:
@@ -7126,6 +7712,8 @@ components:
       - timeMs
       - author
       - user
+      - changeset
+      - message
       - ageMs
       - ageMaxMs
     KeyChangesAnswer:
@@ -7221,6 +7809,15 @@ components:
           description: The history reaches back at least this far.
           examples:
           - 86400000
+          type: integer
+          format: int64
+        complete:
+          description: 'With `changeset`: whether the history has all of its changes.'
+          type: boolean
+        hidden:
+          description: 'With `changeset`: how many keys this page omits for lack of permission.'
+          examples:
+          - 0
           type: integer
           format: int64
       required:
@@ -7903,7 +8500,7 @@ components:
           type: number
           format: double
         reports:
-          description: 'False if its load is missing: it is down, stalled or runs an older release.'
+          description: 'False if its load is missing: it is down or stalled.'
           type: boolean
       required:
       - name
@@ -8261,8 +8858,9 @@ components:
           - Node-1
           type: string
         mode:
-          description: '`off`: all requests are allowed. `optional`: requests that `on` would reject are
-            allowed and recorded, but only root can change users. `on`: authentication is required.'
+          description: '`on`: authentication is required. `off`: callers that are served without credentials,
+            by default those on the node''s machine, have full access. `optional`: their requests that
+            `on` would reject are allowed and recorded, but only root can change users.'
           examples:
           - 'on'
           enum:
@@ -8363,6 +8961,7 @@ components:
           type: string
       required:
       - address
+      additionalProperties: false
     MemberStatusItem:
       title: MemberStatusItem
       description: 'The status of a member. Fields that it has not reported recently are null.
@@ -8536,15 +9135,23 @@ components:
             format: int64
           - type: 'null'
         diskFreeBytes:
-          description: Free space for DATA_DIR; 0 without free inodes.
+          description: Free space on its fullest data disk; less if inodes are scarce.
           examples:
           - 9000000000
           anyOf:
           - type: integer
             format: int64
           - type: 'null'
+        diskSizeBytes:
+          description: Size of that disk.
+          examples:
+          - 20000000000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
         release:
-          description: Its kvorum version, unless too old to report it.
+          description: Its kvorum version.
           examples:
           - 0.3.0
           anyOf:
@@ -8590,6 +9197,7 @@ components:
       - syncMs
       - memoryBytes
       - diskFreeBytes
+      - diskSizeBytes
       - release
       - upMs
       - recent
@@ -8623,24 +9231,17 @@ components:
           - false
           type: boolean
         reservedBytes:
-          $ref: '#/components/schemas/MemberStoreItemReservedBytes'
-          description: The part of `sizeBytes` that the budgets of retained prefixes reserve. Null for
-            a member of release 0.11 or older.
+          description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
+          examples:
+          - 0
+          type: integer
+          format: int64
       required:
       - keys
       - sizeBytes
       - quotaBytes
       - isFull
-    MemberStoreItemReservedBytes:
-      description: The part of `sizeBytes` that the budgets of retained prefixes reserve. Null for a member
-        of release 0.11 or older.
-      examples:
-      - 0
-      anyOf:
-      - type: integer
-        format: int64
-      - type: 'null'
-      default: null
+      - reservedBytes
     MembersAnswer:
       title: MembersAnswer
       description: The current membership on the responding node.
@@ -8673,8 +9274,7 @@ components:
           type: boolean
         margin:
           description: How many voters can fail while the others can still elect a leader, given the links
-            that work. Negative if too few are healthy and connected already. Null without a leader, or
-            if its release is too old.
+            that work. Negative if too few are healthy and connected already. Null without a leader.
           examples:
           - 1
           anyOf:
@@ -8702,8 +9302,9 @@ components:
       type: object
       properties:
         mode:
-          description: '`off`: all requests are allowed. `optional`: requests that `on` would reject are
-            allowed and recorded, but only root can change users. `on`: authentication is required.'
+          description: '`on`: authentication is required. `off`: callers that are served without credentials,
+            by default those on the node''s machine, have full access. `optional`: their requests that
+            `on` would reject are allowed and recorded, but only root can change users.'
           examples:
           - 'on'
           enum:
@@ -8730,8 +9331,9 @@ components:
           - Node-1
           type: string
         mode:
-          description: '`off`: all requests are allowed. `optional`: requests that `on` would reject are
-            allowed and recorded, but only root can change users. `on`: authentication is required.'
+          description: '`on`: authentication is required. `off`: callers that are served without credentials,
+            by default those on the node''s machine, have full access. `optional`: their requests that
+            `on` would reject are allowed and recorded, but only root can change users.'
           examples:
           - 'on'
           enum:
@@ -8853,7 +9455,7 @@ components:
           type: string
         clusterUid:
           description: Random id, which differs if the cluster is created again, and survives a restore.
-            Empty below format level 9.
+            Empty until the cluster has recorded it.
           examples:
           - c41d7e09a2b65f38
           type: string
@@ -9002,11 +9604,11 @@ components:
       - matchIndex
     PermissionBody:
       title: PermissionBody
-      description: Access to the keys selected by `key`, by `prefix`, or by `start` and `end`.
+      description: Access to the keys selected by `key`, by `prefix`, by `start` and `end`, or by `all`.
       type: object
       properties:
         prefix:
-          description: Select keys with this prefix, or all if empty.
+          description: Select keys with this prefix.
           type: string
         start:
           description: First key of the range, inclusive.
@@ -9014,6 +9616,9 @@ components:
         end:
           description: End of the range, exclusive.
           type: string
+        all:
+          $ref: '#/components/schemas/PermissionBodyAll'
+          description: Select every key.
         key:
           description: Select only this key.
           type: string
@@ -9028,6 +9633,10 @@ components:
       required:
       - access
       additionalProperties: false
+    PermissionBodyAll:
+      description: Select every key.
+      type: boolean
+      default: false
     PermissionItem:
       title: PermissionItem
       description: Access to one key, a prefix or a range.
@@ -9698,6 +10307,155 @@ components:
       - requestId
       - retention
       - revision
+    RevertAnswer:
+      title: RevertAnswer
+      description: A page of a revert, and the changeset that is reverted.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        changeset:
+          description: The changeset that is reverted.
+          examples:
+          - 46
+          type: integer
+          format: int64
+        message:
+          description: The message of the changeset, if it has one.
+          examples:
+          - deploy 1a2b
+          anyOf:
+          - type: string
+          - type: 'null'
+        timeMs:
+          description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
+            is older than the history, or was made below format level 10.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        author:
+          description: '`user`, `admin` (a node''s admin socket), `anonymous`, or `expiry` (of a lease
+            or a TTL). Null if `timeMs` is.'
+          examples:
+          - user
+          anyOf:
+          - type: string
+          - type: 'null'
+        user:
+          description: The name of the user, if `author` is `user`.
+          examples:
+          - ann
+          anyOf:
+          - type: string
+          - type: 'null'
+        keys:
+          description: The number of keys in the whole changeset.
+          examples:
+          - 1200
+          type: integer
+          format: int64
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/RevertedKey'
+        unchanged:
+          description: The keys of this page that need no revert.
+          examples:
+          - 0
+          type: integer
+          format: int64
+        changed:
+          description: The keys that this request has written.
+          examples:
+          - 512
+          type: integer
+          format: int64
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        cursor:
+          description: Start of the next page, if any.
+          examples:
+          - 0.6b
+          type: string
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - changeset
+      - message
+      - timeMs
+      - author
+      - user
+      - keys
+      - items
+      - unchanged
+      - changed
+      - revision
+    RevertedKey:
+      title: RevertedKey
+      description: A key that is not as it was before the changeset.
+      type: object
+      properties:
+        key:
+          description: The key.
+          examples:
+          - colour
+          type: string
+        keyBase64:
+          description: The key, if it is not UTF-8.
+          examples:
+          - /w==
+          type: string
+        action:
+          description: '`restore`, `recreate` or `delete` returns the key to its earlier state. `keep`
+            leaves it because it has changed since, and `leaseEnded` because its earlier lease has.'
+          examples:
+          - restore
+          type: string
+        author:
+          description: 'With `keep`: the author of the last change, if known.'
+          examples:
+          - user
+          anyOf:
+          - type: string
+          - type: 'null'
+        user:
+          description: The name of the user, if `author` is `user`.
+          examples:
+          - ann
+          anyOf:
+          - type: string
+          - type: 'null'
+        old:
+          anyOf:
+          - $ref: '#/components/schemas/KeyValue'
+          - type: 'null'
+        new:
+          anyOf:
+          - $ref: '#/components/schemas/KeyValue'
+          - type: 'null'
+      required:
+      - key
+      - action
     RevokeAnswer:
       title: RevokeAnswer
       description: The lease was revoked.
@@ -10032,6 +10790,7 @@ components:
       required:
       - oldValue
       - newValue
+      additionalProperties: false
     TokenBody:
       title: TokenBody
       description: A new API token. `user` defaults to the caller.
@@ -10151,6 +10910,7 @@ components:
           $ref: '#/components/schemas/TransferBodyTarget'
           description: Id, address or name of a voter. If null, the leader chooses.
       required: []
+      additionalProperties: false
     TransferBodyTarget:
       description: Id, address or name of a voter. If null, the leader chooses.
       examples:
@@ -10503,20 +11263,16 @@ components:
             $ref: '#/components/schemas/Remark'
         type:
           $ref: '#/components/schemas/VerdictType'
-          description: The type's module and name. Empty for a client of kvorum 0.10.
+          description: The type's module and name. Empty if the record has none.
         omittedProblems:
           $ref: '#/components/schemas/VerdictOmittedProblems'
           description: How many more problems there are.
         omittedWarnings:
           $ref: '#/components/schemas/VerdictOmittedWarnings'
           description: How many more warnings there are.
-        rollbackKeys:
-          $ref: '#/components/schemas/VerdictRollbackKeys'
-          description: The rejected keys, if rolling back just those to `validRevision` makes the settings
-            valid for this type. Otherwise empty. That can change other settings, so use `remedy`.
         remedy:
           $ref: '#/components/schemas/VerdictRemedy'
-          description: How to end a rejection. Nodes up to 0.11 omit it.
+          description: How to end a rejection.
       required:
       - prefix
       - application
@@ -10538,20 +11294,15 @@ components:
       default: 0
       format: int64
     VerdictRemedy:
-      description: How to end a rejection. Nodes up to 0.11 omit it.
-      anyOf:
-      - $ref: '#/components/schemas/Remedy'
-      - type: 'null'
-      default: null
-    VerdictRollbackKeys:
-      description: The rejected keys, if rolling back just those to `validRevision` makes the settings
-        valid for this type. Otherwise empty. That can change other settings, so use `remedy`.
-      type: array
-      items:
-        type: string
-      default: []
+      description: How to end a rejection.
+      $ref: '#/components/schemas/Remedy'
+      default:
+        prefix: ''
+        keys: []
+        keyCount: 0
+        kept: []
     VerdictType:
-      description: The type's module and name. Empty for a client of kvorum 0.10.
+      description: The type's module and name. Empty if the record has none.
       type: string
       default: ''
     VerdictsAnswer:
@@ -10993,8 +11744,7 @@ components:
             type: string
           example: 'true'
     Conflict:
-      description: The request conflicts with the current state, or with an earlier request that used
-        its Idempotency-Key.
+      description: The request conflicts with the current state, or continues another user's changeset.
       content:
         application/problem+json:
           schema:
@@ -11003,11 +11753,9 @@ components:
             type: urn:kvorum:problem:conflict
             title: Conflict
             status: 409
-            detail: The request conflicts with the current state, or with an earlier request that used
-              its Idempotency-Key.
+            detail: The request conflicts with the current state, or continues another user's changeset.
             instance: /key/colour
-            error: The request conflicts with the current state, or with an earlier request that used
-              its Idempotency-Key.
+            error: The request conflicts with the current state, or continues another user's changeset.
             isLeader: true
             leaderId: Node-1
       headers:
@@ -11128,6 +11876,21 @@ components:
             detail: The body's Content-Type or Content-Encoding is not supported.
             instance: /key/colour
             error: The body's Content-Type or Content-Encoding is not supported.
+            isLeader: true
+            leaderId: Node-1
+    RequestIdReused:
+      description: A different request has used this Idempotency-Key.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:request-id-reused
+            title: Request ID reused
+            status: 422
+            detail: A different request has used this Idempotency-Key.
+            instance: /key/colour
+            error: A different request has used this Idempotency-Key.
             isLeader: true
             leaderId: Node-1
     Overloaded:
@@ -11365,8 +12128,8 @@ tags:
 
     | 405 | `urn:kvorum:problem:method-not-allowed` | The route does not support the method. |
 
-    | 409 | `urn:kvorum:problem:conflict` | The request conflicts with the current state, or with an earlier
-    request that used its Idempotency-Key. |
+    | 409 | `urn:kvorum:problem:conflict` | The request conflicts with the current state, or continues
+    another user''s changeset. |
 
     | 409 | `urn:kvorum:problem:value-mismatch` | The key''s value is not `oldValue`. |
 
@@ -11387,6 +12150,9 @@ tags:
 
     | 421 | `urn:kvorum:problem:wrong-cluster` | X-Kvorum-Cluster is not this node''s Kvorum-Cluster.
     Try another node. |
+
+    | 422 | `urn:kvorum:problem:request-id-reused` | A different request has used this Idempotency-Key.
+    |
 
     | 429 | `urn:kvorum:problem:overloaded` | The node has reached a limit. It is safe to retry. |
 

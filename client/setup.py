@@ -24,11 +24,12 @@ from setuptools.command.sdist import sdist
 SOURCE = "service" if Path("PKG-INFO").exists() else "../service"
 PACKAGES = (
     "kvorum",
-    "kvorum.bulk",
+    "kvorum.bulk*",
     "kvorum.cli*",
     "kvorum.client*",
     "kvorum.rollout",
     "kvorum.schemas",
+    "kvorum.testing",
     "kvorum.util",
 )
 DIRECTORY = "_kvorum_client"

@@ -3,7 +3,6 @@
 # This assumes the release `kvorum` in the namespace `kvorum`, with TLS and these values:
 #
 #   auth:
-#     enabled: true
 #     applications:
 #       shop: {serviceAccount: shop/web, readWrite: [shop/], locks: true}
 #

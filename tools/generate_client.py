@@ -15,6 +15,7 @@ from tools.generated_files import ROOT, bring_up_to_date
 CLIENT = ROOT / "service" / "kvorum" / "client"
 MODULES = (
     "backup",
+    "changesets",
     "claims",
     "client",
     "cluster",

@@ -16,7 +16,7 @@ DOCUMENT = ROOT / "docs" / "reference" / "metrics.md"
 
 SERIES_MAX = 750
 """The series limit per node in a five-node cluster under load, which a test enforces."""
-REQUEST_SERIES = 37
+REQUEST_SERIES = 38
 ETCD_REQUEST_SERIES = 91
 """The request counters that start at 0, and those that the etcd port adds. A test counts them."""
 

@@ -17,6 +17,7 @@ from types import ModuleType
 from kvorum.client import Client, errors, model, txn
 from kvorum.client.sync import (
     backup,
+    changesets,
     claims,
     cluster,
     lease,
@@ -64,6 +65,7 @@ CLASSES: dict[str, type] = {
     "client.users.tokens": users.Tokens,
     "RangeItems": streams.RangeItems,
     "PastChanges": streams.PastChanges,
+    "Changeset": changesets.Changeset,
     "Watch": streams.Watch,
     "Lease": lease.Lease,
     "Lock": claims.Lock,
@@ -77,6 +79,7 @@ CLASSES: dict[str, type] = {
 }
 
 _INTERNAL = {"TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"}
+_INTERNAL_METHODS = {("Changeset", "run")}
 """Names without a leading underscore that only the client itself uses."""
 
 _RANGE_ARGUMENTS = ("prefix", "start", "end")
@@ -144,6 +147,8 @@ def _methods(kind: type) -> list[ast.FunctionDef]:
             if not isinstance(node, ast.FunctionDef) or node.name not in dir(kind):
                 continue
             if "overload" in map(_source, node.decorator_list):
+                continue
+            if (base.__name__, node.name) in _INTERNAL_METHODS:
                 continue
             if node.name == "__init__" or not node.name.startswith("_"):
                 methods.setdefault(node.name, node)

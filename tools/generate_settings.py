@@ -18,10 +18,11 @@ _COMMON = (
     "SELF_ID",
     "SELF_ADDRESS",
     "OTHER_NODES",
-    "WAIT_FOR_ALL_NODES",
     "LISTEN_ADDRESS",
     "REST_ADDRESS",
     "ETCD_ADDRESS",
+    "CLUSTER_SECRET_FILE",
+    "ALLOW_ANONYMOUS",
     "DATA_DIR",
     "QUOTA_BYTES",
 )
@@ -51,14 +52,15 @@ A node reads its settings from environment variables, and from the file in
 SELF_ID=node1
 SELF_ADDRESS=node1:8001
 OTHER_NODES=node2:8001,node3:8001
-WAIT_FOR_ALL_NODES=true
 REST_ADDRESS=0.0.0.0:8081
+CLUSTER_SECRET_FILE=/etc/kvorum/secret
+AUTH_SETUP_DIR=/etc/kvorum/users
 DATA_DIR=/var/lib/kvorum
 ```
 
 A single node needs an empty `OTHER_NODES=` if `SELF_ID`, `SELF_ADDRESS` or `LISTEN_ADDRESS` is set,
-and otherwise starts without any settings. The container image sets `LISTEN_ADDRESS`, so pass
-`--env OTHER_NODES=` to `docker run`.
+and otherwise starts without any settings. The container image listens on all addresses, so try it
+with `docker run -p 127.0.0.1:8081:8081 --env OTHER_NODES= --env ALLOW_ANONYMOUS=true IMAGE`.
 
 `kvorum variables` prints a file with every setting.
 
@@ -83,7 +85,8 @@ _DETAILS = """
   name.
 - An invalid value, or an unknown variable in the file, stops the node with exit code 2 and a
   message that names the variable. An invalid `OTEL_` variable in the environment only causes a
-  warning, because it may be meant for another program.
+  warning, because it may be meant for another program. The exception is
+  `OTEL_EXPORTER_OTLP_INSECURE=false` with an `http://` endpoint for gRPC.
 - In the environment, `OTEL_EXPORTER_OTLP_TRACES_HEADERS` overrides `OTEL_EXPORTER_OTLP_HEADERS`,
   and likewise for the exporter's other variables.
 

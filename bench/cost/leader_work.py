@@ -35,8 +35,8 @@ from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
 from kvorum.rest.fastpath import FastPath, FastRequest
 from kvorum.rest.types import RestOptions
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.testing.sim_cluster import NODE_OPTIONS
 from kvorum.transport.codec import encode_batch
+from tests.simulator.sim_cluster import NODE_OPTIONS
 from tests.support.node.memory_snapshots import MemorySnapshots, done
 
 MEMBERS = tuple(NodeId(f"node-{number}:8001") for number in (1, 2, 3))

@@ -110,6 +110,10 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listChanges", "/history/changes?prefix=keys/&limit=1000", SOME)
     # The revisions of this cluster are not known here. ``bench.scale.retention`` reads full pages.
     yield _get("listPastKeys (compacted)", "/history/keys?revision=1", errors=("410",))
+    yield _get("previewRevert (compacted)", "/changesets/1/revert", errors=("410",))
+    yield _fixed(
+        "revertChangeset (compacted)", Rest("POST", "/changesets/1/revert"), errors=("410",)
+    )
     yield _fixed("setRetention", Rest("PUT", "/retention?prefix=batch/", {"bytesMax": 16 << 20}))
     yield _get("listRetention", "/retention")
     yield _get("listVerdicts", "/verdicts?prefix=keys/")
@@ -284,7 +288,11 @@ def _gateway() -> Iterator[Operation]:
 
 def _tokens(sizes: Sizes) -> Iterator[Operation]:
     def create(n: int) -> Rest:
-        return Rest("POST", "/auth/tokens", {"name": "new", "user": f"user{sizes.users - 1 - n}"})
+        body = {"name": "new", "user": f"user{sizes.users - 1 - n}"}
+        return Rest("POST", "/auth/tokens", body, _basic("root"))
+
+    def rotate(n: int) -> Rest:
+        return Rest("POST", f"/auth/tokens/{token_id(n)}/rotate", {}, _basic("root"))
 
     def log_out(n: int) -> Rest:
         return Rest("POST", "/auth/logout", None, f"Bearer {token(token_id(sizes.tokens - 1 - n))}")
@@ -296,9 +304,9 @@ def _tokens(sizes: Sizes) -> Iterator[Operation]:
     yield _get("listTokens", "/auth/tokens", FEW)
     yield _get("listTokens (user)", "/auth/tokens?user=app", SOME)
     yield Operation("createToken", create)
-    yield Operation("rotateToken", lambda n: Rest("POST", f"/auth/tokens/{token_id(n)}/rotate", {}))
+    yield Operation("rotateToken", rotate)
     yield Operation("revokeToken", lambda n: Rest("DELETE", f"/auth/tokens/{token_id(n)}"))
-    yield Operation("logout", log_out)
+    yield Operation("logout", log_out, errors=("409",))  # A restored store has only API tokens.
 
 
 def _rest_users() -> Iterator[Operation]:

@@ -8,7 +8,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import AsyncIterator, Collection, Coroutine, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, nullcontext
 from itertools import permutations
@@ -23,7 +22,6 @@ from bench.stalls.probe import COLLECT_SIGNAL
 from bench.stalls.state import ROOT_TOKEN_ID, Sizes, key, token, write_backup
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.restore.load import new_restore_id
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
 
@@ -90,7 +88,7 @@ def _probed_nodes(directory: Path, sizes: Sizes) -> Iterator[list[_Probed]]:
     """Run a cluster of two, and yield its leader and its follower."""
     backup = directory / "state.snapshot"
     write_backup(backup, sizes)
-    restore_id = new_restore_id(time.time_ns() // 1000, 0).text
+    restore_id = ""
     peers = [f"127.0.0.1:{free_port()}" for _ in range(2)]
     path = os.pathsep.join(filter(None, (os.getenv("PYTHONPATH"), str(Path(__file__).parents[2]))))
     with ExitStack() as stack:
@@ -101,7 +99,7 @@ def _probed_nodes(directory: Path, sizes: Sizes) -> Iterator[list[_Probed]]:
             settings |= {"SELF_ID": name, "SELF_ADDRESS": own, "OTHER_NODES": other, **_TIMEOUTS}
             settings["DATA_DIR"] = str(directory / name)
             node = stack.enter_context(closing(NodeProcess(directory, settings, name=name)))
-            _restore(node, backup, restore_id)
+            restore_id = _restore(node, backup, restore_id)
             stalls = directory / f"{name}.stalls"
             stalls.touch()
             node.command = [sys.executable, "-m", "bench.stalls.probe", str(stalls)]
@@ -112,10 +110,14 @@ def _probed_nodes(directory: Path, sizes: Sizes) -> Iterator[list[_Probed]]:
         yield sorted(probed, key=lambda each: not _is_leader(each.node))
 
 
-def _restore(node: NodeProcess, backup: Path, restore_id: str) -> None:
-    restore = ["snapshot", "restore", str(backup), "--restore-id", restore_id]
+def _restore(node: NodeProcess, backup: Path, restore_id: str) -> str:
+    """Restore the backup, with the ID of the first node's restore if given. Return the ID."""
+    restore = ["snapshot", "restore", str(backup), "-o", "json"]
+    if restore_id:
+        restore += ["--restore-id", restore_id]
     command = [sys.executable, "-m", "kvorum.cli.main", *restore]
-    subprocess.run(command, env=os.environ | node.environ, check=True, stdout=subprocess.DEVNULL)
+    output = subprocess.check_output(command, env=os.environ | node.environ)
+    return str(json.loads(output)["restoreId"])
 
 
 def _is_leader(node: NodeProcess) -> bool:

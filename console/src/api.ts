@@ -62,6 +62,8 @@ export interface Options {
   headers?: Record<string, string>;
   signal?: AbortSignal | undefined;
   timeoutMs?: number;
+  /** Receives the headers of a successful response. */
+  onHeaders?: (headers: Headers) => void;
 }
 
 export function url(path: string, query: Options["query"] = {}): URL {
@@ -114,7 +116,10 @@ export async function text(method: string, path: string, options: Options = {}):
   try {
     for (;;) {
       const response = await open(method, path, { ...options, signal });
-      if (response.ok) return await response.text();
+      if (response.ok) {
+        options.onHeaders?.(response.headers);
+        return await response.text();
+      }
       const rejected = await recordError(response);
       if (method !== "GET" || rejected.status !== 429) throw rejected;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));

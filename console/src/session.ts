@@ -41,6 +41,8 @@ export const me = signal<Me | null>(null);
 export const isUserLoaded = signal(false);
 /** Whether the node requires the user to sign in. */
 export const needsSignIn = signal(false);
+/** Why the node wants credentials although authentication is not required, or "". */
+export const signInReason = signal("");
 /** Whether the user opened the sign-in form although authentication is optional. */
 export const isSigningIn = signal(false);
 
@@ -126,8 +128,12 @@ async function loadUser(): Promise<void> {
   loadedAt = Date.now();
   try {
     me.value = await json<Me>("GET", "auth/me", { timeoutMs: TIMEOUT_MS });
-  } catch {
+  } catch (error) {
     // This fails without a leader. It is retried when a status poll reports one.
+    if (error instanceof HttpError && error.status === 403) {
+      signInReason.value = error.message; // The node serves no anonymous client from this machine.
+      needsSignIn.value = true;
+    }
   }
   isUserLoaded.value = true;
   isLoadingUser = false;

@@ -135,7 +135,7 @@ function OpenNotice() {
   if (!auth || auth === "on") return null;
   return (
     <p class="open-notice">
-      Authentication is {auth === "off" ? "disabled" : "optional"}: any client that can connect may read and change
+      Authentication is {auth === "off" ? "disabled" : "optional"}: any client that is served may read and change
       all keys. To require it, follow <code>docs/how-to/secure-a-cluster.md</code>.
     </p>
   );

@@ -6,7 +6,7 @@ import { HttpError } from "./api.ts";
 import { Dialog } from "./dialog.tsx";
 import { visible } from "./format.ts";
 import { Problem } from "./problem.tsx";
-import { isSigningIn, me, signIn, signOut } from "./session.ts";
+import { isSigningIn, me, signIn, signInReason, signOut } from "./session.ts";
 import { isLive, pollNow, disabledReason } from "./status.ts";
 import { failure } from "./texts.ts";
 
@@ -63,7 +63,7 @@ export function SignIn() {
             onInput={(event) => (secret.value = event.currentTarget.value)}
           />
         </label>
-        <Problem text={problem.value} />
+        <Problem text={problem.value || signInReason.value} />
         <div class="buttons">
           <button class="main" disabled={isBusy.value}>
             {isBusy.value ? "Signing in…" : "Sign in"}

@@ -20,12 +20,12 @@ export interface MemberStatus {
   role: string;
   state: State;
   answers: boolean | null;
-  /** Whether it is running, but has no contact with the leader. Absent up to release 0.7. */
-  isCutOff?: boolean;
-  /** For a voter: the cluster's margin after its removal. Absent up to release 0.7. */
-  marginIfRemoved?: number | null;
-  /** For a learner: the cluster's margin after its promotion. Absent up to release 0.7. */
-  marginIfPromoted?: number | null;
+  /** Whether it is running, but has no contact with the leader. */
+  isCutOff: boolean;
+  /** For a voter: the cluster's margin after its removal. */
+  marginIfRemoved: number | null;
+  /** For a learner: the cluster's margin after its promotion. */
+  marginIfPromoted: number | null;
   ageMs: number | null;
   /** Why the member stopped serving requests. */
   refusal: string | null;
@@ -55,8 +55,8 @@ export interface HealthIssue {
 export interface Store {
   keys: number;
   sizeBytes: number;
-  /** The part of `sizeBytes` that retention budgets reserve. Absent up to release 0.11. */
-  reservedBytes?: number;
+  /** The part of `sizeBytes` that retention budgets reserve. */
+  reservedBytes: number;
   quotaBytes: number;
   isFull: boolean;
   revision: number;
@@ -71,21 +71,20 @@ export interface ClusterStatus {
   /** Name of the node that responded. */
   nodeId: string;
   /** Empty below format level 9. */
-  clusterUid?: string;
+  clusterUid: string;
   /** Name of the leader, or "" if there is none. */
   leaderId: string;
   term: number;
   lastContactMs: number | null;
   isJoint: boolean;
-  /** How many voters can fail, given the links that work. Absent up to release 0.7. */
-  margin?: number;
+  /** How many voters can fail, given the links that work. */
+  margin: number;
   store: Store;
-  /** The prefixes that retain their history, if the user may read them. Absent up to release 0.10. */
-  retention?: { prefix: string }[];
+  /** The prefixes that retain their history, if the user may read them. */
+  retention: { prefix: string }[];
   members: MemberStatus[];
   findings: HealthIssue[];
-  /** Absent behind a load balancer that also reaches nodes of 0.6.0. */
-  notices?: HealthIssue[];
+  notices: HealthIssue[];
 }
 
 const PERIOD_MS = 1000;
@@ -164,15 +163,15 @@ async function fetchStatus(): Promise<void> {
     take(await json<ClusterStatus>("GET", "cluster/status", { timeoutMs: FRESH_MS }));
   } catch (error) {
     if (error instanceof HttpError && error.status === 503) left.value = error.message;
-    isUnauthorized = error instanceof HttpError && error.status === 401;
+    isUnauthorized = error instanceof HttpError && [401, 403].includes(error.status);
     now.value = Date.now();
   }
 }
 
 let timer = 0;
 /**
- * Whether the last poll got a 401. Polling is slower until the user signs in, possibly in another
- * tab.
+ * Whether the last poll got a 401 or 403. Polling is slower until the user signs in, possibly in
+ * another tab.
  */
 let isUnauthorized = false;
 let isPolling = false;

@@ -96,7 +96,7 @@ export function headline(status: ClusterStatus, staleSince = 0): Headline {
   if (staleSince) return pastHeadline(status, staleSince);
   const voters = status.members.filter(isVoter);
   const healthy = voters.filter(isHealthy).length;
-  const spare = status.margin ?? healthy - majority(voters.length);
+  const spare = status.margin;
   const leader = leaderOf(status);
   const healthyVoters = `${healthy} of ${plural(voters.length, "voter is healthy", "voters are healthy")}`;
   if (!leader) {

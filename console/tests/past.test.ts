@@ -14,17 +14,17 @@ test("an author is named only if it was recorded", () => {
 
 test("the start of a history has its time if that is known", () => {
   const oldestTimeMs = new Date(2030, 0, 2, 12, 0, 0, 1).getTime();
-  equal(reachText({ oldestRevision: 7, oldestTimeMs }), "The history reaches back to revision 7 (2030-01-02 12:00:01).");
-  equal(reachText({ oldestRevision: 7, oldestAgeMs: 9000 }), "The history reaches back to revision 7, at least 9\u00a0s ago.");
+  const reach = { oldestRevision: 7, oldestTimeMs: null, retention: null, retainedPrefixes: [] };
+  equal(reachText({ ...reach, oldestTimeMs }), "The history reaches back to revision 7 (2030-01-02 12:00:01).");
+  equal(reachText({ ...reach, oldestAgeMs: 9000 }), "The history reaches back to revision 7, at least 9\u00a0s ago.");
 });
 
 test("retention is advised only where it can be declared", () => {
-  const compacted = { oldestRevision: 7, retention: null };
+  const compacted = { oldestRevision: 7, oldestTimeMs: null, retention: null, retainedPrefixes: [] };
   equal(retentionCommand("it's/", compacted), "kvorum retention set 'it'\\''s/' --age 365d --bytes 16MiB");
   equal(retentionCommand("-a/", compacted), "kvorum retention set --age 365d --bytes 16MiB -- -a/");
   for (const folder of ["", "_locks/", "a\nb/"]) equal(retentionCommand(folder, compacted), "");
   for (const other of [{ oldestRevision: 0 }, { retention: { prefix: "a/" } }, { retainedPrefixes: ["a/b/"] }]) {
     equal(retentionCommand("a/", { ...compacted, ...other }), "");
   }
-  equal(retentionCommand("a/", { oldestRevision: 7 }), "", "a node of 0.10");
 });

@@ -8,6 +8,7 @@ const cluster = (...members: Partial<MemberStatus>[]): ClusterStatus =>
   ({
     leaderId: "Node-1",
     term: 3,
+    margin: members.filter(({ answers = true, isDiskStalled, refusal }) => answers && !isDiskStalled && !refusal).length - 2,
     findings: [] as HealthIssue[],
     members: members.map((member) => ({ role: "voter", answers: true, ...member })),
   }) as ClusterStatus;

@@ -7,7 +7,7 @@ const WRITE = { prefix: "shop/rate", keys: ["shop/rate"], revision: 8 };
 
 function verdictOf(fields: Partial<Verdict>): Verdict {
   const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web" };
-  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, remedy: null };
+  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, remedy: { prefix: "", keys: [], kept: [] } };
   return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, ...fields };
 }
 
@@ -63,10 +63,4 @@ test("a rollback is offered only if the node has a remedy", () => {
   const remedy = { prefix: "", keys: ["shop/mode"], kept: [{ key: "shop/rate", change: "deleted" }] };
   deepEqual(offered({ remedy }), remedy);
   deepEqual(offered({ remedy: { prefix: "", keys: [], kept: [] } }), null);
-});
-
-test("with an older node, only the undoing of a single write is offered", () => {
-  deepEqual(offered({}), { prefix: "shop/", keys: [], kept: [] });
-  deepEqual(offered({ validRevision: 5 }), null);
-  deepEqual(offered({ validRevision: 0, revision: 1 }), null);
 });

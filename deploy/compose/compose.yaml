@@ -8,9 +8,10 @@ name: kvorum
 
 x-settings: &settings
   OTHER_NODES: node1:8001,node2:8001,node3:8001
-  # Empty nodes must not form a second cluster while a node with data is down.
-  WAIT_FOR_ALL_NODES: "true"
   ETCD_ADDRESS: 0.0.0.0:2379 # published from port 23791, so that a real etcd can keep 2379
+  # Connections to a published port do not come from the container's loopback address. Anyone who
+  # reaches a node can read and write, so publish its ports only on 127.0.0.1.
+  ALLOW_ANONYMOUS: "true"
   # Reject other host names, so that a web page cannot reach the nodes by DNS rebinding.
   ALLOWED_HOSTS: node1,node2,node3,host.docker.internal
 

@@ -3,6 +3,9 @@ replicaCount: 3
 image:
   repository: localhost/kvorum
   pullPolicy: Never # up.sh loads the image into the cluster
+# The cluster is reachable only from this machine, so a port-forward needs no password.
+auth:
+  enabled: false
 config:
   QUOTA_BYTES: 268435456
 persistence:

@@ -5,7 +5,7 @@
     KvorumError
       InvalidRequest     not applied; an identical request fails the same way
         Forbidden  Unauthenticated  TooLarge  Compacted  FutureRevision
-        LeaseNotFound  Full  Conflict  AttemptTooOld
+        LeaseNotFound  Full  Conflict  AttemptTooOld  RequestIdReused
       Rejected           not applied; safe to retry
         NoLeader  Stopped  Overloaded
       OutcomeUnknown     may be applied; retry only with the same request ID (thesis §6.3)
@@ -13,9 +13,6 @@
       SnapshotDamaged    a snapshot file is corrupt
       StartError         the node cannot start
         ConfigurationError  DataDirectoryError
-
-A client error derives from the class of the same name here, without calling its constructor. So
-mypyc must not compile this module, and code that uses the client must not catch those classes.
 """
 
 from enum import StrEnum
@@ -35,6 +32,20 @@ class Forbidden(InvalidRequest):
 
 class PermissionDenied(Forbidden):
     """The user lacks the permission that the message names."""
+
+
+class AnonymousDenied(PermissionDenied):
+    """Authentication is not required, but this caller is not served without credentials."""
+
+
+class UnknownHost(AnonymousDenied):
+    """The Host header is not a name of this node."""
+
+    def __init__(self, host: bytes) -> None:
+        super().__init__(
+            f"{host[:100].decode('latin-1')} is not a name of this node; if clients or a proxy use "
+            "this name, add it to ALLOWED_HOSTS"
+        )
 
 
 class Unauthenticated(InvalidRequest):
@@ -75,8 +86,6 @@ class LeaseNotFound(InvalidRequest):
 class Full(InvalidRequest):
     """The store has reached its quota or its limit on leases. Deletes are still allowed."""
 
-    is_lease_limit = False
-
     def __init__(self, *args: object, is_lease_limit: bool = False) -> None:
         super().__init__(*args)
         self.is_lease_limit = is_lease_limit
@@ -92,6 +101,10 @@ class AttemptTooOld(InvalidRequest):
     def __init__(self, message: str, *, index: int) -> None:
         super().__init__(message)
         self.index = index
+
+
+class RequestIdReused(InvalidRequest):
+    """Another request has used this request ID, so this one was not applied."""
 
 
 class WatchEnded(KvorumError):
@@ -163,8 +176,6 @@ class OutcomeUnknown(KvorumError):
     question is whether a lock is held.
     """
 
-    is_told = True
-
     def __init__(self, message: str, *, request_id: str, is_told: bool = True) -> None:
         super().__init__(message)
         self.request_id = request_id
@@ -192,13 +203,6 @@ class StateDamaged(KvorumError):
 
     def __init__(self, part: str) -> None:
         super().__init__(f"the {part} in its memory are damaged")
-
-
-class DirectoryLost(DataDirectoryError):
-    """The data directory of a running node was deleted, replaced or unmounted.
-
-    No longer raised: such a node stops serving, and keeps running.
-    """
 
 
 class CorruptLog(DataDirectoryError):

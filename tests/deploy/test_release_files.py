@@ -14,7 +14,7 @@ import yaml
 
 from tests.compat.installs import application
 from tests.compat.installs.environment import BIN, Environment, run
-from tests.deploy.chart.helm import ROOT, helm
+from tests.deploy.chart.helm import ROOT, containers, helm, manifests, pod_templates
 from tools.release.chart import default_repository, package_chart
 
 IMPORT = "import sys; sys.path[:0] = sys.argv[1:]; import kvorum.client as c; print(c.__file__)"
@@ -64,9 +64,9 @@ def test_the_client_sdist_builds_the_same_wheel(
 
 def test_the_packaged_chart_runs_the_released_image(tmp_path: Path) -> None:
     package = package_chart(tmp_path, "1.2.0", "registry.example:5000/team/kvorum", "")
-    lines = helm("template", "kvorum", str(package)).splitlines()
-    images = {line.split()[-1] for line in lines if line.lstrip().startswith("image:")}
-    assert images == {'"registry.example:5000/team/kvorum:1.2.0"'}
+    found = manifests(helm("template", "kvorum", str(package)))
+    images = {each["image"] for _, pod in pod_templates(found) for each in containers(pod)}
+    assert images == {"registry.example:5000/team/kvorum:1.2.0"}
     assert default_repository(package) == "registry.example:5000/team/kvorum"
     assert "](../" not in helm("show", "readme", str(package))
 

@@ -225,7 +225,7 @@ class Backups(RuleBasedStateMachine):
         if (point := self.restored(archive, request, Users.LATEST)) is None:
             return
         assert point.backup.machine.revision == revision
-        if not self.is_harmed:
+        if not (self.is_harmed or point.backup.users_doubt):
             family = [one for one in files if one.root is self.world.source_of(point).root]
             newest = max(family, key=lambda one: one.followed_ms)
             users = next(one.users for one in newest.states if one.index == files[newest][-1].index)

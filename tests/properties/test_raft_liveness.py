@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from kvorum.testing.checks import log_of
+from tests.simulator.checks import log_of
 from tests.support.raft.chaos import seeded_ticks
 from tests.support.raft.cluster import RaftCluster
 from tests.support.raft.cores import ELECTION_TICKS_MAX

@@ -32,7 +32,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import ORIGIN, EntryId, EntryKind, Index, NodeId, Role, Term, Ticket
-from kvorum.testing.checks import Invariants
+from tests.simulator.checks import Invariants
 from tests.support.raft.cores import (
     drain,
     eid,

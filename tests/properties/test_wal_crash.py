@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from kvorum.storage.recovery import Recovered, recover
 from kvorum.storage.wal import continue_log
-from kvorum.testing.memory_fs import Fault, MemoryFileSystem
+from tests.simulator.memory_fs import Fault, MemoryFileSystem
 from tests.support.storage.histories import histories
 from tests.support.storage.logs import (
     SEGMENT_BYTES,

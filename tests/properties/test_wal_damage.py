@@ -14,7 +14,7 @@ from kvorum.errors import CorruptLog
 from kvorum.raft.types import ORIGIN, EntryId
 from kvorum.storage.recovery import Recovered, recover
 from kvorum.storage.segment import RECORDS_OFFSET
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.histories import histories
 from tests.support.storage.logs import (
     WAL,

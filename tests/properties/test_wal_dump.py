@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from kvorum.cli.node.wal_dump import dump
 from kvorum.cli.stdio import Console
 from kvorum.errors import KvorumError
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.opening import WAL_PATH, opened, segments, with_entries
 from tests.support.storage.snaps import DATA, SNAPSHOTS, snaps
 

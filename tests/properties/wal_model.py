@@ -11,7 +11,7 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.wal import LogWriteError
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import PowerCut, cut_after, entry
 from tests.support.storage.snaps import CLUSTER, DATA, MEMBERSHIP, new_fs, opened

@@ -3,7 +3,7 @@
 import asyncio
 from collections import Counter
 
-from kvorum.testing.virtual_time import VirtualTimeLoop
+from tests.simulator.virtual_time import VirtualTimeLoop
 
 
 class Iterations:

@@ -5,7 +5,7 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import ParamSpec
 
-from kvorum.testing.virtual_time import VirtualTimeLoop
+from tests.simulator.virtual_time import VirtualTimeLoop
 
 __all__ = ["VirtualTimeLoop", "in_virtual_time"]
 

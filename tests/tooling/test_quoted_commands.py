@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import _actions, make_parser
+from kvorum.cli.parsers.common import may_be_empty
 
 ROOT = Path(__file__).resolve().parents[2]
 TEXTS = (
@@ -50,7 +51,8 @@ def parser():
         if isinstance(action, _SubParsersAction):
             parsers += action.choices.values()
             continue
-        action.type = action.choices = None
+        action.type = may_be_empty if action.type is may_be_empty else None
+        action.choices = None
         if isinstance(action, _HelpAction):
             action.__class__ = _Ignored
     for each in parsers:
@@ -135,7 +137,7 @@ def test_every_command_is_accepted_by_the_parser(parser, find):
     [
         ("kvorum snapshot save FILE --endpoint URL | tee log", True),
         ("kvorum member add", True),
-        ("kvorum snapshot save --stale", False),
+        ("kvorum snapshot save --local", False),
         ("kvorum snapshot rescue FILE", False),
         ("kvorum recover --data", False),
     ],

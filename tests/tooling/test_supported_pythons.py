@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from tools import bootstrap, lock
+from tools.gate.steps import STEPS
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -55,3 +56,9 @@ def test_the_setup_and_the_locks_start_at_the_oldest() -> None:
 def test_ci_runs_the_unit_tests_on_the_oldest_and_the_newest() -> None:
     assert f"\nnewest={NEWEST}\n" in (ROOT / ".ci/run").read_text()
     assert f"image: python:{OLDEST}-" in (ROOT / ".github/workflows/ci.yml").read_text()
+
+
+def test_the_gate_runs_the_unit_tests_on_every_version() -> None:
+    """The step `ci` covers the newest."""
+    others = {f"test-python{version}" for version in SUPPORTED if version != NEWEST}
+    assert {"ci", *others} <= {step.name for step in STEPS}

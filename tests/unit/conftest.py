@@ -21,7 +21,7 @@ def pytest_asyncio_loop_factories(
     folder = item.path.relative_to(Path(__file__).parent).parts[0]
     if folder in IN_VIRTUAL_TIME and not item.get_closest_marker("system"):
         # `make installs` runs the client's tests with kvorum-client, which lacks this module.
-        from kvorum.testing.virtual_time import VirtualTimeLoop  # noqa: PLC0415
+        from tests.simulator.virtual_time import VirtualTimeLoop  # noqa: PLC0415
 
         return {"virtual": VirtualTimeLoop}
     return {"real": asyncio.new_event_loop}

@@ -36,7 +36,7 @@ MUTANT_NAMES = (
 # The long tests of chaos, pods and the explorer are left to the steps of those names.
 LONG_TESTS = (
     "tests/compat/released/test_mixed_quarantine.py::test_a_pod_waits_for_its_directory",
-    "tests/compat/released/test_mixed_restore.py::test_a_bare_cluster_id_still_names_the_cluster",
+    "tests/compat/released/test_mixed_restore.py::test_the_job_of_the_release_restores_upgraded_pods_too",
     "tests/compat/released/test_programs.py",
     "tests/deploy/live/test_live.py::test_in_health_every_panel_has_data_and_no_alert_fires",
     "tests/deploy/runbooks/test_paging.py::test_a_majority_of_the_disks_is_lost",

@@ -1,8 +1,10 @@
 """The release checks, in the order in which they start."""
 
 from enum import Enum, auto
+from functools import partial
 from typing import NamedTuple
 
+from tools import pythons
 from tools.gate import samples
 from tools.gate.inputs import Reads
 from tools.gate.requirements import (
@@ -83,8 +85,11 @@ It is never recorded, so that no run can test a package of another commit.
 STEPS = (
     Step("check-workflows", Lane.PROCESSES),
     Step("ci", Lane.ALONE, requires=(root_user, programs("apt-get"))),
-    # `ci` runs this tier only on the newest Python, and leaves Debian's in the environment.
-    Step("test", Lane.ALONE),
+    # `ci` runs `make test` on the newest Python, and these on all others.
+    *(
+        Step(f"test-python{version}", Lane.ALONE, requires=(partial(pythons.missing, version),))
+        for version in pythons.supported()[:-1]
+    ),
     COMPILE,
     Step("release", Lane.BUILDS, Build.COMPILED_IMAGE, (release_engine,)),
     Step(

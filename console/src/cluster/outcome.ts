@@ -33,7 +33,7 @@ function tolerance(voters: number, spare: number): string {
   return `The cluster will have ${voters} voters and tolerate ${failures}.`;
 }
 
-function assess(change: string, before: MemberStatus[], after: MemberStatus[], margin: number | null | undefined): Outcome {
+function assess(change: string, before: MemberStatus[], after: MemberStatus[], margin: number | null): Outcome {
   const now = countHealthy(after);
   const needed = majority(after.length);
   const spare = margin ?? now - needed;

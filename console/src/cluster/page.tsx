@@ -81,7 +81,7 @@ function Figure({ label, value, children }: { label: string; value: string; chil
 
 function Figures({ store }: { store: Store }) {
   const rate = currentRate();
-  const reserved = store.reservedBytes ?? 0;
+  const reserved = store.reservedBytes;
   const share = store.quotaBytes ? store.sizeBytes / store.quotaBytes : 0;
   return (
     <dl class="figures">
@@ -225,7 +225,7 @@ export function ClusterPage() {
   const { title, detail } = headline(status, isStale.value ? receivedAt.value : 0);
   return (
     <>
-      {[...banners(status.findings), ...(status.notices ?? [])].map((issue) => (
+      {[...banners(status.findings), ...status.notices].map((issue) => (
         <HealthIssueNote key={issue.text} issue={issue} />
       ))}
       <div class="headline">

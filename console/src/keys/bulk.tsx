@@ -1,13 +1,14 @@
 /** What the dialogs of imports and folder deletes share: stopping, the undo, and a guard against leaving. */
 
-import { useEffect, useMemo, useRef } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 
 import { url } from "../api.ts";
 import { count } from "../format.ts";
 import { guard } from "../route.ts";
 import { cluster } from "../status.ts";
-import { type Selection, undoCommand } from "./commands.ts";
+import { undoCommand } from "./commands.ts";
 import type { Once } from "./once.ts";
+import type { Recording } from "./recording.ts";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
 
@@ -34,41 +35,23 @@ export function StopButton({ once }: { once: Once }) {
 }
 
 interface UndoProperties {
-  selection: Selection;
+  recording: Recording;
+  /** The revision before the first write. */
   revision: number;
 }
 
-function Effect({ selection, revision }: UndoProperties) {
-  if ("file" in selection) {
-    return (
-      <p>
-        Run it in the directory of the unchanged file. It returns the keys that still have the imported values to revision{" "}
-        {count(revision)}, the start of this run. It does not bring back keys with a lease.
-      </p>
-    );
-  }
-  return (
-    <p>
-      This returns {"folder" in selection ? "the whole folder" : "these keys"} to revision {count(revision)}, the start of this run, so it
-      also reverts other clients' later writes. It does not bring back keys with a lease.
-    </p>
-  );
-}
-
-/** The command that returns the keys of a change to a revision. It outlasts the tab. */
-export function UndoCommand({ selection, revision }: UndoProperties) {
+/** The command that undoes the writes of a dialog. It outlasts the tab. */
+export function UndoCommand({ recording, revision }: UndoProperties) {
   const uid = useRef("");
-  uid.current ||= cluster.value?.clusterUid ?? ""; // the revision is meaningless in a later cluster
-  const command = useMemo(() => {
-    const target = { endpoint: url("").href.replace(/\/$/, ""), uid: uid.current };
-    return undoCommand(selection, revision, target);
-  }, [selection, revision, uid.current]);
-  if (!command) return <p class="note">No command undoes this. Before this run, the keys were at revision {count(revision)}.</p>;
+  uid.current ||= cluster.value?.clusterUid ?? ""; // the changeset is meaningless in a later cluster
+  if (!recording.isWhole.value) {
+    return <p class="note">No command undoes this. Before this run, the keys were at revision {count(revision)}.</p>;
+  }
   return (
     <div class="note undo">
       <p>To undo it, also after this page is closed:</p>
-      <code tabIndex={0}>{command}</code>
-      <Effect selection={selection} revision={revision} />
+      <code tabIndex={0}>{undoCommand(recording.changeset.value, url("").href.replace(/\/$/, ""), uid.current)}</code>
+      <p>It leaves alone the keys that have changed since, and those whose earlier lease has ended.</p>
     </div>
   );
 }

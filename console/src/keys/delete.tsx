@@ -1,9 +1,9 @@
 /** Dialogs that delete one key, if it is unchanged, or all keys under a prefix. */
 
 import { useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useEffect, useMemo } from "preact/hooks";
 
-import { json, newId } from "../api.ts";
+import { json } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
 import { count, plural, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
@@ -13,6 +13,7 @@ import { StopButton, UndoCommand, useLeaveGuard } from "./bulk.tsx";
 import { TXN_OPERATIONS_MAX } from "./change_set.ts";
 import { type Item, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
+import { Recording } from "./recording.ts";
 import { Rollback } from "./review.tsx";
 import { VerdictNotes } from "./verdict_notes.tsx";
 import { lastWrite } from "./verdicts.ts";
@@ -74,6 +75,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
   const isUncertain = useSignal(false);
   const isUndoing = useSignal(false);
   const once = useOnce();
+  const recording = useMemo(() => new Recording(), []);
   useLeaveGuard(stage.value === "deleting");
   useEffect(() => {
     json<{ count: number; revision: number }>("GET", "keys", { query: { prefix, countOnly: true } }).then(
@@ -98,9 +100,8 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
     stage.value = "deleting";
     once.isStopped.value = false;
     for (let more = true; more; ) {
-      // With an idempotency key, a retry reports how many keys the lost attempt has deleted.
-      const request = { query: { prefix, limit: BATCH_SIZE }, headers: { "Idempotency-Key": newId() } };
-      const response = await once.until(() => json<Deleted>("DELETE", "keys", request));
+      const request = { query: { prefix, limit: BATCH_SIZE } };
+      const response = await recording.write<Deleted>(once, "DELETE", "keys", request, (batch) => batch.deleted > 0);
       if (!response) {
         isUncertain.value ||= once.isUnconfirmed;
         stage.value = "stopped";
@@ -121,7 +122,6 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
   };
 
   const isOver = stage.value === "stopped" || stage.value === "done";
-  const showsUndo = mayHaveDeleted() || (!isOver && total.value > BATCH_SIZE);
   const canUndoHere = isOver && mayHaveDeleted() && Math.max(total.value, deleted.value) < TXN_OPERATIONS_MAX;
   return (
     <Dialog title="Delete all keys under this prefix?" onClose={close}>
@@ -147,7 +147,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
       )}
       {deleted.value > 0 && <VerdictNotes />}
       <Problem text={problem.value || once.note.value} />
-      {showsUndo && <UndoCommand selection={{ folder: prefix }} revision={start.value} />}
+      {mayHaveDeleted() && <UndoCommand recording={recording} revision={start.value} />}
       <div class="buttons">
         {((stage.value === "asking" && total.value > 0) || stage.value === "stopped") && (
           <button type="button" class="danger" disabled={!isLive.value} onClick={() => void remove()}>

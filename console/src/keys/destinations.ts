@@ -9,28 +9,24 @@ export interface Destination {
   label: string;
   /** Return the key to write for a key of the file, or null to skip it. */
   keyFor: (key: string) => string | null;
-  /** The options with which `kvorum import` writes the same keys, or null if it cannot. */
-  importOptions: { only?: string; prefix?: string } | null;
 }
 
 /** Return the choices for a file's keys. The first is the default, and only the last leaves the folder. */
 export function destinations(keys: string[], prefix: string): Destination[] {
   const isInside = (key: string): boolean => key.startsWith(prefix);
-  const hasOthers = !keys.every(isInside);
-  const importOptions = hasOthers ? { only: prefix } : {};
-  const found: Destination[] = [{ label: "Skip them", keyFor: (key) => (isInside(key) ? key : null), importOptions }];
-  if (!hasOthers) return found;
+  const found: Destination[] = [{ label: "Skip them", keyFor: (key) => (isInside(key) ? key : null) }];
+  if (keys.every(isInside)) return found;
   if (!keys.some(isInside)) { // otherwise, a renamed key could collide with another key of the file
     const depth = prefix.split("/").length - 1;
     const folders = commonPrefix(keys).split("/").slice(0, -1).slice(0, depth);
     const origin = folders.map((name) => `${name}/`).join("");
     if (origin) {
       const label = `Change their prefix from ${visible(origin)} to ${visible(prefix)}`;
-      found.push({ label, keyFor: (key) => prefix + key.slice(origin.length), importOptions: null });
+      found.push({ label, keyFor: (key) => prefix + key.slice(origin.length) });
     }
-    found.push({ label: `Add the prefix ${visible(prefix)}`, keyFor: (key) => prefix + key, importOptions: { prefix } });
+    found.push({ label: `Add the prefix ${visible(prefix)}`, keyFor: (key) => prefix + key });
   }
-  return [...found, { label: "Write them outside this folder", keyFor: (key) => key, importOptions: {} }];
+  return [...found, { label: "Write them outside this folder", keyFor: (key) => key }];
 }
 
 export function wantedAt({ keyFor }: Destination, entries: Entry[]): Wanted {

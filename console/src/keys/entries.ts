@@ -123,14 +123,12 @@ export function decoded(raw: Uint8Array): string {
   }
 }
 
-const sourceOf = (text: string): string => text.replace(/^\ufeff/, "").trim();
-
 /** Return whether a whole file is one object that maps keys to values. */
 const isMap = (whole: Node | null): whole is Dictionary => whole?.kind === "object" && !isPrinted(whole);
 
 /** Parse an import file. Throws `Error` if the format is invalid. */
 export function imported(text: string): Imported {
-  const source = sourceOf(text);
+  const source = text.replace(/^\ufeff/, "").trim();
   const whole = parseOrNull(source);
   if (isMap(whole)) {
     if (child(whole, "isLeader") && child(whole, "leaderId")) {
@@ -174,8 +172,6 @@ function entry(node: Node, source: string, place: string): string | null {
 
 export interface ImportFile {
   name: string;
-  /** The `--format` with which `kvorum import` reads the same entries, whatever the file's name. */
-  format: "json" | "jsonl";
   entries: Entry[];
   leftOut: number;
 }
@@ -196,8 +192,6 @@ function checkedEntry(put: string): Entry {
 
 /** Decode and check a whole file. Throws `Error` if any part of it is invalid. */
 export function importFile(name: string, raw: Uint8Array): ImportFile {
-  const text = decoded(raw);
-  const { puts, leftOut } = imported(text);
-  const format = isMap(parseOrNull(sourceOf(text))) ? "json" : "jsonl";
-  return { name, format, entries: puts.map(checkedEntry), leftOut };
+  const { puts, leftOut } = imported(decoded(raw));
+  return { name, entries: puts.map(checkedEntry), leftOut };
 }

@@ -62,7 +62,7 @@ async function texts(query: NonNullable<Options["query"]>): Promise<Map<number, 
 class History {
   readonly items = signal<Past[] | null>(null);
   readonly hasMore = signal(false);
-  readonly reach = signal<Reach>({});
+  readonly reach = signal<Reach | null>(null);
   readonly problem = signal("");
   private readonly key: string;
 
@@ -117,7 +117,6 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
   useEffect(() => void history.refresh(), [revision]);
   const items = history.items.value;
   const reach = history.reach.value;
-  const isCut = reach.oldestRevision === undefined ? items?.at(-1)?.version !== 1 : reach.oldestRevision > 0;
   /** Read the value just before the next change, because its own revision may be compacted. */
   const show = async (newer?: Past): Promise<void> => {
     try {
@@ -126,7 +125,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
       history.problem.value = failure(error);
     }
   };
-  if (!items) return <p class="empty">{history.problem.value || "Loading…"}</p>;
+  if (!items || !reach) return <p class="empty">{history.problem.value || "Loading…"}</p>;
   return (
     <>
       <Problem text={history.problem.value} />
@@ -152,7 +151,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
           </button>
         </p>
       ) : (
-        isCut && <ReachNote folder={keyName.slice(0, keyName.lastIndexOf("/") + 1) || keyName} reach={reach} />
+        reach.oldestRevision > 0 && <ReachNote folder={keyName.slice(0, keyName.lastIndexOf("/") + 1) || keyName} reach={reach} />
       )}
     </>
   );

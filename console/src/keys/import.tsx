@@ -4,7 +4,6 @@ import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 
 import { plural, visible } from "../format.ts";
-import type { Selection } from "./commands.ts";
 import { destinations, wantedAt } from "./destinations.ts";
 import type { ImportFile } from "./entries.ts";
 import { writesPlanner } from "./plans.ts";
@@ -16,10 +15,6 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   const choices = useMemo(() => destinations(keys, prefix), [file, prefix]);
   const chosen = useSignal(choices[0]!);
   const planner = useMemo(() => writesPlanner(wantedAt(chosen.value, file.entries)), [file, chosen.value]);
-  const selectionOf = (changed: string[]): Selection => {
-    const { importOptions } = chosen.value;
-    return importOptions ? { file: file.name, format: file.format, ...importOptions } : { keys: changed };
-  };
   const options = outside.length > 0 && (
     <div class="note destinations" role="radiogroup" aria-label="Keys outside this folder">
       <p>
@@ -36,7 +31,7 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   );
   const title = `Import ${visible(file.name)}`;
   return (
-    <Review title={title} button="Import" planner={planner} selectionOf={selectionOf} options={options} onClose={onClose}>
+    <Review title={title} button="Import" planner={planner} options={options} onClose={onClose}>
       {file.leftOut > 0 && <p>{plural(file.leftOut, "key", "keys")} skipped (leased, internal or not UTF-8).</p>}
       {!keys.length && !file.leftOut && <p>The file has no keys.</p>}
     </Review>

@@ -4,7 +4,6 @@ import { json, newId, HttpError, text as ask, NetworkError } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
 import { recordWrite } from "./verdicts.ts";
-import { readPast } from "./past.ts";
 
 /** A key with its value, from the store or from a file. */
 export interface Entry {
@@ -109,7 +108,7 @@ function firstItem(items: Node | undefined, source: string): Item | null {
 /** Read a key, optionally at a past revision. Return null if it does not exist. */
 export async function read(key: string, revision?: number): Promise<Item | null> {
   const options = { query: { key, revision, ...consistency() } };
-  const source = await (revision ? readPast(options) : ask("GET", "keys", options));
+  const source = await ask("GET", revision ? "history/keys" : "keys", options);
   return firstItem(child(parse(source), "items"), source);
 }
 

@@ -1,6 +1,5 @@
 /** What the history's responses say about when a change was made, by whom, and how far back they reach. */
 
-import { HttpError, type Options, text as ask } from "../api.ts";
 import { count, duration, stampTime, visible } from "../format.ts";
 import { shellWord } from "./commands.ts";
 import { isInternal } from "./internal.ts";
@@ -20,17 +19,17 @@ export function authorOf({ author, user }: Stamp): string {
   return author ? AUTHORS[author] : "";
 }
 
-/** The start of a history. Nodes up to 0.10 omit most of these fields. */
+/** The start of a history. */
 export interface Reach {
-  oldestRevision?: number;
-  oldestTimeMs?: number | null;
+  oldestRevision: number;
+  oldestTimeMs: number | null;
+  /** Only the history of a folder has it. */
   oldestAgeMs?: number;
-  retention?: { prefix: string } | null;
-  retainedPrefixes?: string[];
+  retention: { prefix: string } | null;
+  retainedPrefixes: string[];
 }
 
 export function reachText({ oldestRevision, oldestTimeMs, oldestAgeMs }: Reach): string {
-  if (oldestRevision === undefined) return "Earlier revisions have been compacted.";
   if (!oldestRevision) return "The history reaches back to the cluster's first write.";
   const start = `The history reaches back to revision ${count(oldestRevision)}`;
   if (oldestTimeMs) return `${start} (${stampTime(oldestTimeMs)}).`;
@@ -39,22 +38,10 @@ export function reachText({ oldestRevision, oldestTimeMs, oldestAgeMs }: Reach):
 
 /** Return the command that makes a compacted folder keep its history, or "" if there is none. */
 export function retentionCommand(folder: string, { oldestRevision, retention, retainedPrefixes }: Reach): string {
-  if (!oldestRevision || retention !== null || retainedPrefixes?.length) return "";
+  if (!oldestRevision || retention || retainedPrefixes.length) return "";
   // A name that is not shown as it is could not be copied.
   if (!folder || isInternal(folder) || visible(folder) !== folder) return "";
   const word = shellWord(folder);
   const limits = "--age 365d --bytes 16MiB";
   return `kvorum retention set ${folder.startsWith("-") ? `${limits} -- ${word}` : `${word} ${limits}`}`;
-}
-
-/** Read a page of keys at a past revision, which can be in a retained history. */
-export async function readPast(options: Options): Promise<string> {
-  try {
-    return await ask("GET", "history/keys", options);
-  } catch (error) {
-    if (!(error instanceof HttpError && error.status === 404)) throw error;
-    // A node up to 0.10 lacks that route. Its cursors contain the selection.
-    const cursor = options.query?.cursor;
-    return ask("GET", "keys", cursor ? { ...options, query: { cursor, limit: options.query?.limit } } : options);
-  }
 }

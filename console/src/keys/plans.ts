@@ -1,6 +1,6 @@
 /** Reads the keys that a plan depends on, and sends its transactions. */
 
-import { HttpError, json, newId, text as ask } from "../api.ts";
+import { HttpError, text as ask } from "../api.ts";
 import { count, visible } from "../format.ts";
 import { child, parse } from "../json_text.ts";
 import { may, single } from "../session.ts";
@@ -19,7 +19,7 @@ import {
 } from "./change_set.ts";
 import { countBelow, elementsOf, fieldOf, type Item, itemOf } from "./item.ts";
 import type { Once } from "./once.ts";
-import { readPast } from "./past.ts";
+import type { Recording } from "./recording.ts";
 import { recordWrite } from "./verdicts.ts";
 
 const PAGE = 1000;
@@ -78,7 +78,7 @@ export function rollbackPlanner(prefix: string, revision: number, only?: string[
       const items: Item[] = [];
       for (let range: object = { prefix, revision: at }; ; ) {
         const options = { query: { ...range, limit: PAGE }, signal };
-        const source = await (at ? readPast(options) : ask("GET", "keys", options));
+        const source = await ask("GET", at ? "history/keys" : "keys", options);
         const response = parse(source);
         const page = elementsOf(response, "items");
         items.push(...page.map((node) => itemOf(node, source)));
@@ -108,8 +108,18 @@ export interface Result {
   unconfirmed: KeyChange[];
 }
 
+interface TxnResponse {
+  succeeded: boolean;
+  revision: number;
+}
+
 /** Send a plan's transactions in order, and stop at the first that does not succeed. */
-export async function apply(plan: Plan, once: Once, onApplied: (changes: KeyChange[], revision: number) => void): Promise<Result> {
+export async function apply(
+  plan: Plan,
+  once: Once,
+  recording: Recording,
+  onApplied: (changes: KeyChange[], revision: number) => void,
+): Promise<Result> {
   const { expected } = plan;
   if (expected) {
     const keys = await once.until(() => countBelow(expected.prefix));
@@ -119,8 +129,8 @@ export async function apply(plan: Plan, once: Once, onApplied: (changes: KeyChan
   let revision = 0;
   try {
     for (const transaction of plan.transactions) {
-      const request = { body: bodyOf(transaction), headers: { "Idempotency-Key": newId() } };
-      const response = await once.until(() => json<{ succeeded: boolean; revision: number }>("POST", "txn", request));
+      const request = { body: bodyOf(transaction) };
+      const response = await recording.write<TxnResponse>(once, "POST", "txn", request, ({ succeeded }) => succeeded);
       if (!response) return { end: "stopped", unconfirmed: once.isUnconfirmed ? transaction.changes : [] };
       if (!response.succeeded) return { end: "conflict", unconfirmed: [] };
       keys.push(...transaction.changes.map(({ key }) => key));

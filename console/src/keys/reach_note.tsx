@@ -5,7 +5,7 @@ import { type Reach, reachText, retentionCommand } from "./past.ts";
 
 export function ReachNote({ folder, reach, more = "" }: { folder: string; reach: Reach; more?: string }) {
   const command = retentionCommand(folder, reach);
-  const retained = reach.oldestRevision ? (reach.retainedPrefixes ?? []) : [];
+  const retained = reach.oldestRevision ? reach.retainedPrefixes : [];
   return (
     <p class="muted reach">
       {reachText(reach)} {more}

@@ -12,9 +12,9 @@ import { failure } from "../texts.ts";
 import { StopButton, UndoCommand, useLeaveGuard } from "./bulk.tsx";
 import { ChangeList } from "./change_list.tsx";
 import { type KeyChange, type Plan, PlanError, summary } from "./change_set.ts";
-import type { Selection } from "./commands.ts";
 import { useOnce } from "./once.ts";
 import { apply, type Planner, type Result, rollbackPlanner, undoPlanner } from "./plans.ts";
+import { Recording } from "./recording.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
 import type { Note } from "./verdicts.ts";
 
@@ -65,8 +65,6 @@ interface Properties {
   /** The preview is made again when this function changes. */
   planner: Planner;
   onClose: () => void;
-  /** Return how an undo command selects the changed keys. The default names them. */
-  selectionOf?: (keys: string[]) => Selection;
   /** Choices that change the plan. They end with the first write, so that one command undoes all attempts. */
   options?: ComponentChildren;
   /** Notes, which are shown until the user confirms. */
@@ -75,8 +73,8 @@ interface Properties {
 
 /** What all attempts of one dialog have written. */
 interface Run {
-  /** The plan from which the first write was sent. Its revision is the start of the run. */
-  first: Plan;
+  /** The revision of the plan from which the first write was sent. */
+  start: number;
   applied: KeyChange[];
   /** The revision of the last confirmed write, or 0. */
   revision: number;
@@ -85,7 +83,6 @@ interface Run {
 }
 
 const changesOf = (plan: Plan | undefined): KeyChange[] => plan?.transactions.flatMap((one) => one.changes) ?? [];
-const byName = (keys: string[]): Selection => ({ keys });
 const mayHaveWritten = (run: Run | null): run is Run => run !== null && run.applied.length + run.unconfirmed.length > 0;
 
 function Report({ run, end, button }: { run: Run; end: Result["end"]; button: string }) {
@@ -106,7 +103,7 @@ function Report({ run, end, button }: { run: Run; end: Result["end"]; button: st
   );
 }
 
-export function Review({ title, button, planner, onClose, selectionOf = byName, options, children }: Properties) {
+export function Review({ title, button, planner, onClose, options, children }: Properties) {
   const attempt = useSignal(0);
   const { plan, problem, keysRead } = usePreview(planner, attempt.value);
   const changes = useMemo(() => changesOf(plan), [plan]);
@@ -114,12 +111,8 @@ export function Review({ title, button, planner, onClose, selectionOf = byName, 
   const run = useSignal<Run | null>(null);
   const undo = useSignal<Planner | null>(null);
   const once = useOnce();
+  const recording = useMemo(() => new Recording(), []);
   const written = mayHaveWritten(run.value) ? run.value : null;
-  const first = written?.first ?? plan;
-  const selection = useMemo(() => {
-    const earlier = written ? [...written.applied, ...written.unconfirmed] : [];
-    return selectionOf([...new Set([...earlier, ...changes].map(({ key }) => key))]);
-  }, [changes]);
   useLeaveGuard(phase.value === "writing");
   if (undo.value) return <Review title="Undo these changes" button="Undo" planner={undo.value} onClose={onClose} />;
 
@@ -127,8 +120,8 @@ export function Review({ title, button, planner, onClose, selectionOf = byName, 
     if (phase.value !== "asking") return;
     phase.value = "writing";
     once.isStopped.value = false;
-    let progress: Run = written ?? { first: plan!, applied: [], revision: 0, unconfirmed: [] };
-    const result = await apply(plan!, once, (some, revision) => {
+    let progress: Run = written ?? { start: plan!.revision, applied: [], revision: 0, unconfirmed: [] };
+    const result = await apply(plan!, once, recording, (some, revision) => {
       progress.applied.push(...some);
       progress = { ...progress, revision };
       run.value = progress;
@@ -153,8 +146,6 @@ export function Review({ title, button, planner, onClose, selectionOf = byName, 
   const isWriting = phase.value === "writing";
   const end = phase.value === "asking" || phase.value === "writing" ? null : phase.value;
   const canRepeat = problem !== undefined || (end !== null && end !== "done");
-  const takesSeveral = [first, plan].some((one) => one !== undefined && one.transactions.length > 1);
-  const showsUndo = first !== undefined && takesSeveral && (written !== null || end === null);
   return (
     <Dialog title={title} isWide onClose={close}>
       {isAsking && !written && options}
@@ -167,7 +158,7 @@ export function Review({ title, button, planner, onClose, selectionOf = byName, 
       {end === "stopped" && !written && <p role="status">Nothing was changed.</p>}
       {end === "conflict" && <Problem text={`${CONFLICT} Nothing ${written ? "else " : ""}was changed.`} />}
       <Problem text={problem ?? once.note.value} />
-      {showsUndo && <UndoCommand selection={selection} revision={first.revision} />}
+      {written && <UndoCommand recording={recording} revision={written.start} />}
       {isAsking && changes.length > 0 && <ChangeList changes={changes} />}
       <div class="buttons pinned">
         {isAsking && changes.length > 0 && (

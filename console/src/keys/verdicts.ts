@@ -34,7 +34,7 @@ export interface Verdict {
   prefix: string;
   application: string;
   release: string;
-  /** The module and name of the type that validated the keys. A client of 0.10 reports none. */
+  /** The module and name of the type that validated the keys. Empty if the record has none. */
   type: string;
   revision: number;
   /** The last revision that the release accepted, or 0. */
@@ -46,12 +46,8 @@ export interface Verdict {
   warnings: Remark[];
   omittedProblems: number;
   omittedWarnings: number;
-  /** Null from a node up to 0.11. */
-  remedy: Remedy | null;
+  remedy: Remedy;
 }
-
-/** The fields that older nodes omit. A load balancer can reach one during an upgrade. */
-const DEFAULTS = { type: "", omittedProblems: 0, omittedWarnings: 0, remedy: null };
 
 /** A write at `revision` to `keys`, which start with `prefix`, or else to the whole prefix. */
 export interface Written {
@@ -114,12 +110,7 @@ function remarksOf(verdict: Verdict, release: Verdict[]): string[] {
   return [...shortened(verdict.problems, verdict.omittedProblems), ...shortened(warnings, omitted)];
 }
 
-/** Return the node's remedy. Nodes up to 0.11 have none, but undoing a single write is safe. */
-function remedyOf({ remedy, prefix, isCurrent, revision, validRevision }: Verdict): Remedy | null {
-  if (remedy) return remedy.prefix || remedy.keys.length ? remedy : null;
-  const isOnlyChange = isCurrent && validRevision > 0 && revision === validRevision + 1;
-  return isOnlyChange ? { prefix, keys: [], kept: [] } : null;
-}
+const offered = (remedy: Remedy): Remedy | null => (remedy.prefix || remedy.keys.length ? remedy : null);
 
 /** Select the verdicts to show. They must have been read after `written` was acknowledged. */
 export function notesOf(verdicts: Verdict[], folder: string, written: Written | null, waitedMs: number): Note[] {
@@ -127,10 +118,10 @@ export function notesOf(verdicts: Verdict[], folder: string, written: Written | 
     const state = stateOf(verdict, folder, written, waitedMs);
     if (!state) return [];
     const release = verdicts.filter((other) => isOfSameRelease(verdict, other));
-    const type = release.length > 1 ? ` (${verdict.type || "kvorum 0.10"})` : "";
+    const type = release.length > 1 && verdict.type ? ` (${verdict.type})` : "";
     const name = `${verdict.application} ${verdict.release}${type}`;
     const remarks = state === "accepted" || state === "rejected" ? remarksOf(verdict, release) : [];
-    return [{ state, verdict, name, remarks, remedy: state === "rejected" ? remedyOf(verdict) : null }];
+    return [{ state, verdict, name, remarks, remedy: state === "rejected" ? offered(verdict.remedy) : null }];
   });
 }
 
@@ -141,8 +132,7 @@ export function followVerdicts(folder: string, written: Written | null): () => v
   const query = { prefix: commonPrefix([folder, written?.prefix ?? folder]) };
   const read = async (): Promise<Report> => {
     try {
-      const response = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query, signal: stopped.signal });
-      const verdicts = response.verdicts.map((verdict) => ({ ...DEFAULTS, ...verdict }));
+      const { verdicts } = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query, signal: stopped.signal });
       return { written, notes: notesOf(verdicts, folder, written, performance.now() - startedAt), problem: "" };
     } catch (error) {
       return { written, notes: [], problem: `The verdicts of applications could not be read. ${failure(error)}` };

@@ -14,8 +14,8 @@ export interface Rates {
   errorsPerSecond: number;
   watches: number;
   leases: number;
-  /** The row's heaviest kind of load. Nodes of 0.6.0 do not send it. */
-  shareOf?: Resource;
+  /** The row's heaviest kind of load. */
+  shareOf: Resource;
   isEstimate: boolean;
 }
 

@@ -173,7 +173,7 @@ export function LoadPage() {
   return (
     <>
       <Problem text={problem.value} />
-      {missing.length > 0 && <p class="note warning">Not included: {missing.join(", ")} (down, stalled or an older release).</p>}
+      {missing.length > 0 && <p class="note warning">Not included: {missing.join(", ")} (down or stalled).</p>}
       <ul class="totals" aria-label="Load on the cluster">
         {FIGURES.map((figure) => (
           <Total key={figure.field} figure={figure} samples={samples.value} />

@@ -57,7 +57,7 @@ function unquoted(quoted: string): string | null {
 export const claimKey = ({ kind, name }: Claimed, { lease }: Claim): string =>
   `_${kind === "election" ? kind : "lock"}s/${encodedName(name)}${kind === "semaphore" ? ":semaphore" : ""}/${lease}`;
 
-/** Read a semaphore's entry. One of release 0.5 is null, and counts as held. */
+/** Read a semaphore's entry. One without a limit counts as held. */
 function permit(claim: Claim, place: number): Claim {
   try {
     const { holder, limit } = JSON.parse(claim.value) as { holder: unknown; limit: number };

@@ -39,14 +39,8 @@ replicaCount: 3
 # -- Number of read replicas: non-voting nodes that hold all data and serve reads and watches. Their
 # Service has the name of the client Service plus `-read`.
 readReplicas: 0
-# -- Deprecated and ignored.
-foundingReplicas: null
 # -- Allow an even number of nodes, which tolerates no more failures than one node fewer.
 allowEvenReplicas: false
-# -- Generate the Secrets for tls.mode=generated and auth.enabled even when rendering without
-# cluster access (`helm template`, Argo CD). Each render creates new ones, and applying them to a
-# running release locks out its clients.
-allowOfflineSecrets: false
 
 # -- Node settings, by the names that `kvorum variables` lists. The chart sets SELF_ID,
 # SELF_ADDRESS, OTHER_NODES, REST_ADDRESS, LISTEN_ADDRESS, DATA_DIR, READ_REPLICA and RESTORE_*. A change
@@ -243,13 +237,13 @@ extraManifests: []
 
 service:
   # -- Type of the client Service: ClusterIP, NodePort or LoadBalancer. Before you expose it, set
-  # auth.enabled or restrict access.
+  # tls.mode.
   type: ClusterIP
   # -- Port of the client Service.
   port: 8081
   # -- Node port for NodePort and LoadBalancer. If null, Kubernetes assigns one.
   nodePort: null
-  # -- Annotations for the client Service. On Azure (AKS) with authentication enabled, set
+  # -- Annotations for the client Service. On Azure (AKS), set
   # `service.beta.kubernetes.io/azure-load-balancer-health-probe-request-path` to `/livez`, or the
   # load balancer forwards no traffic.
   annotations: {}
@@ -284,15 +278,15 @@ networkPolicy:
   enabled: true
   http:
     # -- Clients allowed to use the API (port 8081), as a list of NetworkPolicyPeer. Empty allows
-    # all sources. Without auth.enabled, list your clients and the ingress controller.
+    # all sources. With auth.enabled=false, list your clients and the ingress controller.
     from: []
   metrics:
     # -- Extra sources allowed to reach the API port for /metrics, such as Prometheus. Needed only
     # if http.from is set.
     from: []
   grpc:
-    # -- Extra sources allowed to reach the peer port (8001). Leave this empty: without peer
-    # authentication, any client of this port can act as a node.
+    # -- Extra sources allowed to reach the peer port (8001). With auth.enabled=false and without
+    # tls.peers, any client of this port can act as a node.
     from: []
   egress:
     # -- Allow egress only to the other pods, DNS, the trace collector, the OIDC issuer and the
@@ -397,9 +391,8 @@ monitoring:
 
 tls:
   # -- Source of the nodes' certificate. "off" disables TLS, existing uses
-  # certificates.existingSecret, and cert-manager uses certificates.issuerRef. With generated, Helm
-  # creates a ten-year certificate and keeps it across upgrades. That needs cluster access: tools
-  # such as Argo CD would create a new one on every render.
+  # certificates.existingSecret, and cert-manager uses certificates.issuerRef. With generated, a
+  # hook creates a ten-year certificate, once.
   mode: "off"
   # -- Client TLS: required, or optional to also accept plain HTTP on the same port. A running
   # release must be upgraded to optional before required.
@@ -441,13 +434,17 @@ certificates:
 # Authentication ---------------------------------------------------------------------------------
 
 auth:
-  # -- Enable authentication. A new cluster requires it from the start. In a cluster that already
-  # has keys, it is optional until you run `kvorum auth enable`. Change passwords later with `kvorum
-  # user`, not through the chart.
-  enabled: false
+  # -- Require a login of clients, and a secret of peers. A hook generates the passwords and the
+  # secret, once. With false, anyone who reaches a pod can read and write all data.
+  enabled: true
+  # -- required, or optional while the clients of an open release get their credentials. With
+  # optional, the chart creates no users, and does not turn authentication on.
+  stage: required
+  # -- required, or optional to also accept peers without the secret. A release whose pods have
+  # neither the secret nor tls.peers=required must be upgraded to optional before required.
+  peers: required
   # -- Name of an existing Secret that maps user names to passwords: root, jobs (for hooks and
-  # backups) and prometheus (for the ServiceMonitor). If empty, Helm generates one and keeps it
-  # across upgrades, which needs cluster access.
+  # backups) and prometheus (for the ServiceMonitor). If empty, the hook generates one.
   existingSecret: ""
   # -- Applications by user name. Each has readWrite and read (key prefixes), locks, retention
   # (prefixes that keep their history, each with age and bytes), and a credential: serviceAccount
@@ -486,10 +483,9 @@ backup:
   timeZone: ""
   # -- Suspend the schedule, or scale the Deployment to zero.
   suspend: false
-  # -- Number of backups to keep.
+  # -- Number of this cluster's backups to keep.
   keep: 14
-  # -- File name prefix. Empty uses the release's full name. `keep` deletes old files with this
-  # prefix, so clusters that share a volume need different prefixes.
+  # -- File name prefix. Empty uses the release's full name.
   prefix: ""
   # -- Timeout of one backup, in seconds.
   timeoutSeconds: 3600
@@ -541,9 +537,7 @@ backup:
   s3:
     # -- Write backups to this bucket of an S3-compatible object store.
     bucket: ""
-    # -- Path in the bucket, such as `production/kvorum`. Use a different path for each cluster,
-    # including one that replaces a lost cluster. Clusters with the same path and `backup.prefix`
-    # delete each other's backups.
+    # -- Path in the bucket, such as `production/kvorum`. With `follow`, give each cluster its own.
     prefix: ""
     # -- Region of the bucket.
     region: ""
@@ -574,9 +568,9 @@ bootstrap:
   # -- Name of a Secret whose entries are private keys, for an encrypted backup. You can delete it
   # once the release has data.
   identitySecret: ""
-  # -- Users, roles and tokens: those of the restored point (backup), those at the end of a continuous
-  # backup (latest), or none. With auth.enabled, the chart's users get the passwords in their Secret.
-  users: backup
+  # -- Users, roles and tokens: those at the end of the backup (latest), those of the restored point
+  # (backup), or none. With auth.enabled, the chart's users get the passwords in their Secret.
+  users: latest
   # -- The PVC to mount at /backups. Empty uses that of backup.persistence.
   existingClaim: ""
   # -- Overrides of backup.s3 for reading: endpoint, region, existingSecret, accessKeyIdKey and
@@ -586,34 +580,6 @@ bootstrap:
   timeoutSeconds: 3600
   # -- Resources of the Job, which loads the whole store. Empty uses backup.resources. The Job also
   # uses the extra volumes and variables, and the service account, of the backups.
-  resources: {}
-
-restore:
-  # -- Deprecated, like all restore values. Replace all data with this backup, once.
-  from: ""
-  # -- Deprecated. Instead of a backup, recover from the volume of this pod.
-  fromPod: ""
-  # -- Deprecated. Name of the request, which runs only once.
-  id: "1"
-  # -- Deprecated. Names one cluster's data, and expires after two hours.
-  replaces: ""
-  # -- Deprecated. As in bootstrap.
-  until: ""
-  # -- Deprecated. As in bootstrap.
-  untilRevision: null
-  # -- Deprecated. As in bootstrap.
-  chain: ""
-  # -- Deprecated. As in bootstrap.
-  identitySecret: ""
-  # -- Deprecated. As in bootstrap.
-  users: backup
-  # -- Deprecated. As in bootstrap.
-  existingClaim: ""
-  # -- Deprecated. As in bootstrap.
-  s3: {}
-  # -- Deprecated. As in bootstrap.
-  timeoutSeconds: 3600
-  # -- Deprecated. As in bootstrap.
   resources: {}
 
 # Hooks ------------------------------------------------------------------------------------------

@@ -101,6 +101,7 @@ class EtcdServer:
             registry,
             check=pages.check,
             allows=pages.allows,
+            unknown_host=pages.unknown_host,
             body_bytes_max=body_bytes_max,
         )
         if sockets:

@@ -1,9 +1,9 @@
 """Keeping an empty node from forming a new cluster too early.
 
-Raft lets any majority of the initial members elect a leader. On Kubernetes that is not enough: the
-list of initial members grows with the StatefulSet, so new pods can be a majority of it while the
-real cluster is out of reach. A node that is held back still votes, and still joins a cluster that
-exists. It only does not campaign, which is always safe.
+Raft lets any majority of the initial members elect a leader. That is not enough if the list grows
+with the cluster: new nodes can be a majority of it while the real cluster is out of reach. A node
+that is held back still votes, and still joins a cluster that exists. It only does not campaign,
+which is always safe.
 """
 
 import asyncio
@@ -47,4 +47,9 @@ def _reason_to_wait(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> 
     if why := agent.why_not_to_form():
         return why
     missing = [peer for peer in awaited if not node.transport.level_max_of(NodeId(peer))]
-    return f"a new cluster needs all its nodes; waiting for {', '.join(missing)}" if missing else ""
+    if not missing:
+        return ""
+    return (
+        "a new cluster needs all its nodes (if none of them has ever had data, "
+        f"WAIT_FOR_ALL_NODES=false lets a majority form it); waiting for {', '.join(missing)}"
+    )

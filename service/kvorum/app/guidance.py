@@ -53,10 +53,7 @@ def _missing_majority(member: Member) -> str:
     running, majority = len(voters) - len(absent), len(voters) // 2 + 1
     if running >= majority or not absent:
         return ""
-    # An empty log tells a new cluster from one whose users this node has not loaded yet.
-    needs_all = member.bootstrap.first_users.are_awaited and not member.raft.log.last_index
-    needed = len(voters) if needs_all else majority
     return (
-        f"{running} of {len(voters)} nodes are running; {needed} are needed "
+        f"{running} of {len(voters)} nodes are running; {majority} are needed "
         f"(this node has no connection to {', '.join(absent)})"
     )

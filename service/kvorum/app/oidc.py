@@ -14,8 +14,7 @@ import logging
 import ssl
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import aclosing, suppress
-from functools import partial
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -31,17 +30,12 @@ from kvorum.net.proxies import proxy_for
 from kvorum.settings import Settings
 from kvorum.storage.fs import OsFileSystem, write_file
 from kvorum.storage.layout import OIDC_KEYS
-from kvorum.util.dns import AddressBook, LookupFailed, alternating_families, host_and_port
-from kvorum.util.dns_async import AsyncResolver
 
 _log = logging.getLogger("kvorum.node")
 
 # --- Fetching the keys ----------------------------------------------------------------------------
 
 FETCH_TIMEOUT_S: Final = 10.0
-LOOKUP_TIMEOUT_S: Final = 7.0
-CONNECT_TIMEOUT_S: Final = 3.0
-"""For each address of a host, so that a dead one leaves time for the next."""
 DOCUMENT_BYTES_MAX: Final = 1 << 20
 
 
@@ -79,28 +73,24 @@ class Issuer(Struct, frozen=True):
     ca_file: Path | None = None
     token_file: Path | None = None
 
-    async def fetch(self, resolver: AsyncResolver | None = None) -> KeySet:
-        """Download the keys, or raise ``FetchFailed``. Rereads the files, which rotate.
-
-        ``resolver`` remembers addresses from one fetch to the next.
-        """
-        resolver = resolver or AsyncResolver(AddressBook(_log))
+    async def fetch(self) -> KeySet:
+        """Download the keys, or raise ``FetchFailed``. Rereads the files, which rotate."""
         try:
             context, token = await asyncio.to_thread(self._read_files)
         except (OSError, ValueError) as error:
             raise FetchFailed(f"cannot read OIDC_CA_FILE or OIDC_TOKEN_FILE: {error}") from error
         name, url, bearer = self.name, self.jwks_url, token
         if not (name and url):
-            found = await _get(self._discovery_url, context, token, _Discovery, resolver)
+            found = await _get(self._discovery_url, context, token, _Discovery)
             if name not in ("", found.issuer):
                 raise FetchFailed(f"the issuer calls itself {found.issuer!r}, not {name!r}")
             name, url = found.issuer, url or found.jwks_uri
             # The bearer token goes only to a server that the operator has named.
             if not self.jwks_url and url.split("/")[:3] != self._discovery_url.split("/")[:3]:
                 bearer = ""
-        keys = KeySet(name, (await _get(url, context, bearer, _Jwks, resolver)).keys)
+        keys = KeySet(name, (await _get(url, context, bearer, _Jwks)).keys)
         is_api_server = token and self.jwks_url and not self.name
-        return await _with_published_keys(keys, token, resolver) if is_api_server else keys
+        return await _with_published_keys(keys, token) if is_api_server else keys
 
     @property
     def _discovery_url(self) -> str:
@@ -120,7 +110,7 @@ class Issuer(Struct, frozen=True):
         return context, token
 
 
-async def _with_published_keys(found: KeySet, own_token: str, resolver: AsyncResolver) -> KeySet:
+async def _with_published_keys(found: KeySet, own_token: str) -> KeySet:
     """Add the keys at the issuer's public URL, unless one in ``found`` signed ``own_token``."""
     own_key_id = None
     with suppress(jwt.PyJWTError):  # An opaque token shows nothing either way.
@@ -128,60 +118,33 @@ async def _with_published_keys(found: KeySet, own_token: str, resolver: AsyncRes
     if own_key_id and any(key.get("kid") == own_key_id for key in found.keys):
         return found
     try:
-        return replace(found, published=tuple((await Issuer(found.issuer).fetch(resolver)).keys))
+        return replace(found, published=tuple((await Issuer(found.issuer).fetch()).keys))
     except FetchFailed as error:
         if own_key_id:
             raise FetchFailed(f"OIDC_JWKS_URL lacks the signing key, and {error}") from error
         return replace(found, published=None)
 
 
-async def _get(
-    url: str, context: ssl.SSLContext, bearer: str, kind: type[_Document], resolver: AsyncResolver
-) -> _Document:
+async def _get(url: str, context: ssl.SSLContext, bearer: str, kind: type[_Document]) -> _Document:
     """Download a JSON document over HTTPS, without following redirects."""
     if not url.startswith("https://"):
         raise FetchFailed(f"{url} is not an https:// URL")
     body, headers = bytearray(), {"authorization": f"Bearer {bearer}"} if bearer else {}
     try:
-        proxy = proxy_for(url)
         async with (
-            httpx.AsyncClient(verify=context, proxy=proxy, trust_env=False) as client,
+            httpx.AsyncClient(verify=context, proxy=proxy_for(url), trust_env=False) as client,
             asyncio.timeout(FETCH_TIMEOUT_S),
+            client.stream("GET", url, headers=headers, timeout=FETCH_TIMEOUT_S) as response,
         ):
-            request = client.build_request("GET", url, headers=headers, timeout=FETCH_TIMEOUT_S)
-            # A proxy resolves the name itself.
-            sent = client.send(request, stream=True) if proxy else _send(client, request, resolver)
-            async with aclosing(await sent) as response:
-                if response.status_code != httpx.codes.OK:
-                    raise FetchFailed(f"{url} responded with {response.status_code}")
-                async for part in response.aiter_bytes():
-                    body += part
-                    if len(body) > DOCUMENT_BYTES_MAX:
-                        raise FetchFailed(f"{url} sent more than {DOCUMENT_BYTES_MAX} bytes")
+            if response.status_code != httpx.codes.OK:
+                raise FetchFailed(f"{url} responded with {response.status_code}")
+            async for part in response.aiter_bytes():
+                body += part
+                if len(body) > DOCUMENT_BYTES_MAX:
+                    raise FetchFailed(f"{url} sent more than {DOCUMENT_BYTES_MAX} bytes")
         return msgspec.json.decode(body, type=kind)
     except (httpx.HTTPError, httpx.InvalidURL, OSError, ValueError, RecursionError) as error:
         raise FetchFailed(f"{url}: {str(error) or type(error).__name__}") from error
-
-
-async def _send(
-    client: httpx.AsyncClient, request: httpx.Request, resolver: AsyncResolver
-) -> httpx.Response:
-    """Send a request to the first of the host's addresses that presents its certificate."""
-    host = request.url.raw_host.decode("ascii")
-    request.extensions["sni_hostname"] = host.removesuffix(".")
-    request.extensions["timeout"]["connect"] = CONNECT_TIMEOUT_S
-    name = host, request.url.port or 443
-    failure: Exception = LookupFailed(host)
-    async with aclosing(resolver.resolve(name, LOOKUP_TIMEOUT_S, can_verify=True)) as batches:
-        async for batch in batches:
-            for address in alternating_families(batch.found):
-                ip, port = host_and_port(address)
-                request.url = request.url.copy_with(host=ip, port=port)
-                try:
-                    return await client.send(request, stream=True)
-                except (httpx.ConnectError, httpx.ConnectTimeout) as error:
-                    failure = error
-    raise failure
 
 
 # --- Caching the keys -----------------------------------------------------------------------------
@@ -393,6 +356,5 @@ def open_verifier(settings: Settings) -> OidcVerifier:
     """Create the verifier of a node. The caller must run its ``keys``."""
     urls = settings.oidc_issuer, settings.oidc_discovery_url, settings.oidc_jwks_url
     issuer = Issuer(*urls, settings.oidc_ca_file, settings.oidc_token_file)
-    fetch = partial(issuer.fetch, AsyncResolver(AddressBook(_log)))
-    keys = IssuerKeys(fetch, settings.data_dir / OIDC_KEYS, " ".join(urls))
+    keys = IssuerKeys(issuer.fetch, settings.data_dir / OIDC_KEYS, " ".join(urls))
     return OidcVerifier(keys, settings.oidc_audience)

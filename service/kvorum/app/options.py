@@ -4,6 +4,7 @@ import logging
 import secrets
 import socket
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
 from kvorum.node.consensus.log_time import RETRY_WINDOW_MS
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
@@ -11,7 +12,7 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.browser import BrowserRules, build_rules
 from kvorum.rest.types import RestOptions
 from kvorum.settings import Settings
-from kvorum.settings.tracing import otlp_headers, otlp_timeout_s
+from kvorum.settings.tracing import otlp_headers
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.process import SpanMetrics
 from kvorum.telemetry.spans import CollectorOptions, TracingOptions
@@ -72,6 +73,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         user_watches_max=settings.user_watches_max,
         waits_for_all_nodes=settings.wait_for_all_nodes,
         begins_with_users=settings.auth_setup_dir is not None,
+        allows_anonymous=settings.allow_anonymous,
         has_open_peers=has_open_peers,
         has_peer_tls=settings.peer_tls_mode != "off",
         has_client_ca=settings.tls_client_ca_file is not None,
@@ -150,7 +152,9 @@ def _reconnect_ms(settings: Settings) -> int:
 
 def listener_rules(settings: Settings, address: str) -> BrowserRules:
     """Build the Host and Origin rules for the port that listens on ``address``."""
-    own = (split_address(settings.self_address)[0], socket.gethostname())
+    addresses = (settings.self_address, address, settings.etcd_advertise_address)
+    own = [split_address(each)[0] for each in addresses if each]
+    own += filter(None, (socket.gethostname(), urlsplit(settings.rest_url).hostname))
     listens_on = split_address(address)[0]
     return build_rules(listens_on, own, settings.allowed_hosts, settings.allowed_origins)
 
@@ -180,7 +184,7 @@ def tracing_options(settings: Settings, version: str) -> TracingOptions:
         protocol=protocol,
         headers=otlp_headers(settings.otel_exporter_otlp_headers, protocol),
         is_gzipped=settings.otel_exporter_otlp_compression == "gzip",
-        timeout_s=otlp_timeout_s(settings.otel_exporter_otlp_timeout),
+        timeout_s=settings.otel_exporter_otlp_timeout / 1000,
         ca_file=settings.otel_exporter_otlp_certificate,
         certificate_file=settings.otel_exporter_otlp_client_certificate,
         key_file=settings.otel_exporter_otlp_client_key,

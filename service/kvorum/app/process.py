@@ -20,6 +20,7 @@ from asyncio import Event, Task, TaskGroup
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import uvloop
@@ -48,9 +49,9 @@ from kvorum.app.restore_wait import RestoreWait
 from kvorum.app.security import (
     AdminSocket,
     NodeTls,
+    check_peer_authentication,
+    has_open_peers,
     set_up_users,
-    warn_of_anonymous_access,
-    warn_of_open_peers,
 )
 from kvorum.app.signals import Terminal
 from kvorum.app.systemd import notify_systemd
@@ -76,11 +77,13 @@ from kvorum.restore.agent import RestoreAgent
 from kvorum.restore.lineage import parse_history
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.stopped_node import RestoreNotice
+from kvorum.restore.users import KnownUsers
+from kvorum.schemas.health_issues import DISK_LOW
 from kvorum.settings import Settings, split_address
 from kvorum.settings.credentials import read_users
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
-from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.layout import bootstrap_cluster_id
+from kvorum.storage.fs import FileSystem, OsFileSystem
+from kvorum.storage.layout import WAL, bootstrap_cluster_id
 from kvorum.storage.snapshot_store import snapshot_path
 from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from kvorum.telemetry.audit import AuditLog
@@ -99,18 +102,8 @@ if TYPE_CHECKING:
 
 
 def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
-    """Read the disk metrics from the file system. Unavailable values are None.
-
-    If inodes are scarce, at most their free share of the disk counts as free, so that the alerts
-    for disk space cover them too.
-    """
+    """Read the disk metrics from the file system. Unavailable values are None."""
     free_bytes, size_bytes = _space(directory)
-    if free_bytes and size_bytes:
-        with suppress(OSError):  # the WAL reports disk failures
-            found = os.statvfs(directory.path)
-            # KvorumDiskSpaceLow starts at 15%. A file system without a limit reports 0 or -1.
-            if 0 <= found.f_favail < 0.15 * found.f_files:
-                free_bytes = min(free_bytes, size_bytes * found.f_favail // found.f_files)
     newest, modified_s = storage.snapshots.newest, None
     if newest is not None:
         with suppress(OSError):  # a newer snapshot may have just replaced it
@@ -126,11 +119,23 @@ def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> Dis
 
 
 def _space(directory: DataDirectory) -> tuple[int, int] | tuple[None, None]:
-    """Return the file system's free bytes for unprivileged users, and its total bytes."""
+    """Return the free and total bytes of the fullest disk. The log may have its own."""
+    paths = directory.path, directory.path / WAL, directory.snapshots_path
     try:
-        return directory.fs.space(directory.path)
+        spaces = [_usable_space(directory.fs, path) for path in paths]
     except OSError:
         return None, None  # the WAL reports disk failures
+    return min(spaces, key=lambda space: space[0] / space[1] if space[1] else 1)
+
+
+def _usable_space(fs: FileSystem, path: Path) -> tuple[int, int]:
+    """Return the free and total bytes. If inodes are scarce, at most their share is free."""
+    free_bytes, size_bytes = fs.space(path)
+    found = os.statvfs(path)
+    # A file system without a limit reports 0 or -1.
+    if 0 <= found.f_favail < DISK_LOW * found.f_files:
+        free_bytes = min(free_bytes, size_bytes * found.f_favail // found.f_files)
+    return free_bytes, size_bytes
 
 
 def host_sample(
@@ -144,6 +149,7 @@ def host_sample(
 ) -> HostSample:
     """Sample this machine for the node's status. Unavailable values are None."""
     sync_s = metrics.sync_s
+    free_bytes, size_bytes = _space(directory)
     return HostSample(
         release=_RELEASE,
         url=settings.rest_url,
@@ -151,7 +157,8 @@ def host_sample(
         zone=settings.self_zone,
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
         memory_bytes=resident_bytes(),
-        disk_free_bytes=_space(directory)[0],
+        disk_free_bytes=free_bytes,
+        disk_size_bytes=size_bytes,
         restore_notice=agent.notice() or restored.text(time.time()),
         has_dropped_log=has_dropped_log,
     )
@@ -224,6 +231,7 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
 
 def _start_and_run(settings: Settings, agent: RestoreAgent, wait: RestoreWait) -> int | None:
     """Make one attempt of :func:`_run_once`. Raises StartError."""
+    check_peer_authentication(settings)
     agent.prepare_directory()
     with ExitStack() as stack:
         rest = [
@@ -321,6 +329,7 @@ class _Process:
             zone=settings.self_zone,
         )
         self._tls = NodeTls(settings, self._metrics.tls)
+        self._has_open_peers = has_open_peers(settings, self._tls.authenticator)
         self._oidc = _open_oidc(settings)
         self._terminal = Terminal()
         interval_ms = max(settings.max_election_timeout_ms / 4, settings.broadcast_time_ms)
@@ -416,12 +425,11 @@ class _Process:
             restored,
             has_dropped_log=found.is_outdated,
         )
-        authenticator = self._tls.authenticator()
         audit = None
         if self._audit is not None:
             audit = Audit(self._audit.tell, self._trace_id, self._settings.audit_reads)
         node = Node(
-            node_options(self._settings, self._identity, has_open_peers=authenticator.is_open),
+            node_options(self._settings, self._identity, has_open_peers=self._has_open_peers),
             origin,
             transport_options(
                 self._settings,
@@ -439,7 +447,7 @@ class _Process:
             host=host,
             spans=self._tracing,
             connector=self._tls.connector(),
-            authenticator=authenticator,
+            authenticator=self._tls.authenticator,
             audit=audit,
             stack_since_tick=self._watchdog.tick,
         )
@@ -559,7 +567,6 @@ class _Process:
     ) -> Iterator[tuple[str, Coroutine[Any, Any, None]]]:
         """Yield the name and coroutine of each task that runs beside the REST server."""
         settings, auth = self._settings, node.member.auth
-        requires_certificate = settings.tls_client_cert_required
         for certificates in self._tls.certificates:
             yield "certificates", certificates.run()
         yield "member", node.member.run()
@@ -570,7 +577,9 @@ class _Process:
         if address := os.environ.get("NOTIFY_SOCKET"):
             yield "systemd", notify_systemd(address, lambda: web.started, node.service.is_ready)
         yield "loop lag", self._metrics.loop_lag.run()
-        admin = AdminSocket(settings.data_dir, auth, requires_certificate=requires_certificate)
+        admin = AdminSocket(
+            settings.data_dir, auth, has_client_ca=bool(settings.tls_client_ca_file)
+        )
         node.member.driver.applier.add_listeners(admin)
         yield "admin socket", admin.serve(partial(web.protocol, is_admin_socket=True))
         if settings.auth_setup_dir is not None:
@@ -578,10 +587,6 @@ class _Process:
         if self._oidc is not None:
             yield "OIDC keys", self._oidc.keys.run()
             yield "OIDC expiry", auth.expire_oidc_tokens()
-        if auth.has_open_peers:
-            yield "auth set-up", warn_of_open_peers(auth, requires_certificate=requires_certificate)
-        if settings.tls_client_ca_file is not None and not requires_certificate:
-            yield "auth set-up", warn_of_anonymous_access(auth, node.has_been_ready)
         if self._must_find_peers:
             yield "repair", self._find_peers(node)
         if self._holds_formation(node):
@@ -628,6 +633,9 @@ class _Process:
                 last_index=member.raft.log.last_index,
                 voters=tuple(map(address_of, member.raft.membership.voters)),
             )
+            if self.damage is None:
+                ids = state.cluster_id, state.cluster_uid
+                self._agent.offer_users(partial(KnownUsers.of, member.machine, *ids))
             missing = self._agent.update(state)
             for record in missing if state.has_leader else ():
                 writes.write(Introduce, restore_record_id(record), "", "")

@@ -1,7 +1,7 @@
 """A node's security set-up: TLS, the cluster secret, the initial users and the admin socket.
 
 - TLS uses one certificate for the client ports and another for peers.
-- AUTH_SETUP_DIR provides a new cluster's users, so that it is never open to anonymous clients.
+- AUTH_SETUP_DIR provides a cluster's users, so that it is never open to anonymous clients.
 - The admin socket is a Unix socket in the data directory. A process that can open it can already
   read the data, so it is authenticated as ``root``. This prevents lockout after lost passwords.
 """
@@ -23,20 +23,17 @@ from kvorum.errors import (
     Conflict,
     OutcomeUnknown,
     Rejected,
-    UserChangeRefused,
+    StartError,
 )
-from kvorum.mvcc.commands import (
-    Mode,
-)
+from kvorum.mvcc.auth import ROOT
 from kvorum.net.asgi import ASGIApp
-from kvorum.net.listen import listen
+from kvorum.net.listen import is_local_only, listen
 from kvorum.net.tls.certificates import Certificates, Files
 from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.security import PASSWORD_CHARACTERS_MIN
 from kvorum.node.authenticator import Authenticator
 from kvorum.raft.types import Index
-from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.settings import Settings
 from kvorum.settings.credentials import (
     SELFTEST,
@@ -48,7 +45,7 @@ from kvorum.settings.credentials import (
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
 from kvorum.transport.connections import PeerConnector, PeerTls
 from kvorum.transport.hello import PeerAuthenticator
-from kvorum.util.addresses import ADMIN_SOCKET, socket_path
+from kvorum.util.addresses import ADMIN_SOCKET, socket_path, split_address
 
 # --- TLS ------------------------------------------------------------------------------------------
 
@@ -80,7 +77,7 @@ class NodeTls:
             self._clients = self._load("clients", client_files(settings), _REST, _ETCD)
         if settings.peer_tls_mode != "off":
             self._peers = self._load("peers", peer_files(settings), _PEERS)
-        self._secrets = cluster_secrets(settings.cluster_secret_file)
+        self.authenticator = peer_authenticator(settings)
         self._handshakes: Handshakes | None = None
 
     def _load(self, use: str, files: Files, *protocols: Sequence[str]) -> Certificates:
@@ -131,9 +128,29 @@ class NodeTls:
         )
         return PeerConnector(PeerTls(certificates, Gate(rules, _handshakes()), is_required))
 
-    def authenticator(self) -> PeerAuthenticator:
-        is_required = self._settings.peer_tls_mode == "required"
-        return PeerAuthenticator(self._secrets, needs_certificate=is_required)
+
+def peer_authenticator(settings: Settings) -> PeerAuthenticator:
+    secrets = cluster_secrets(settings.cluster_secret_file)
+    return PeerAuthenticator(secrets, needs_certificate=settings.peer_tls_mode == "required")
+
+
+def has_open_peers(settings: Settings, authenticator: PeerAuthenticator) -> bool:
+    """Return whether other machines can use the peer port without a secret or a certificate."""
+    address = settings.listen_address
+    variable = "SELF_ADDRESS" if address == settings.self_address else "LISTEN_ADDRESS"
+    return authenticator.is_open and not is_local_only(*split_address(address), variable)
+
+
+def check_peer_authentication(settings: Settings) -> None:
+    """Raise ``StartError`` if the peer port would be open to other machines without consent."""
+    if not settings.allow_anonymous and has_open_peers(settings, peer_authenticator(settings)):
+        raise StartError(
+            f"the peer port {settings.listen_address} would give any machine that reaches it all "
+            "data. Set CLUSTER_SECRET_FILE on all nodes to a file with one secret (`openssl rand "
+            "-hex 32`) and no line `-`, or require peer TLS (PEER_TLS_MODE=required). Set "
+            "ALLOW_ANONYMOUS=true instead if the network is trusted, or while the nodes of a "
+            "running cluster get a secret one by one"
+        )
 
 
 def without_certificate(app: ASGIApp) -> ASGIApp:
@@ -148,88 +165,49 @@ def _handshakes() -> Handshakes:
 # --- Initial users --------------------------------------------------------------------------------
 
 _PAUSE_S = 0.2
-_POLL_S = 1.0
-_WARN_AFTER_S = 60.0
-"""How long set-up may be blocked without a warning, to allow for restarts and upgrades."""
 
 _log = logging.getLogger("kvorum.node")
 
 
-async def warn_of_open_peers(auth: Authenticator, *, requires_certificate: bool) -> None:
-    """Wait until clients must authenticate, then warn that the peer port is unauthenticated."""
-    while auth.allows_anonymous and not requires_certificate:  # noqa: ASYNC110 - a rare change
-        await asyncio.sleep(_POLL_S)
-    _log.warning(
-        "clients must authenticate, but anyone who reaches the peer port bypasses that; "
-        "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a line -"
-    )
-
-
-async def warn_of_anonymous_access(auth: Authenticator, ready: asyncio.Event) -> None:
-    """Log whenever a node with a client CA starts to serve anonymous clients. Runs until cancelled.
-
-    A node knows whether authentication is enabled only once it is ``ready``.
-    """
-    await ready.wait()
-    was_open = False
-    while True:
-        is_open = auth.allows_anonymous and not auth.awaits_users
-        if is_open and not was_open:
-            _log.warning(ANONYMOUS_ACCESS)
-        was_open = is_open
-        await asyncio.sleep(_POLL_S)
-
-
 async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]]) -> None:
-    """Create the initial users, retrying until this node or another one has done so.
+    """Enable authentication with the users from ``read``, retrying until some node has done so.
 
-    ``read`` is called only if the cluster has no users, so the password files can be deleted
-    afterwards. Its exceptions propagate.
+    ``read`` is called only if authentication is not enabled. Its ``StartError`` propagates only if
+    there is no ``root``, so the password files can be deleted once the users exist.
     """
-    users: Sequence[NewUser] = ()
-    now_s = asyncio.get_running_loop().time
-    warn_at_s, logged = now_s() + _WARN_AFTER_S, ""
+    users: Sequence[NewUser] | None = None
     while True:
         try:
-            status = await auth.internal.users.status()
-            if status.has_changed:
-                if status.mode is Mode.OFF:
-                    _log.warning(
-                        "AUTH_SETUP_DIR is ignored, because this cluster's users were already "
-                        "modified. Authentication is disabled, so any client can read and write. "
-                        "Add missing users with kvorum user add, then run kvorum auth enable "
-                        "--optional"
-                    )
-                return
-            users = users or read()
+            await auth.internal.catch_up()
+            if auth.is_required or (users is None and auth.first_users.are_in_effect):
+                break
+            users = users or await _missing_users(auth, read)
             await auth.bootstrap.users.set_up(users, (SELFTEST,), (SELFTEST_PERMISSION,))
-        except UserChangeRefused as error:  # another node was first
-            _log.debug("users were set up already: %s", error)
-            return
-        except Conflict as error:  # a member is absent, or runs an older release
-            reason = auth.first_users.reason() or str(error)
-            if reason != logged and now_s() >= warn_at_s:
-                _log.warning("cannot create the users in AUTH_SETUP_DIR yet: %s", reason)
-                logged = reason
-        except (Rejected, OutcomeUnknown) as error:
+        except (Conflict, Rejected, OutcomeUnknown) as error:  # such as another node being first
             _log.debug("users are not set up yet: %s", error)
+            await asyncio.sleep(_PAUSE_S)
         else:
-            _log_set_up(auth, users)
-            return
-        await asyncio.sleep(_PAUSE_S)
+            _log_set_up(users)
+            break
+    auth.first_users.is_done = True
 
 
-def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
+async def _missing_users(
+    auth: Authenticator, read: Callable[[], Sequence[NewUser]]
+) -> Sequence[NewUser]:
+    existing = {user.name for user in await auth.internal.users.users()}
+    try:
+        return [user for user in read() if user.name not in existing]
+    except StartError as error:
+        if ROOT not in existing:
+            raise
+        _log.info("adding no users: %s", error)
+        return ()
+
+
+def _log_set_up(users: Sequence[NewUser]) -> None:
     extra = {"users": [user.name for user in users]}
-    if auth.allows_anonymous:
-        _log.warning(
-            "authentication is optional, because the store was already in use: any client can "
-            "still read and write. Once all clients send credentials, run kvorum auth enable "
-            "--user root",
-            extra=extra,
-        )
-    else:
-        _log.info("authentication is enabled", extra=extra)
+    _log.info("authentication is enabled, because AUTH_SETUP_DIR is set", extra=extra)
     short = [user.name for user in users if 0 < len(user.password) < PASSWORD_CHARACTERS_MIN]
     if short:
         _log.warning(
@@ -244,16 +222,16 @@ def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
 
 
 class AdminSocket:
-    """The admin socket, which exists once there are users or certificates are required.
+    """The admin socket, which exists once there are users or a client CA.
 
     The applier calls this object, so that the socket is created together with the first user. If a
     task created it, the node could report that it is ready before the socket exists.
     """
 
-    def __init__(self, directory: Path, auth: Authenticator, *, requires_certificate: bool) -> None:
+    def __init__(self, directory: Path, auth: Authenticator, *, has_client_ca: bool) -> None:
         self._path = directory / ADMIN_SOCKET
         self._auth = auth
-        self._requires_certificate = requires_certificate
+        self._has_client_ca = has_client_ca
         self._cleanup = ExitStack()
         self._listening: asyncio.Future[socket.socket | None] = asyncio.Future()
         """The socket, or None if creating it failed. Cancelling ``serve`` cancels this future."""
@@ -274,7 +252,7 @@ class AdminSocket:
                 await server.serve_forever()
 
     def _open_if_needed(self) -> None:
-        is_needed = self._requires_certificate or self._auth.has_users
+        is_needed = self._has_client_ca or self._auth.has_users
         if is_needed and not self._listening.done():
             self._listening.set_result(self._open())
 

@@ -142,13 +142,16 @@ class Archive:
         for problem in (*problems, *errors):
             if not isinstance(problem, FileMissing):  # It has expired meanwhile.
                 self._reporter.warn(f"{problem}. The other files have all keys of this point")
-        if users is not Users.NONE:
-            self._settle_users(plan.timeline, replay, use_latest=users is Users.LATEST)
+        users_at, doubt = (0, 0), ""
+        if users is Users.LATEST:
+            family = self._family(plan.timeline)
+            users_at = max((timeline.end.revision, timeline.end.index) for timeline in family)
+            doubt = self._use_latest_users(plan.timeline, family, replay)
         machine = replay.finish()
         last = EntryId(base.head.last.term, Index(machine.applied_index))
         digest = hashlib.sha256(f"{base.digest} {machine.state_hash}".encode()).hexdigest()
         backup = replace(base, head=replace(base.head, last=last), machine=machine, digest=digest)
-        backup = replace(backup, full_revision=full.revision)
+        backup = replace(backup, full_revision=full.revision, users_at=users_at, users_doubt=doubt)
         clusters = {file.cluster_id for file in self.files if file.prefix == full.prefix}
         backup = replace(backup, history=backup.history | clusters)  # also those of later restores
         return Point(backup, full, replay.earliest_ms, replay.time_ms, replay.guessed_leases)
@@ -274,56 +277,36 @@ class Archive:
 
     # --- Users -------------------------------------------------------------------------------
 
-    def _settle_users(self, timeline: Timeline, replay: Replay, *, use_latest: bool) -> None:
-        """Choose between the users of the point and the latest, never opening the cluster."""
-        is_secured = replay.users.counters.mode is Mode.ON
-        try:
-            index, latest, uncertainty = self._latest_users(timeline)
-            if uncertainty and use_latest:
-                raise ToolError(uncertainty)  # noqa: TRY301 - reported like a failed read
-        except ToolError as error:
-            if use_latest or not is_secured:
-                text = f"the latest users are unknown: {error}"
-                hint = "To restore without any users, pass --without-users."
-                raise ToolError(text, hint=f"{error.hint} {hint}".strip()) from error
-            self._reporter.warn(f"cannot check whether credentials were revoked later: {error}")
-            return
-        if uncertainty and latest.users:
-            self._reporter.warn(
-                f"cannot check whether credentials were revoked later: {uncertainty}"
-            )
-        if are_same_users(latest, replay.users):
-            return
-        is_secured_later = latest.counters.mode is Mode.ON
-        when = (
-            "shortly before or after this point" if replay.users_may_differ else "after this point"
-        )
-        if use_latest and is_secured and not is_secured_later:
-            raise ToolError(f"authentication was disabled {when}; omit --latest-users")
-        if use_latest:
-            replay.use_users(index, latest)
-        elif is_secured_later and not is_secured:
-            raise ToolError(
-                f"authentication was enabled {when}, so the restored cluster would be open",
-                hint="Pass --latest-users to keep it secured, or --without-users to accept that.",
-            )
-        else:
-            self._reporter.warn(
-                f"users, roles or tokens changed {when}. To keep those changes, including "
-                "revocations, restore with --latest-users"
-            )
-
-    def _latest_users(self, restored: Timeline) -> tuple[int, UsersBlock, str]:
-        """Return the log index and the last known auth table of a timeline or of its successors.
-
-        The last item is why there may be a later table, or "".
-        """
+    def _family(self, restored: Timeline) -> list[Timeline]:
+        """Return the timelines that share an ancestor with this one, including itself."""
         prefix, ancestry = restored.end.prefix, restored.ancestry
-        family = [
+        return [
             timeline
             for timeline in self.timelines
             if timeline.end.prefix == prefix and timeline.ancestry & ancestry
         ]
+
+    def _use_latest_users(self, restored: Timeline, family: list[Timeline], replay: Replay) -> str:
+        """Replace the users of the point with the latest. Return why that is not safe, or ""."""
+        try:
+            index, latest, uncertainty = self._latest_users(restored, family)
+        except ToolError as error:
+            return f"the latest users are unknown: {error}"
+        if uncertainty and (latest.users or replay.users.users):
+            return f"the latest users are unknown: {uncertainty}"
+        if replay.users.counters.mode is Mode.ON and latest.counters.mode is not Mode.ON:
+            return "authentication was disabled after this point, so the latest users turn it off"
+        if not are_same_users(latest, replay.users):
+            replay.use_users(index, latest)
+        return ""
+
+    def _latest_users(
+        self, restored: Timeline, family: list[Timeline]
+    ) -> tuple[int, UsersBlock, str]:
+        """Return the log index and the last known auth table of a timeline or of its successors.
+
+        The last item is why there may be a later table, or "".
+        """
         tips, uncertainty = tips_of(family), ""
         if len(tips) > 1:
             uncertainty = f"{' and '.join(tip.label for tip in tips)} ran at the same time"

@@ -3,9 +3,10 @@
 The argument parser imports this module, so it must not import an S3 library.
 """
 
+import hashlib
 import re
 from argparse import ArgumentTypeError
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -16,15 +17,20 @@ from msgspec import Struct
 
 PREFIX = "kvorum"
 
-_Made = tuple[datetime, int, str]
-
 _TIME = "%Y%m%dT%H%M%SZ"
-_SHAPE = re.compile(r"(\d{8}T\d{6})Z-r(\d+)\.snapshot(?:\.age)?")
+_SHAPE = re.compile(r"(\d{8}T\d{6})Z(?:-([0-9a-f]{12}))?-r(\d+)\.snapshot(?:\.age)?")
 _UNFINISHED_SHAPE = re.compile(r"(\d{8}T\d{6})(?:Z|\.\d{3}Z-.*)\.unfinished")
 _ABANDONED = timedelta(days=1)
 """The age at which a temporary file is assumed to be left over from a killed backup."""
-_RESTORE_JUMP = 10**9
-"""By default, a restore adds at least this much to the revision."""
+
+
+def owner_of(cluster_id: str, cluster_uid: str) -> str:
+    """Return the part of a backup's name that says which cluster it is from.
+
+    A cluster that is created again at the same addresses has another UID, and a restored or
+    recovered one has another ID. Neither owns the earlier backups, which may have writes it lacks.
+    """
+    return hashlib.sha256(f"{cluster_id}:{cluster_uid}".encode()).hexdigest()[:12]
 
 
 class Names(Struct, frozen=True):
@@ -35,9 +41,9 @@ class Names(Struct, frozen=True):
 
     prefix: str
 
-    def finished(self, time: datetime, revision: int) -> str:
-        """Return a backup's name, such as ``kvorum-20261123T030000Z-r1234.snapshot``."""
-        return f"{self.prefix}-{time.astimezone(UTC):{_TIME}}-r{revision}.snapshot"
+    def finished(self, time: datetime, owner: str, revision: int) -> str:
+        """Return a name such as ``kvorum-20261123T030000Z-5d41402abc4b-r1234.snapshot``."""
+        return f"{self.prefix}-{time.astimezone(UTC):{_TIME}}-{owner}-r{revision}.snapshot"
 
     def unfinished(self, time: datetime) -> str:
         """Return the temporary name of a backup that is being written."""
@@ -49,28 +55,27 @@ class Names(Struct, frozen=True):
         return f"{self.prefix}-"
 
     def surplus(self, names: Iterable[str], newest: str, keep: int) -> list[str]:
-        """Return the backups to delete so that ``keep`` remain, oldest first.
+        """Return the backups to delete so that ``keep`` of one cluster remain, oldest first.
 
-        This never includes ``newest``, nor any backup up to the last break (:meth:`last_break`).
-        Those may belong to another cluster, or be needed to correct a restore.
+        That cluster is the owner of ``newest``, which always remains. Its backups are ordered by
+        revision, so a wrong clock does no harm.
         """
-        made = self._in_order(names, newest)
-        ours = made[_last_break(made) + 1 :]
-        return [name for _, _, name in ours[: max(0, len(ours) - keep)]]
+        last = self._backup(newest)
+        assert last is not None, "it is a name from finished()"
+        others = filter(None, map(self._backup, set(names) - {newest}))
+        own = sorted((int(found[3]), found.string) for found in others if found[2] == last[2])
+        return [name for _, name in own[: max(0, len(own) + 1 - keep)]]
 
-    def last_break(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
-        """Find the most recent backup whose revision does not continue that of the one before it.
-
-        Return both file names, older first, or None. ``newest`` is the backup just taken, and
-        sorts last. One cluster's revision never drops, and only a restore makes it jump.
-        """
-        made = self._in_order(names, newest)
-        last = _last_break(made)
-        return (made[last - 1][2], made[last][2]) if last >= 0 else None
+    def foreign(self, names: Iterable[str], newest: str) -> list[str]:
+        """Return the backups that do not name the owner of ``newest``, oldest first."""
+        last = self._backup(newest)
+        assert last is not None, "it is a name from finished()"
+        backups = filter(None, map(self._backup, names))
+        return sorted(found.string for found in backups if found[2] != last[2])
 
     def count(self, names: Iterable[str]) -> int:
         """Count the file names that are finished backups of this series."""
-        return sum(self._made(name) is not None for name in names)
+        return sum(self._backup(name) is not None for name in names)
 
     def abandoned(self, names: Iterable[str], now: datetime) -> list[str]:
         """Return the temporary files left by killed backups."""
@@ -82,25 +87,10 @@ class Names(Struct, frozen=True):
             and now - time > _ABANDONED
         ]
 
-    def _in_order(self, names: Iterable[str], newest: str) -> list[_Made]:
-        """Parse backup file names and sort them by time, but always with ``newest`` last.
-
-        Backups dated after ``newest`` come from a wrong clock, and are treated as the oldest.
-        """
-        made = [made for name in {*names, newest} if (made := self._made(name))]
-        last = self._made(newest)
-
-        def rank(backup: _Made) -> tuple[bool, bool, _Made]:
-            time, _, name = backup
-            return name == newest, last is None or time <= last[0], backup
-
-        return sorted(made, key=rank)
-
-    def _made(self, name: str) -> _Made | None:
-        """Parse a backup file name into (time, revision, name). Return None for other files."""
+    def _backup(self, name: str) -> re.Match[str] | None:
+        """Match a backup's time, owner and revision. Return None for other files."""
         found = self._matched(_SHAPE, name)
-        time = _time(found[1]) if found else None
-        return (time, int(found[2]), name) if found and time else None
+        return found if found and _time(found[1]) else None
 
     def _matched(self, shape: re.Pattern[str], name: str) -> re.Match[str] | None:
         """Match a pattern against the part of a name after the prefix."""
@@ -110,19 +100,13 @@ class Names(Struct, frozen=True):
 
 
 def newest_backups(names: Iterable[str]) -> list[str]:
-    """Return the newest single backup of each series among these file names."""
+    """Return the newest single backup of each prefix and cluster among these file names."""
     newest = {}
     for name in sorted(names):
         found = _SHAPE.search(name)
         if found and found.end() == len(name):
-            newest[name[: found.start()]] = name
+            newest[name[: found.start()], found[2]] = name
     return list(newest.values())
-
-
-def _last_break(made: Sequence[_Made]) -> int:
-    """Return the index of the last backup at which the revision drops or jumps, or -1."""
-    steps = ((at, made[at][1] - made[at - 1][1]) for at in range(len(made) - 1, 0, -1))
-    return next((at for at, step in steps if not 0 <= step < _RESTORE_JUMP), -1)
 
 
 def _time(text: str) -> datetime | None:

@@ -4,7 +4,6 @@ import socket
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Event, Thread
 
@@ -103,7 +102,7 @@ class FollowProcess:
         return follower.writer.stored
 
     def _await_cluster(self) -> None:
-        """Wait for the cluster, but fail at once for wrong credentials or an old release."""
+        """Wait for the cluster, but fail at once for wrong credentials."""
         clock_ms = self._clock.monotonic_ms
         started_ms, rejected_ms = clock_ms(), None
         warnings = Throttle(_REPEAT_WARNING_S, lambda: clock_ms() / 1000)
@@ -111,9 +110,6 @@ class FollowProcess:
             try:
                 self._follower.start()
             except ClientError as error:
-                if error.problem is not None and error.problem.status == HTTPStatus.NOT_FOUND:
-                    text = "the node's release is too old for --follow; upgrade it"
-                    raise ToolError(text) from error
                 if isinstance(error, Refused):
                     rejected_ms = clock_ms() if rejected_ms is None else rejected_ms
                     may_pass = self._awaits_socket and isinstance(error, NotSignedIn)

@@ -9,19 +9,21 @@ import os
 import re
 import ssl
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache, partial
 from ssl import SSLError
 from typing import Any, BinaryIO, Protocol, cast
 from urllib.parse import unquote
-from xml.etree.ElementTree import ParseError
+from xml.etree.ElementTree import ParseError, fromstring
 
 import certifi
 from minio import Minio
 from minio.credentials.credentials import Credentials
 from minio.credentials.providers import IamAwsProvider, Provider
 from minio.error import InvalidResponseError, MinioException, S3Error, ServerError
+from minio.helpers import check_bucket_name
+from minio.xml import findtext
 from urllib3 import BaseHTTPResponse, PoolManager, ProxyManager, Timeout, exceptions
 from urllib3.exceptions import HTTPError
 from urllib3.util import Retry, make_headers, parse_url
@@ -29,7 +31,6 @@ from urllib3.util.ssl_ import create_urllib3_context
 
 from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Access, S3Location, access_of
-from kvorum.backup.s3_connections import resolving
 from kvorum.net.proxies import proxy_for
 from kvorum.util.reporting import ToolError
 
@@ -81,14 +82,15 @@ def _sts_reason(error: Exception) -> str:
     if status:
         return f"the credentials endpoint returned status {status[1]}"
     if isinstance(error, exceptions.MaxRetryError) and isinstance(
-        error.reason, exceptions.NameResolutionError
+        error.reason, (exceptions.NameResolutionError, exceptions.ResponseError)
     ):
         return _broken(error.reason)
     if isinstance(error, HTTPError):
         return "the credentials endpoint cannot be reached"
     if isinstance(error, OSError) or str(error).startswith("error in reading file"):
         return "the token file cannot be read"
-    if isinstance(error, (json.JSONDecodeError, KeyError, ParseError)):
+    is_malformed = isinstance(error, (json.JSONDecodeError, KeyError, ParseError, UnicodeError))
+    if is_malformed or str(error).startswith("XML element"):
         return "the response contains no credentials"
     return f"{type(error).__name__}"
 
@@ -116,6 +118,7 @@ _BROKEN: tuple[tuple[type[Exception], str], ...] = (
     (exceptions.ReadTimeoutError, "the response timed out"),
 )
 _MESSAGE_MAX = 200
+_NO_STORE = "the server there is not an object store (S3_ENDPOINT)"
 
 
 class ObjectStoreError(ToolError):
@@ -130,6 +133,10 @@ class ObjectMissing(ObjectStoreError, FileMissing):
     pass
 
 
+class Unconfirmed(Exception):
+    """The response to an upload reports no error, but has no ETag either."""
+
+
 def _s3_reason(error: S3Error, permission: str) -> str:
     code = error.code or "no code"
     if code == "AccessDenied":
@@ -138,17 +145,20 @@ def _s3_reason(error: S3Error, permission: str) -> str:
     return known or f"{code}: {(error.message or 'no message')[:_MESSAGE_MAX]}"
 
 
-def _reason(error: MinioException | HTTPError | NoCredentials) -> str:
+def _reason(error: Exception) -> str:
     """Describe an error without quoting the request, which may contain a token."""
     if isinstance(error, NoCredentials):
         return str(error)
+    if isinstance(error, Unconfirmed):
+        return "the response does not confirm that the object was stored"
     if isinstance(error, InvalidResponseError):
-        return "the server there is not an object store (S3_ENDPOINT)"
+        return _NO_STORE
     if isinstance(error, ServerError):
         return f"the store failed with status {error.status_code}"
     if isinstance(error, exceptions.MaxRetryError):
         return f"{_broken(error.reason)}, after several retries"
-    return _broken(error)
+    # minio raises ParseError or ValueError for a response that is not the XML that it expects.
+    return _broken(error) if isinstance(error, (HTTPError, MinioException)) else _NO_STORE
 
 
 def _broken(error: Exception | None) -> str:
@@ -177,7 +187,14 @@ CHUNK_BYTES = 1 << 20
 _CONNECT_S = 10.0
 _SILENCE_S = 30.0
 """The read timeout per attempt. A node aborts a backup download that is idle for a minute."""
-_RETRIES = Retry(total=4, backoff_factor=0.5, status_forcelist=[408, 429, 500, 502, 503, 504])
+_ATTEMPTS = 5
+_RETRIES = Retry(
+    total=_ATTEMPTS - 1,
+    backoff_factor=0.5,
+    status_forcelist=[408, 429, 500, 502, 503, 504],
+    allowed_methods=None,  # Also POST, which starts and completes an upload, and asks STS.
+)
+_TRANSIENT = ("InternalError", "RequestTimeout", "ServiceUnavailable", "SlowDown")
 _RESUMES = 4
 """How often a download is continued after its connection broke."""
 
@@ -195,6 +212,7 @@ class Bucket:
     def __init__(self, environ: Mapping[str, str], location: S3Location) -> None:
         """Read the settings from ``environ``. Raises ValueError."""
         access = access_of(environ)
+        check_bucket_name(location.bucket)
         self._location = location
         self._endpoint = access.endpoint
         self._client = _client(access, environ)
@@ -223,8 +241,10 @@ class Bucket:
                 part_size=PART_BYTES,
                 num_parallel_uploads=1,
             )
+            if not result.etag:
+                raise Unconfirmed
         encryption = result.http_headers.get("x-amz-server-side-encryption", "")
-        return "" if encryption.startswith("aws:kms") else result.etag or ""
+        return "" if encryption.startswith("aws:kms") else result.etag
 
     def size_bytes(self, name: str) -> int | None:
         """Return an object's size, or None if it does not exist."""
@@ -282,7 +302,10 @@ class Bucket:
             reason = _s3_reason(error, permission)
             kind = ObjectMissing if error.code == "NoSuchKey" else ObjectStoreError
             raise kind(f"{what}: {reason}", error.code or "") from None
-        except (MinioException, HTTPError, NoCredentials) as error:
+        except (
+            *(MinioException, HTTPError, NoCredentials, Unconfirmed),
+            *(ParseError, ValueError),
+        ) as error:
             raise ObjectStoreError(f"{what}: {_reason(error)}") from None
 
 
@@ -295,12 +318,35 @@ class _ProxyAwarePools(PoolManager):
 
     def urlopen(self, method: str, url: str, redirect: bool = True, **kw: Any) -> BaseHTTPResponse:  # type: ignore[override]  # as in PoolManager
         send = self._through(proxy).urlopen if (proxy := proxy_for(url)) else super().urlopen
-        return send(method, url, redirect, **kw)
+        request = partial(send, method, url, redirect, **kw)
+        is_completion = method == "POST" and "?uploadId=" in url
+        return _complete_upload(request) if is_completion else request()
+
+
+def _complete_upload(request: Callable[[], BaseHTTPResponse]) -> BaseHTTPResponse:
+    """Send CompleteMultipartUpload, and raise if status 200 does not come with an object.
+
+    S3 sends that status before it assembles the object, and reports a failure in the body, which
+    minio takes for a success. An exception makes minio abort the upload.
+    """
+    attempts = 0
+    while True:
+        response, attempts = request(), attempts + 1
+        if response.status != 200:
+            return response
+        body = fromstring(response.data)  # noqa: S314  # minio parses it with the same parser
+        if findtext(body, "ETag"):
+            return response
+        if not (code := findtext(body, "Code")):
+            raise Unconfirmed
+        if code not in _TRANSIENT or attempts == _ATTEMPTS:
+            raise S3Error.fromxml(response)
+        time.sleep(_RETRIES.backoff_factor * attempts)  # noqa: TID251 - a backoff
 
 
 def _proxy_pools(proxy: str, options: dict[str, Any]) -> ProxyManager:
     headers = make_headers(proxy_basic_auth=unquote(parse_url(proxy).auth or "") or None)
-    return resolving(ProxyManager(proxy, proxy_headers=headers, **options))
+    return ProxyManager(proxy, proxy_headers=headers, **options)
 
 
 def _client(access: Access, environ: Mapping[str, str]) -> Minio:
@@ -314,10 +360,9 @@ def _client(access: Access, environ: Mapping[str, str]) -> Minio:
         retries=_RETRIES,
         maxsize=8,  # connections for the threads of a continuous backup or its restore
     )
-    resolving(http)
     # A container's credentials endpoint is local, so only STS is reached through a proxy.
     uses_sts = os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE")
-    pools = http if uses_sts else resolving(PoolManager(**http.connection_pool_kw))
+    pools = http if uses_sts else PoolManager(**http.connection_pool_kw)
     role = RoleCredentials(custom_endpoint=access.sts_endpoint or None, http_client=pools)
     provider = KeyCredentials(environ) if access.keys else role
     secure, region = access.is_secure, access.region or None

@@ -9,13 +9,14 @@ from msgspec.structs import asdict
 
 from kvorum.backup.age import Keys
 from kvorum.backup.files import SUFFIX
-from kvorum.backup.location import PREFIX, Names
+from kvorum.backup.location import PREFIX, Names, owner_of
 from kvorum.backup.targets import Content, Target, VerifyingStream, store_download
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.backup import Backup
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import Range
 from kvorum.util.reporting import ClusterUnavailable, Reporter, ToolError
+from kvorum.util.text import counted
 
 LAST_KEY = "_backups/last"
 """The key with the last backup's time, revision, size and name, which nodes export as metrics."""
@@ -44,8 +45,7 @@ def recent_backup(client: ToolClient, timeout_s: float | None) -> Iterator[Backu
         client.executor.router.failed(endpoint, client.executor.clock(), _REST_S)
     raise ClusterUnavailable(
         f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "
-        "when the backup started: the node is lagging (see `kvorum status`). To accept such a "
-        "backup, use `kvorum snapshot save`",
+        "when the backup started: the node is lagging (see `kvorum status`)"
     )
 
 
@@ -91,7 +91,9 @@ def back_up(
     names, keep = Names(options.prefix), options.keep
 
     def name_of(stream: VerifyingStream) -> str:
-        return names.finished(started, stream.head.revision) + SUFFIX * bool(options.recipients)
+        owner = owner_of(stream.cluster_id, client.executor.router.cluster.uid)
+        name = names.finished(started, owner, stream.head.revision)
+        return name + SUFFIX * bool(options.recipients)
 
     target.check_usable(names, needs_names=keep is not None)
     earlier = frozenset(() if keep is None else target.names(names.beginning))
@@ -122,7 +124,7 @@ def record_of(started_s: int, name: str, content: Content) -> dict[str, object]:
 def _remove_surplus(
     target: Target, names: Names, keep: int, earlier: Collection[str], report: Report
 ) -> None:
-    """Delete the oldest backups in ``earlier``, so that ``keep`` backups remain.
+    """Delete this cluster's oldest backups in ``earlier``, so that ``keep`` of them remain.
 
     ``earlier`` was listed before this backup started. Otherwise two concurrent runs with --keep 1
     could delete each other's backups.
@@ -133,13 +135,6 @@ def _remove_surplus(
         report.warn(f"old backups were not removed: {failure}")
         return
     old = [name for name in found if name in earlier]
-    if pair := names.last_break(old, report.name):
-        report.warn(
-            f"the revision of {pair[1]} does not continue that of {pair[0]}, so these two and all "
-            "older backups were kept. They may be from before a restore or from another cluster, "
-            "or a clock was wrong. Delete them when you no longer need them, and give each "
-            "cluster its own --prefix"
-        )
     for name in names.surplus(old, report.name, keep):
         try:
             target.remove(name)
@@ -147,3 +142,9 @@ def _remove_surplus(
         except ToolError as failure:
             report.warn(f"an old backup was not removed: {failure}")
     report.kept = names.count(found) - len(report.removed)
+    if report.kept > keep and (foreign := names.foreign(found, report.name)):
+        report.warn(
+            f"--keep leaves {counted(len(foreign), 'backup')} that may be another cluster's, or "
+            f"from before a restore, up to {foreign[-1]}. Delete what you do not need before the "
+            "space runs out, or give each cluster its own --prefix"
+        )

@@ -4,6 +4,9 @@ from collections.abc import Iterable, Mapping
 from typing import Literal, NamedTuple, Protocol
 
 from kvorum.client.txn import Write, delete, put
+from kvorum.util.text import common_prefix
+
+NAMED_KEYS_MAX = 1000
 
 Kind = Literal["added", "changed", "deleted"]
 KINDS: tuple[Kind, ...] = ("added", "changed", "deleted")
@@ -20,19 +23,19 @@ class Value(Protocol):
 
 
 class KeyChange(NamedTuple):
-    """A key's value before and after a change. None means that the key does not exist."""
+    """A key's value before and after a change. None means that the key does not exist.
+
+    ``author`` is the client whose change this would replace, if that is not the caller.
+    """
 
     key: str
     old: Value | None
     new: Value | None
+    author: str = ""
 
     @property
     def kind(self) -> Kind:
         return kind_of(self.old, self.new)
-
-    @property
-    def reverse(self) -> "KeyChange":
-        return KeyChange(self.key, self.new, self.old)
 
     @property
     def operation(self) -> Write:
@@ -64,3 +67,28 @@ def changes_between(old: Mapping[str, Value], new: Mapping[str, Value]) -> list[
 
 def count_of(kind: Kind, changes: Iterable[KeyChange]) -> int:
     return sum(change.kind == kind for change in changes)
+
+
+class SentKeys:
+    """A bounded summary of the keys that were sent, by which to find the applications' verdicts.
+
+    ``keys`` has the first ones, and after those one of each further folder. If there are too many
+    folders as well, ``rest_prefix`` is the common start of the keys that remain.
+    """
+
+    def __init__(self) -> None:
+        self.keys: list[str] = []
+        self.rest_prefix: str | None = None
+        self._folders: set[str] = set()
+
+    def add(self, key: str) -> None:
+        folder = key[: key.rfind("/") + 1]
+        if len(self.keys) >= NAMED_KEYS_MAX and folder in self._folders:
+            return
+        if len(self.keys) < 2 * NAMED_KEYS_MAX:
+            self.keys.append(key)
+            self._folders.add(folder)
+        elif self.rest_prefix is None:
+            self.rest_prefix = key
+        elif not key.startswith(self.rest_prefix):
+            self.rest_prefix = common_prefix((self.rest_prefix, key))

@@ -12,15 +12,22 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from kvorum.bulk.merging import Transition
-from kvorum.bulk.readers import INCOMPLETE, INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped, is_internal
-from kvorum.bulk.writers import delete_line, lines_of
+from kvorum.bulk.formats.entries import (
+    INCOMPLETE,
+    INTERNAL_PREFIXES,
+    LOCK_PREFIXES,
+    Skipped,
+    is_internal,
+)
+from kvorum.bulk.formats.writers import delete_line, lines_of
+from kvorum.bulk.recovery.merging import Transition
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.util.reporting import Progress, Reporter, ToolError
+from kvorum.util.text import printable
 
 INCOMPLETE_LINE = f"\n{INCOMPLETE}\n".encode()
 """It starts with a line break, because a signal can cut the line before it."""
@@ -74,7 +81,7 @@ class FileExport:
     def run(self, listing: Listing, write: Callable[[Iterable[bytes]], None]) -> int:
         """Pass the file's lines to ``write``, and return the revision of the keys."""
         with self.reporter.progress("exporting", listing.total) as on_progress:
-            selected = self._selected(listing.items, on_progress)
+            selected = self._not_empty(self._selected(listing.items, on_progress))
             write(map(str.encode, lines_of(selected, self.form)))
         return getattr(listing.items, "revision", 0) or listing.revision
 
@@ -104,6 +111,16 @@ class FileExport:
             if self._include(item):
                 yield self._stripped(item)
             on_progress(number)
+
+    def _not_empty(self, items: Iterator[KeyValue]) -> Iterator[KeyValue]:
+        """Yield the keys. Raise ``ToolError`` if there are none, so that an old file stays."""
+        yield from items
+        if self.exported:
+            return
+        if self.skipped.count:
+            raise ToolError(f"nothing was exported{self.skipped.summary}")
+        selection = f"starts with {printable(self.prefix)}" if self.prefix else "exists"
+        raise ToolError(f"nothing was exported, because no key {selection}")
 
     def _include(self, item: KeyValue) -> bool:
         """Count a key as exported or skipped, and return whether it is exported."""
@@ -161,13 +178,11 @@ def write_file(path: Path, parts: Iterable[bytes]) -> None:
 
 
 def _copy_owner_and_mode(new: Path, old: Path) -> None:
-    """Copy the owner and mode of the file being replaced, or apply the umask if there is none."""
+    """Copy the owner and mode of the file being replaced. A new file is only for its owner."""
     try:
         status = old.stat()
     except FileNotFoundError:
-        mask = os.umask(0o077)  # The umask can be read only by setting it.
-        os.umask(mask)
-        new.chmod(0o666 & ~mask)
+        new.chmod(0o600)
         return
     if hasattr(os, "chown"):  # not on Windows
         with suppress(PermissionError):  # an unprivileged user keeps ownership

@@ -6,7 +6,7 @@ A selection has either ``names``, or else ``bounds`` for the client's calls that
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypedDict
 
-from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
+from kvorum.bulk.formats.entries import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
 from kvorum.util.text import printable
 
 _NOT_SETTINGS = (*INTERNAL_PREFIXES, *LOCK_PREFIXES)

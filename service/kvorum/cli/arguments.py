@@ -8,29 +8,26 @@ from argparse import (
     RawDescriptionHelpFormatter,
     _SubParsersAction,
 )
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
 from kvorum.cli.declarations import CommandArguments
-from kvorum.cli.empty_arguments import empty_argument_warnings
-from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
     Arguments,
     CommandParser,
     Commands,
     add_connection_options,
-    overridden_options,
     parser_class,
 )
 from kvorum.cli.shell_commands import Invocation
-from kvorum.cli.stdio import EXIT_CODES, STANDARD_OUTPUTS, Console, Exit
+from kvorum.cli.stdio import EXIT_CODES, Console, Exit
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option
 
 TOPICS = {
     "Keys": ("get", "put", "del", "cas", "increment", "ls", "du", "txn", "watch", "compact"),
-    "History": ("history", "rollback", "retention"),
+    "History": ("history", "revert", "rollback", "retention"),
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
@@ -192,43 +189,8 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
             connection = Connection.of(arguments, environ, is_signing_in=is_signing_in)
         except InvalidRequest as error:
             parser.error(str(error))
-    options = {given.name for given in arguments.given_arguments if given.name.startswith("--")}
-    invocation = Invocation(words, _connection_words(arguments), {"-o", *options})
+    invocation = Invocation(words, _connection_words(arguments))
     return Namespace(**vars(arguments), connection=connection, invocation=invocation)
-
-
-def run_with_warnings(
-    run: Callable[[Namespace, Console], int], arguments: Namespace, console: Console
-) -> int:
-    """Run a command, and name the arguments that are empty or were given different values.
-
-    The warnings show no values, which can be secrets.
-
-    With ``-o json``, programs parse stderr if it has an error, or the result of an export whose
-    keys go to stdout. The warnings then wait for the exit code, and are omitted in those cases.
-    """
-    warnings = [
-        f"{name} is given more than once with different values; only the last one is used"
-        for name in overridden_options(arguments.given_arguments)
-    ]
-    if not console.shares_json(arguments.output):
-        warnings += empty_argument_warnings(command_name(arguments), arguments.given_arguments)
-    if arguments.output != "json":
-        for warning in warnings:
-            console.warn(f"warning: {warning}")
-        return run(arguments, console)
-    code = run(arguments, console)
-    is_result_on_stderr = arguments.command == "export" and arguments.file in STANDARD_OUTPUTS
-    if code == Exit.DONE and not is_result_on_stderr:
-        for warning in warnings:
-            console.warn(json_line({"warning": warning}))
-    return code
-
-
-def command_name(arguments: Namespace) -> str:
-    """Return the words that select the command, such as "get" or "role grant"."""
-    subcommand = getattr(arguments, f"{arguments.command}_command", None)
-    return " ".join(filter(None, (arguments.command, subcommand)))
 
 
 def _connection_words(arguments: ConnectionOptions) -> list[str]:

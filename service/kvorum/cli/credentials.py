@@ -70,6 +70,7 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         cls, given: ConnectionOptions, environ: Mapping[str, str], *, is_signing_in: bool
     ) -> Self:
         """Read from the environment what no option has set. Raises InvalidRequest."""
+        _reject_empty_variables(given, environ)
         environment = Environment(environ)
         endpoints = given.endpoint or environment.endpoints()
         names_caller = given.as_user or given.token_file
@@ -77,9 +78,9 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
             endpoints=endpoints,
             cluster_uid=given.cluster_uid or environment.cluster_uid,
             timeout_s=given.timeout,
-            ca_file=environment.ca_file if given.cacert is None else given.cacert,
-            cert_file=environment.cert_file if given.cert_file is None else given.cert_file,
-            key_file=environment.key_file if given.key_file is None else given.key_file,
+            ca_file=given.cacert or environment.ca_file,
+            cert_file=given.cert_file or environment.cert_file,
+            key_file=given.key_file or environment.key_file,
             is_by_certificate=given.cert_file is not None,
             user=given.as_user if names_caller else environment.user,
             token_file=given.token_file if names_caller else environment.token_file,
@@ -113,6 +114,25 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         )
 
 
+def _reject_empty_variables(given: ConnectionOptions, environ: Mapping[str, str]) -> None:
+    """Reject an empty variable that would select the cluster or the user, unless an option does.
+
+    Ignoring it would run the command against another cluster, or as the saved login.
+    """
+    caller = given.as_user or given.token_file
+    options = {
+        "KVORUM_ENDPOINT": given.endpoint,
+        "KVORUM_ENDPOINTS": given.endpoint or environ.get("KVORUM_ENDPOINT"),
+        "KVORUM_CLUSTER_UID": given.cluster_uid,
+        "KVORUM_USER": caller,
+        "KVORUM_TOKEN_FILE": caller,
+        "KVORUM_CERT": caller or given.cert_file,
+    }
+    for name, option in options.items():
+        if name in environ and not (option or environ[name].strip()):
+            raise InvalidRequest(f"{name} is empty; give it a value, or unset it")
+
+
 def credentials_of(connection: Connection) -> ClientOptions:
     """Return the credentials for a command, prompting for a password at most once."""
     if token_file := connection.token_file:
@@ -122,6 +142,8 @@ def credentials_of(connection: Connection) -> ClientOptions:
         return ClientOptions(user=connection.user, password=connection.password)
     if connection.socket_file:
         return ClientOptions(socket_file=connection.socket_file)
+    if connection.password_owner:  # Its password file is missing. A saved login is another user's.
+        return ClientOptions()
     shown = connection.cert_file if connection.is_by_certificate else None
     token = Logins().token(connection.endpoints, shown)
     return ClientOptions(token=token) if token else ClientOptions()
@@ -182,7 +204,7 @@ def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool
 
 def password_file_of(user: str, connection: Connection) -> str | None:
     """Return the path in KVORUM_PASSWORD_FILE, or None if KVORUM_USER names another user."""
-    return connection.password_file if connection.password_owner in (None, "", user) else None
+    return connection.password_file if connection.password_owner in (None, user) else None
 
 
 def password_of(user: str, connection: Connection) -> str:
@@ -290,10 +312,7 @@ class Logins:
 
 
 def _certificate_login_key(endpoint: str) -> str:
-    """Return the key under which the login file stores the client certificate for an endpoint.
-
-    Older releases ignore such keys.
-    """
+    """Return the key under which the login file stores the client certificate for an endpoint."""
     return f"{endpoint} --cert"
 
 

@@ -38,3 +38,9 @@ class WriteArguments(ClientArguments):
     """The arguments of a command that has --request-id."""
 
     request_id: str
+
+
+class MessageArguments(ClientArguments):
+    """The arguments of a command that writes keys, and therefore has --message."""
+
+    message: str

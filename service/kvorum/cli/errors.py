@@ -2,8 +2,7 @@
 
 import re
 
-import msgspec
-
+from kvorum.cli.output import json_line
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import errors
 from kvorum.client.errors import (
@@ -77,7 +76,7 @@ def report_failure(error: ToolError, console: Console, *, as_json: bool, warning
         payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
         if warning:
             payload["warning"] = warning
-        console.end_json_report(msgspec.json.encode(payload | error.fields).decode())
+        console.end_json_report(json_line(payload | error.fields))
     else:
         console.warn(f"kvorum: {error}")
         if error.hint:
@@ -96,6 +95,7 @@ _CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
     errors.NotSignedIn: ("not-signed-in", Exit.FAILED),
     errors.PermissionDenied: ("permission-denied", Exit.FAILED),
     errors.FutureRevision: ("future-revision", Exit.FAILED),
+    errors.RequestIdReused: ("request-id-reused", Exit.FAILED),
     errors.NotFound: ("not-found", Exit.NOT_FOUND),
     errors.LeaseNotFound: ("lease-not-found", Exit.NOT_FOUND),
     errors.PreconditionFailed: ("precondition-failed", Exit.CONFLICT),
@@ -116,9 +116,6 @@ _CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
     errors.WriteCutOff: ("write-cut-off", Exit.UNKNOWN),
 }
 """The JSON ``kind`` and the exit code of each client error. Scripts depend on both."""
-
-_OLD_NOT_FOUND = frozenset({"user name not found", "role name not found", "token not found"})
-"""The details by which nodes up to 0.8, which send no ``reason``, report "not found"."""
 
 CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
@@ -170,16 +167,21 @@ def report(
     takes_request_id: bool = False,
     token_file: str | None = None,
     warning: str = "",
+    is_replay: bool = False,
 ) -> int:
     """Print an error to stderr and return its exit code.
 
     ``takes_request_id`` is true if the command has --request-id, which the hint can then suggest.
-    ``token_file`` is the file from which the command read its token, if any.
+    ``token_file`` is the file from which the command read its token, if any. ``is_replay`` means
+    that the error is the stored result of an earlier run with the same --request-id.
     """
     failure = error if isinstance(error, ToolError) else _failure_of(error, takes_request_id)
     if token_file:  # The file would override a saved login.
         advice = f"Put a valid token into {token_file}, or pass --user NAME instead."
         failure.hint = failure.hint.replace(_LOGIN_HINT, advice)
+    if is_replay:
+        failure = as_failure(failure)
+        failure.fields["replayed"] = True
     return report_failure(failure, console, as_json=as_json, warning=warning)
 
 
@@ -213,9 +215,7 @@ def _is_missing(error: ClientError) -> bool:
     problem = error.problem
     if problem is None or problem.kind != "user-change-refused":
         return False
-    if "reason" in problem.fields:
-        return problem.fields["reason"] == "not-found"
-    return problem.detail in _OLD_NOT_FOUND
+    return problem.fields.get("reason") == "not-found"
 
 
 def has_unknown_ca(error: ClientError) -> bool:

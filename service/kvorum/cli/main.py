@@ -63,12 +63,12 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
             return run_version(None, console)
         # A caller that passes arguments is a program of its own, whose collector is left alone.
         with _exempt_from_gc() if argv is None else nullcontext():
-            from kvorum.cli.arguments import parse, run_with_warnings
+            from kvorum.cli.arguments import parse
             from kvorum.cli.parsers.common import load
 
             arguments = parse(argv, os.environ)
             run = load(arguments.run)
-        code = run_with_warnings(run, arguments, console)
+        code = run(arguments, console)
     except OSError as error:  # even `Path.exists` raises, for a name that is too long or forbidden
         if error.filename is None:
             raise

@@ -1,33 +1,31 @@
 """The one exit path of the commands that write more than once.
 
 Such a command runs inside :meth:`MultiWrite.running`, and records its writes in a
-:class:`~kvorum.bulk.journal.Journal`. If an error or a signal stops it, the report says what was
+``Journal``. If an error or a signal stops it, the report says what was
 applied, and gives the commands that finish it and that undo it::
 
     kvorum: changed 1024 keys at revisions 8 to 9, then: the store is full
       To finish it: kvorum import new.jsonl --only app/ --replace
-      Keep this undo: that of a second run restores only the half-changed state.
-      To undo it: kvorum rollback --prefix app/ --cluster-uid 5f0c… --to 7 --batched
+      To undo it: kvorum revert 8 --cluster-uid 5f0c…
 
-SIGKILL leaves no time for a report, so the undo of several transactions is also printed before the
-first one. With ``-o json``, both are parts of one object.
-
-An undo is one command, and selects what its command selected. Its warning is printed only once.
+The undo is the revert of the run's changeset, and is printed once. SIGKILL leaves no time for a
+report, so a run of several transactions prints it after the first one. With ``-o json``, that
+announcement and the report are parts of one object.
 """
 
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from kvorum.bulk.journal import Journal, StepRejected, Undo
-from kvorum.bulk.selection import Span
+from kvorum.bulk.writing.journal import Journal, StepRejected
 from kvorum.cli.errors import CommandFailed, as_failure, report_failure
+from kvorum.cli.output import json_line
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import ClientError, OutcomeUnknown
 from kvorum.util.reporting import ToolError
-from kvorum.util.text import counted, json_line
+from kvorum.util.text import counted
 
 _NOT_APPLIED = re.compile(r"[.;] [Nn]othing was (applied|changed)")
 """The claim of a node or the client about one request. Neither sends it as a field.
@@ -42,14 +40,15 @@ class MultiWrite:
     noun = "key"
     verb = "changed"
 
-    def __init__(self, invocation: Invocation, console: Console, *, as_json: bool) -> None:
+    def __init__(
+        self, invocation: Invocation, console: Console, *, as_json: bool, message: str = ""
+    ) -> None:
         self.invocation = invocation
-        self.undo_invocation = invocation  # the command that `import --undo` repeats
         self.console = console
         self.as_json = as_json
-        self.journal = Journal(self._announce)
+        self.journal = Journal(message, self._announce)
         self.reads_stream = False  # Its input cannot be read a second time.
-        self._shown_warning = ""
+        self._shown_undo = ""
 
     def applied(self) -> str:
         """Describe the writes that the cluster has confirmed."""
@@ -68,34 +67,43 @@ class MultiWrite:
         """Return the command's own fields of a JSON report."""
         return {}
 
-    def undo(self) -> Undo | None:
-        return self.journal.undo
-
     def hides_error_kind(self) -> bool:
         """Return whether a client's error ends as ``failed`` or ``unknown``, whatever its class.
 
         This decides the exit code. For example, a ``Conflict`` then ends with 1 instead of 4.
-        Released scripts depend on each command's choice.
+        After a write, the usual code would wrongly say that nothing was changed.
         """
         return False
 
-    def undo_lines(self, undo: Undo | None) -> list[str]:
-        """Return the warning about an undo, unless it was announced, and then its command."""
-        if undo is None:
-            return []
-        command = self._undo_command(undo)
-        warning = self._undo_warning(undo, command)
-        lines = [] if warning == self._shown_warning else [warning]
-        if command:
-            condition = ", with the same input" if undo.repeats_import and self.reads_stream else ""
-            lines.append(f"To undo it{condition}: {command}")
-        return lines
+    def undo_lines(self) -> Iterator[str]:
+        """Yield the line with the undo, or with the reason that there is none, only once."""
+        command = self._undo_command()
+        line = f"To undo it: {command}" if command else self._undo_warning()
+        if line and line != self._shown_undo:
+            self._shown_undo = line
+            yield line
 
-    def undo_fields(self, undo: Undo | None) -> dict[str, object]:
-        if undo is None:
-            return {"undo": None}
-        command = self._undo_command(undo)
-        return {"undo": command, "undoWarning": self._undo_warning(undo, command)}
+    def undo_fields(self) -> dict[str, object]:
+        warning = self._undo_warning()
+        return {"undo": self._undo_command()} | ({"undoWarning": warning} if warning else {})
+
+    def _undo_command(self) -> str | None:
+        changeset = self.journal.changeset
+        if changeset is None or not (changeset.number and changeset.is_whole):
+            return None
+        return self.invocation.pinned(self.journal.cluster_uid()).revert(changeset.number)
+
+    def _undo_warning(self) -> str:
+        changeset = self.journal.changeset
+        if changeset is None or changeset.is_whole:
+            return ""
+        history = self.invocation.command("history", "--changesets")
+        if not changeset.number:
+            return f"If it was applied, find the changeset to revert with: {history}"
+        return (
+            "This cannot be reverted as a whole, because its writes are in several changesets, as "
+            f"during an upgrade. Use `kvorum rollback`, or revert each of them: {history}"
+        )
 
     @contextmanager
     def running(self, *, is_enabled: bool = True) -> Iterator[None]:
@@ -129,17 +137,11 @@ class MultiWrite:
         return journal.may_have_changed or journal.is_announced or is_write_rejected
 
     def _announce(self) -> None:
-        undo = self.journal.undo
-        assert undo is not None, "Journal.begin() comes first"
         if not self.as_json:
-            warning, *command = self.undo_lines(undo)
-            text = f"kvorum: this takes several transactions. {warning}"
-            if self._is_lost_by_repeating(undo):
-                text += " Keep it if you must repeat this command."
-            self.console.warn("\n  ".join([text, *command]))
-            self._shown_warning = warning
+            lines = ["kvorum: this takes several transactions.", *self.undo_lines()]
+            self.console.warn("\n  ".join(lines))
         elif not self.console.is_merged:  # Otherwise the result would land inside this object.
-            self.console.start_json_report(json_line({"beforeWrites": self.undo_fields(undo)}))
+            self.console.start_json_report(json_line({"beforeWrites": self.undo_fields()}))
 
     def _print(self, cause: CommandFailed) -> None:
         with suppress(Unprintable):  # The command's last flush reports it.
@@ -180,13 +182,8 @@ class MultiWrite:
         if finish:
             condition = ", with the same input" if self.reads_stream else ""
             lines.append(f"To finish it{condition}: {finish}")
-        undo = self.undo() if journal.may_have_changed else None
-        if finish and undo and self._is_lost_by_repeating(undo):
-            lines.append(
-                "Keep this undo: that of a second run restores only the half-changed state."
-            )
-        lines += self.undo_lines(undo)
-        fields = cause.fields | self.details() | self.undo_fields(undo)
+        lines += self.undo_lines()
+        fields = cause.fields | self.details() | self.undo_fields()
         fields |= {"applied": journal.changes, "unconfirmedWrites": journal.unconfirmed}
         return CommandFailed(cause.code, text, hint="\n  ".join(lines), finish=finish, **fields)
 
@@ -196,39 +193,6 @@ class MultiWrite:
             return "The outcome of its last request is unknown."
         changes = counted(count, f"more {self.noun}" if self.journal.writes else self.noun)
         return f"It may have {self.verb} {'up to ' if count > 1 else ''}{changes}."
-
-    def _undo_command(self, undo: Undo) -> str | None:
-        if undo.repeats_import:
-            return self.undo_invocation.import_undo(undo.revision, undo.cluster_uid)
-        if undo.selection is None:
-            return None
-        names = undo.selection.names
-        return self.invocation.rollback(
-            names,
-            undo.selection.bounds,
-            undo.revision,
-            fits=undo.fits or len(names) == 1,
-            cluster_uid=undo.cluster_uid,
-        )
-
-    def _undo_warning(self, undo: Undo, command: str | None) -> str:
-        if command is None:
-            before = f"Before this run, the keys were at revision {undo.revision}."
-            return f"No command undoes this. {before}"
-        if undo.repeats_import:
-            effect = "restores the keys that still have the imported values"
-        else:
-            effect = (
-                f"returns {_described(undo)} to the start of this run, so it also reverts other "
-                "clients' later writes"
-            )
-        lost = "" if undo.leased == 0 else f" It does not bring back {_leased_keys(undo.leased)}."
-        return f"The undo {effect}.{lost}"
-
-    def _is_lost_by_repeating(self, undo: Undo) -> bool:
-        """Return whether a second run cannot know the revision at which this one started."""
-        has_command = undo.selection is not None or undo.repeats_import
-        return has_command and not self.journal.is_start_saved
 
 
 def _comes_from_client(error: BaseException | None) -> bool:
@@ -240,18 +204,5 @@ def _comes_from_client(error: BaseException | None) -> bool:
 
 def lease_preview(count: int | None) -> list[str]:
     """Return the line of a dry run, if any, about the keys with a lease that it would remove."""
-    return [] if count == 0 else [f"an undo would not bring back {_leased_keys(count)}"]
-
-
-def _leased_keys(count: int | None) -> str:
-    return f"{'keys' if count is None else counted(count, 'key')} with a lease"
-
-
-def _described(undo: Undo) -> str:
-    selection = undo.selection
-    assert selection is not None
-    if len(selection.names) == 1:
-        return "the key"
-    if isinstance(selection, Span):
-        return "the range"
-    return "the whole store" if selection.bounds == {"prefix": ""} else str(selection)
+    keys = "keys" if count is None else counted(count, "key")
+    return [] if count == 0 else [f"a revert cannot bring back {keys} with a lease once that ends"]

@@ -4,15 +4,14 @@ Control characters in stored text are escaped before they reach a terminal.
 """
 # ruff: noqa: PLC0414  # Commands import all formatting helpers from here.
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
-from kvorum.bulk.writers import value_fields as value_fields
+from kvorum.bulk.formats.writers import value_fields as value_fields
 from kvorum.client.model import KeyValue
 from kvorum.util.text import counted as counted
-from kvorum.util.text import json_line as json_line
-from kvorum.util.text import on_one_line
+from kvorum.util.text import on_one_line, printable_json
 from kvorum.util.text import printable as printable
 from kvorum.util.text import printable_key as printable_key
 from kvorum.util.text import shortened as shortened
@@ -43,9 +42,26 @@ def _padded(cell: str, width: int) -> str:
     return cell + " " * (width - width_of(cell))
 
 
+def json_line(value: object) -> str:
+    """Encode a value as one line of JSON, even if it contains stored multi-line JSON."""
+    return printable_json(on_one_line(msgspec.json.encode(value)).decode())
+
+
 def json_block(value: object) -> str:
     """Encode a value as indented JSON."""
-    return msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
+    return printable_json(msgspec.json.format(msgspec.json.encode(value), indent=2).decode())
+
+
+def json_block_from_list(
+    name: str, items: Iterable[object], fields: Callable[[], Mapping[str, object]]
+) -> Iterator[str]:
+    """Like :func:`json_block_with_list`, but put the list first, and get ``fields`` after it."""
+    lines = json_block_with_list({}, name, items)
+    last = next(lines)
+    for line in lines:
+        yield last
+        last = line
+    yield last.removesuffix("\n}") + "," + json_block(fields()).removeprefix("{")
 
 
 def json_block_with_list(

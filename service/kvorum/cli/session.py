@@ -1,17 +1,20 @@
-"""Decorators that give a command a client and turn its errors into exit codes."""
+"""Decorators that give a command a client, and the reports of its errors and replayed writes."""
 
 import math
 from collections.abc import Callable
 from functools import wraps
 from typing import TypeVar
 
+from msgspec.structs import replace
+
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import report
-from kvorum.cli.replays import is_replay, replayed_failure, warn_of_replay
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
+from kvorum.client.request import Call, Response
+from kvorum.client.sync.changesets import run_write
 from kvorum.client.tool_client import ToolClient
 from kvorum.errors import ConfigurationError, KvorumError
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -21,6 +24,7 @@ TIMEOUT_S = 10.0
 UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
 
+T = TypeVar("T")
 Declared = TypeVar("Declared", bound=CommandArguments)
 Connected = TypeVar("Connected", bound=ClientArguments)
 Run = Callable[[Declared, Console], int]
@@ -30,6 +34,39 @@ def connect(connection: Connection, options: ClientOptions) -> ToolClient:
     """Create a client that, without --timeout, gives up early if no endpoint is reachable."""
     unreached_s = UNREACHED_S if connection.timeout_s is None else math.inf
     return ToolClient(unreached_s=unreached_s, **options)
+
+
+def note_replay(arguments: CommandArguments, console: Console, *, is_replay: bool) -> bool:
+    """Warn and return True if --request-id has matched an earlier run of the command.
+
+    A generated ID can match only this run's own first attempt, which does not count.
+    """
+    if not (is_replay and arguments.request_id):
+        return False
+    console.warn(
+        f"kvorum: request ID {arguments.request_id} was already used: this is the result of "
+        "the earlier request, and nothing was changed now"
+    )
+    return True
+
+
+def send(
+    client: ToolClient,
+    call: Call[T],
+    arguments: CommandArguments,
+    console: Console,
+    *,
+    message: str = "",
+) -> tuple[T, bool]:
+    """Send a write, and return its result with that of :func:`note_replay`."""
+    responses: list[Response] = []
+
+    def read(response: Response) -> T:
+        responses.append(response)
+        return call.read(response)
+
+    result = run_write(client.executor, replace(call, read=read), message, None, None)
+    return result, note_replay(arguments, console, is_replay=responses[-1].is_replay)
 
 
 def with_client(work: Callable[[ToolClient, Connected, Console], int | None]) -> Run[Connected]:
@@ -56,20 +93,19 @@ def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Decla
             return work(arguments, console) or Exit.DONE
         except (ClientError, ToolError) as error:
             cause = error if isinstance(error, ClientError) else error.__cause__
-            failure = error
-            if isinstance(cause, ClientError) and is_replay(cause, arguments):
-                warn_of_replay(cause, arguments, console)
-                failure = replayed_failure(error, cause)
+            is_replay = isinstance(cause, ClientError) and cause.replayed
+            note_replay(arguments, console, is_replay=is_replay and not as_json)
             warning = login_warning(arguments.connection) if _is_access_denied(error) else ""
             if warning and not as_json:
                 console.warn(f"warning: {warning}")
             return report(
-                failure,
+                error,
                 console,
                 as_json=as_json,
                 takes_request_id=arguments.request_id is not None,
                 token_file=token_file_of(arguments.connection),
                 warning=warning,
+                is_replay=is_replay and bool(arguments.request_id),
             )
         except KvorumError as error:  # of settings, data directories and backups
             kind = InvalidOption if isinstance(error, ConfigurationError) else ToolError

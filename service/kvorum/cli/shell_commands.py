@@ -1,13 +1,15 @@
 """Commands that a message offers for copying, and that reach the cluster of the running one."""
 # ruff: noqa: PLC0414  # Commands import the quoting functions from here.
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option as option
 from kvorum.util.shell import positional as positional
 from kvorum.util.shell import positionals
 from kvorum.util.shell import shell_line as shell_line
+from kvorum.util.text import ends_in_separator, prefix_end, printable
 
 
 class Invocation(NamedTuple):
@@ -15,7 +17,6 @@ class Invocation(NamedTuple):
 
     argv: Sequence[str]
     connection_words: Sequence[str]
-    options_with_values: Collection[str] = ()
 
     def command(self, command: str, *words: str) -> str:
         """Quote a command that reaches the same cluster, as the same user, as the running one."""
@@ -28,7 +29,6 @@ class Invocation(NamedTuple):
         revision: int,
         *,
         fits: bool,
-        cluster_uid: str = "",
     ) -> str | None:
         """Return the command that rolls named keys, or else a range, back to a revision.
 
@@ -37,35 +37,32 @@ class Invocation(NamedTuple):
 
         Scripts read the revision from the end of the command, so further options precede --to.
         """
-        selection = [word for name, key in bounds.items() for word in option(f"--{name}", str(key))]
+        prefix = str(bounds.get("prefix", ""))
+        if prefix and not ends_in_separator(prefix):
+            bounds = _range_of(prefix)
+        selection = _selection(bounds)
         if any("\0" in word for word in (*names, *selection)):
             return None
         if bounds == {"prefix": ""}:
             selection = ["--all"]
-        options = [*selection, *self._pinning(cluster_uid), "--to", str(revision)]
+        options = [*selection, "--to", str(revision)]
         if not fits:
             options.append("--batched")
         return self.command("rollback", *positionals(*names, options=options))
 
-    def import_undo(self, revision: int, cluster_uid: str) -> str:
-        """Return the command that undoes the running import.
-
-        It omits --type, because the shell that runs it may be unable to import that class.
-        """
-        pinning = self._pinning(cluster_uid)
-        same = self.without_flag("--again").without_option("--type")
-        if pinning:  # An empty value may have been given.
-            same = same.without_option("--cluster-uid")
-        return same.repeated("--undo", str(revision), *pinning)
+    def revert(self, changeset: int) -> str:
+        return shell_line(["kvorum", "revert", str(changeset), *self.connection_words])
 
     def pinned(self, cluster_uid: str) -> "Invocation":
-        """Add a cluster's UID to the connection options of :meth:`command`."""
-        return self._replace(connection_words=[*self.connection_words, *self._pinning(cluster_uid)])
-
-    def _pinning(self, cluster_uid: str) -> list[str]:
-        """Return the option that keeps a command from running against another shell's cluster."""
+        """Keep the offered commands from running against another shell's cluster."""
         is_given = any(word.partition("=")[0] == "--cluster-uid" for word in self.connection_words)
-        return option("--cluster-uid", cluster_uid) if cluster_uid and not is_given else []
+        pinning = option("--cluster-uid", cluster_uid) if cluster_uid and not is_given else []
+        return self._replace(connection_words=[*self.connection_words, *pinning])
+
+    def with_message(self, message: str) -> "Invocation":
+        """Give the offered commands a changeset's message."""
+        words = option("--message", message) if message else []
+        return self._replace(connection_words=[*self.connection_words, *words])
 
     def repeated(self, *added: str) -> str:
         """Quote the running command, with further options."""
@@ -88,17 +85,32 @@ class Invocation(NamedTuple):
                 kept.append(word)
         return self._replace(argv=[*kept, *rest])
 
-    def with_positional(self, old: str, new: str) -> "Invocation":
-        """Replace the only positional argument."""
-        argv = list(self.argv)
-        # The search starts at the end, because the command's name can be the same word.
-        for index in range(len(argv) - 1, 0, -1):
-            if argv[index] == old and argv[index - 1] not in self.options_with_values:
-                argv[index] = new
-                break
-        return self._replace(argv=argv)
-
     def _split(self) -> tuple[Sequence[str], Sequence[str]]:
         """Return the arguments before ``--``, and the others, none of which is an option."""
         end = self.argv.index("--") if "--" in self.argv else len(self.argv)
         return self.argv[:end], self.argv[end:]
+
+
+def check_separator(prefix: str | None) -> None:
+    """Reject a prefix that ends within a name, before its keys are changed or granted."""
+    if not prefix or ends_in_separator(prefix):
+        return
+    problem = separator_problem(prefix)
+    as_range = shell_line(_selection(_range_of(prefix.rstrip("*") or prefix)))
+    raise InvalidOption(f"{problem}. To select every key with that start, use {as_range}")
+
+
+def separator_problem(prefix: str) -> str:
+    name = printable(prefix)
+    if prefix.endswith("*"):
+        return f"{name} is a prefix, not a pattern: remove the *"
+    return f"the prefix {name} also selects {name}-admin/: end it with a separator, as in {name}/"
+
+
+def _range_of(prefix: str) -> dict[str, str]:
+    end = prefix_end(prefix)
+    return {"start": prefix} if end is None else {"start": prefix, "end": end}
+
+
+def _selection(bounds: Mapping[str, object]) -> list[str]:
+    return [word for name, key in bounds.items() for word in option(f"--{name}", str(key))]

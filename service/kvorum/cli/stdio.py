@@ -110,13 +110,6 @@ class Console:
         except OSError:  # a stream in memory
             return self.stdout is self.stderr
 
-    def shares_json(self, output: str | None) -> bool:
-        """Return whether a warning would land in the stream from which a program parses JSON.
-
-        Warnings that were added after 0.13 are omitted then, because they would break its scripts.
-        """
-        return output == "json" and self.is_merged
-
     def outliving_reader(self) -> Self:
         """Return a console that discards its output once the reader has exited.
 

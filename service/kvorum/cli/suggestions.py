@@ -4,6 +4,7 @@ A similar spelling alone is not enough, because `start` is not `status` and `uns
 """
 
 from collections.abc import Collection, Mapping
+from difflib import get_close_matches
 
 _USERS_AND_ROLES = {
     "add": "create new",
@@ -59,7 +60,7 @@ _OTHER_NAMES: Mapping[str, Mapping[str, str]] = {
 
 _DESTRUCTIVE = frozenset({"compact", "del", "delete", "recover", "remove", "restore", "revoke"})
 """Commands that are never suggested for a typo."""
-_ABBREVIATION_MIN = 3
+_SIMILARITY_MIN = 0.8
 
 
 def suggestion(word: str, group: str, commands: Collection[str]) -> str:
@@ -70,19 +71,6 @@ def suggestion(word: str, group: str, commands: Collection[str]) -> str:
     for command, names in _OTHER_NAMES.get(group, {}).items():
         if word in names.split():
             return command
-    close = [command for command in commands if _is_typo(word, command)]
-    if not close and len(word) >= _ABBREVIATION_MIN:
-        close = [command for command in commands if command.startswith(word)]
-    return close[0] if len(close) == 1 and close[0] not in _DESTRUCTIVE else ""
-
-
-def _is_typo(word: str, command: str) -> bool:
-    """Return whether two letters are swapped, or one is missing, added or wrong.
-
-    The first letter must be right, because `select` and `hget` are other commands.
-    """
-    at = next((at for at, letter in enumerate(word) if command[at : at + 1] != letter), len(word))
-    typed, meant = word[at:], command[at:]
-    if typed[:2] == meant[:2][::-1] and typed[2:] == meant[2:]:
-        return True
-    return at > 0 and (typed[1:] in (meant, meant[1:]) or typed == meant[1:])
+    same_start = [command for command in commands if command[0] == word[:1]]  # not `unlock`
+    close = get_close_matches(word, same_start, cutoff=_SIMILARITY_MIN)
+    return close[0] if close and close[0] not in _DESTRUCTIVE else ""

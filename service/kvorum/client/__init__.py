@@ -24,6 +24,7 @@ from kvorum.client.errors import *
 
 if TYPE_CHECKING:
     from kvorum.client.aio.backup import Backup as AsyncBackup
+    from kvorum.client.aio.changesets import Changeset as AsyncChangeset
     from kvorum.client.aio.claims import Elections as AsyncElections
     from kvorum.client.aio.claims import Leadership as AsyncLeadership
     from kvorum.client.aio.claims import Lock as AsyncLock
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from kvorum.client.model import *
     from kvorum.client.recipes import Tick
     from kvorum.client.sync.backup import Backup
+    from kvorum.client.sync.changesets import Changeset
     from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
     from kvorum.client.sync.client import Client
     from kvorum.client.sync.cluster import Cluster
@@ -70,6 +72,7 @@ if TYPE_CHECKING:
 __all__ = [
     "Access",
     "AsyncBackup",
+    "AsyncChangeset",
     "AsyncClient",
     "AsyncCluster",
     "AsyncElections",
@@ -98,6 +101,7 @@ __all__ = [
     "BackupHead",
     "BatchResult",
     "Change",
+    "Changeset",
     "Claim",
     "ClaimQueue",
     "Client",
@@ -122,6 +126,7 @@ __all__ = [
     "Items",
     "Job",
     "Json",
+    "KeptKey",
     "KeyValue",
     "LeaderJob",
     "Leadership",
@@ -160,9 +165,11 @@ __all__ = [
     "Refused",
     "Registration",
     "RenewToken",
+    "RequestIdReused",
     "RetainedPrefix",
     "Retention",
     "RetentionResult",
+    "Reverted",
     "Role",
     "Roles",
     "Semaphore",

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
 from kvorum.client.wire.retry import parse_endpoints
-from kvorum.util.saved_text import decoded, with_home
+from kvorum.util.saved_text import decoded, read_at_most, with_home
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from kvorum.client.wire.http import RenewToken
 
 DEFAULT_ENDPOINT = "http://localhost:8081"
+SECRET_FILE_BYTES_MAX = 1 << 20
 
 _HAS_PORT = re.compile(r"https:.*|unix:.*|.*:\d+")
 
@@ -122,7 +123,8 @@ def read_token(file: str | Path) -> str:
 
 def _read_text(file: str | Path) -> str:
     try:
-        return decoded(Path(file).read_bytes())
+        with Path(file).open("rb") as stream:
+            return decoded(read_at_most(stream, SECRET_FILE_BYTES_MAX))
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
         raise InvalidRequest(f"{file} cannot be read: {reason}") from error

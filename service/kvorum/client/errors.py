@@ -5,7 +5,7 @@
     ClientError
       Refused              not applied; an identical request fails the same way
         InvalidRequest       the request is malformed
-          TooLarge  Forbidden  FutureRevision
+          TooLarge  Forbidden  FutureRevision  RequestIdReused
         NotSignedIn          credentials are missing or invalid
         PermissionDenied     the user lacks a permission
         NotFound             the key does not exist
@@ -28,9 +28,6 @@
         WriteCutOff          closed during a write (also an OutcomeUnknown)
 
 All of them can be pickled, so they propagate out of process pools.
-
-Ten share their name with one of the node's exceptions in :mod:`kvorum.errors`. Each also derives
-from that class, so that ``except`` catches it whichever module the name was imported from.
 """
 
 from collections.abc import Mapping
@@ -39,7 +36,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from kvorum import errors as _node
 from kvorum.errors import KvorumError
 
 _NOTHING: Mapping[str, object] = MappingProxyType({})
@@ -107,15 +103,15 @@ class Refused(ClientError):
     """The request was not applied, and will fail the same way until something changes."""
 
 
-class InvalidRequest(_node.InvalidRequest, Refused):
+class InvalidRequest(Refused):
     """The request is malformed. Retrying it cannot succeed."""
 
 
-class TooLarge(_node.TooLarge, InvalidRequest):
+class TooLarge(InvalidRequest):
     """A key, value or request body exceeds its size limit."""
 
 
-class Forbidden(_node.Forbidden, InvalidRequest):
+class Forbidden(InvalidRequest):
     """The request is not allowed for any client, regardless of permissions."""
 
 
@@ -123,19 +119,23 @@ class NotSignedIn(Refused):
     """Authentication is enabled, and the credentials are missing or invalid."""
 
 
-class PermissionDenied(_node.PermissionDenied, Refused):
+class PermissionDenied(Refused):
     """The user lacks a permission that the request requires."""
 
 
-class FutureRevision(_node.FutureRevision, InvalidRequest):
+class FutureRevision(InvalidRequest):
     """The requested revision is newer than the store's current revision."""
+
+
+class RequestIdReused(InvalidRequest):
+    """A different request has used this ``request_id``. Give each write its own."""
 
 
 class NotFound(Refused):
     """The key does not exist, or did not exist at the requested revision."""
 
 
-class LeaseNotFound(_node.LeaseNotFound, Refused):
+class LeaseNotFound(Refused):
     """The lease never existed, has expired or was revoked."""
 
 
@@ -148,7 +148,7 @@ class PreconditionFailed(Refused):
         return self.problem.number("modRevision") if self.problem else 0
 
 
-class Conflict(_node.Conflict, Refused):
+class Conflict(Refused):
     """The request conflicts with the current state of the cluster. It may succeed later."""
 
 
@@ -160,26 +160,23 @@ class Taken(Conflict):
     """Another lease holds the lock or leads the election."""
 
 
-class Compacted(_node.Compacted, Refused):
+class Compacted(Refused):
     """The requested revision has been compacted."""
 
     def __init__(
         self, detail: str, *, oldest_revision: int = 0, problem: Problem | None = None
     ) -> None:
-        Refused.__init__(self, detail, problem=problem)
+        super().__init__(detail, problem=problem)
         reported = problem.number("oldestRevision") if problem else 0
         self.oldest_revision = oldest_revision or reported
         """The oldest revision that can be read or watched; 0 if the node did not report it."""
 
 
-class Full(_node.Full, Refused):
+class Full(Refused):
     """The store has reached its quota. Deletes are still allowed, and free space."""
 
-    def __init__(self, detail: str, *, problem: Problem | None = None) -> None:
-        Refused.__init__(self, detail, problem=problem)
 
-
-class OutcomeUnknown(_node.OutcomeUnknown, ClientError):
+class OutcomeUnknown(ClientError):
     """The write may have been applied, or may still be.
 
     Retry it only with ``request_id=error.request_id``, so that it is applied at most once (Raft
@@ -190,7 +187,7 @@ class OutcomeUnknown(_node.OutcomeUnknown, ClientError):
     def __init__(
         self, detail: str, *, request_id: str = "", problem: Problem | None = None
     ) -> None:
-        ClientError.__init__(self, detail, problem=problem)
+        super().__init__(detail, problem=problem)
         self.request_id = request_id
 
 

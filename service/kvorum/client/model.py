@@ -177,8 +177,8 @@ class Outcome(Struct, frozen=True):
         success: Whether the write succeeded. False for a transaction that ran ``otherwise``.
         message: The node's description of the result.
         revision: The revision that the write created or saw.
-        changed: The number of keys put or deleted, by either branch of a transaction. None if the
-            node is too old to report it.
+        changed: The number of keys put or deleted, by either branch of a transaction. None if no
+            write was found.
     """
 
     found: bool
@@ -203,6 +203,8 @@ class PastChange(Struct, frozen=True):
         time: The leader's clock at the change, in UTC. None below format level 10.
         author: The kind of its author. None below format level 10.
         user: The name of the user if ``author`` is "user", otherwise None.
+        changeset: The number of the changeset that the change is in.
+        message: The message of that changeset, or None.
     """
 
     revision: int
@@ -212,6 +214,40 @@ class PastChange(Struct, frozen=True):
     time: datetime | None = None
     author: Author | None = None
     user: str | None = None
+    changeset: int = 0
+    message: str | None = None
+
+
+class KeptKey(Struct, frozen=True):
+    """A key that a revert has left alone, because it has changed since the changeset.
+
+    Attributes:
+        key: The key.
+        author: The kind of the author of its last change, or None if the history lacks it.
+        user: The name of the user if ``author`` is "user", otherwise None.
+    """
+
+    key: str
+    author: Author | None
+    user: str | None
+
+
+class Reverted(Struct, frozen=True):
+    """The result of a revert.
+
+    Attributes:
+        changeset: The revert's own changeset, or 0 if it wrote nothing.
+        reverted: The number of keys that returned to their earlier state.
+        unchanged: The number of keys that were in that state already.
+        kept: The keys that have changed since, and were left alone.
+        lease_ended: The keys that were left alone because their earlier lease has ended.
+    """
+
+    changeset: int
+    reverted: int
+    unchanged: int
+    kept: tuple[KeptKey, ...]
+    lease_ended: tuple[str, ...]
 
 
 class RetainedPrefix(Struct, frozen=True, rename="camel"):
@@ -483,21 +519,21 @@ class Visitor(Struct, frozen=True, omit_defaults=True):
     """A client that would be rejected if authentication were enforced.
 
     ``user`` is the name that it presented, if any. ``last_seen_s`` is the time since its last
-    request, or None if the node is too old to report it.
+    request.
     """
 
     address: str
     reason: str
     requests: int
+    last_seen_s: float = field(name="lastSeenSeconds")
     user: str = ""
-    last_seen_s: float | None = field(default=None, name="lastSeenSeconds")
 
 
 class UsersMode(Struct, frozen=True, rename="camel"):
     """The authentication mode, the number of users, and this node's unauthenticated clients.
 
-    ``has_open_peers`` is true if the peer port is unauthenticated, so that access to it bypasses
-    client authentication.
+    ``has_open_peers`` is true if other machines can use the peer port without a secret or a
+    certificate, which bypasses client authentication.
     """
 
     mode: UsersModeName

@@ -36,10 +36,9 @@ from kvorum.client.errors import (
     TypeMismatch,
     UnexpectedAnswer,
 )
-from kvorum.client.mirrors.mirror_state import MirrorState  # noqa: F401  # A released import path.
 from kvorum.client.model import MISSING, Duration, KeyValue
-from kvorum.client.request import Call, to_seconds
-from kvorum.client.unknown_fields import with_unknown_fields
+from kvorum.client.request import Call, json_text, to_seconds
+from kvorum.client.unknown_fields import Floats, with_unchanged_parts
 from kvorum.client.values import decode, difference
 from kvorum.client.wire import calls
 from kvorum.client.wire.outage_log import OutageLog
@@ -109,10 +108,12 @@ class Update:
         self._default = default
         self._kind = type(default) if kind is None and type(default) not in _PLAIN else kind
         self._is_mapping = self._kind is type(default) and isinstance(default, dict)
-        self._deadline_s = lease_clock() + to_seconds(timeout_s)
+        self._started_s = lease_clock()
+        self._deadline_s = self._started_s + to_seconds(timeout_s)
         self._least_s = min(to_seconds(timeout_s), RESPONSE_S)
         self._found: KeyValue | None = None
         self._argument: Any = None  # What the function was called with.
+        self._floats = Floats()
         self._conflicts = 0
         self._read_s = 0.0
 
@@ -126,7 +127,7 @@ class Update:
         get, self._read_s = calls.get(self._key), lease_clock()
 
         def found(item: KeyValue | None) -> Any:
-            self._found = item
+            self._found, self._floats = item, Floats()
             self._argument = self._old_value()
             return self._argument
 
@@ -135,12 +136,17 @@ class Update:
                 raise error
             return found(None)
 
-        return replace(get, read=lambda response: found(get.read(response)), on_error=missing)
+        return self._timed(get, read=lambda response: found(get.read(response)), on_error=missing)
+
+    def _timed(self, call: Call[Any], **changes: Any) -> Call[Any]:
+        return replace(call, waited_s=lease_clock() - self._started_s, **changes)
 
     def _old_value(self) -> Any:
         """Return a new copy of the value that was read."""
         if self._found is None:
             return deepcopy(self._default)
+        if self._kind is None and self._found.is_json:
+            return self._floats.decode(self._found.raw)
         if not self._is_mapping:
             return decode(self._found, self._kind)
         mapping = copy(self._default)  # msgspec cannot build a Counter or a defaultdict.
@@ -153,10 +159,7 @@ class Update:
         if value is None:
             self._check_none()
         old = self._found or KeyValue(self._key, b"", 0, 0, 0)
-        content_type = old.content_type if isinstance(value, bytes) and not old.is_json else ""
-        is_typed = self._found is not None and self._kind is not None and not self._is_mapping
-        if is_typed and type(value) is type(self._argument) and not isinstance(value, str | bytes):
-            value = with_unknown_fields(old, self._kind, value)
+        value, content_type = (value, "") if self._found is None else self._encoded(old, value)
         put = calls.put(
             self._key,
             value,
@@ -164,7 +167,20 @@ class Update:
             lease=old.lease,
             if_revision=old.mod_revision,
         )
-        return replace(put, takes_request_id=False, on_error=_none_if_outdated)
+        return self._timed(put, takes_request_id=False, on_error=_none_if_outdated)
+
+    def _encoded(self, old: KeyValue, value: object) -> tuple[object, str]:
+        """Return the value to put in place of ``old``, and its content type if that is not JSON."""
+        if isinstance(value, bytes | bytearray | memoryview):
+            return value, "" if old.is_json else old.content_type
+        if not old.is_json and self._kind in (None, str, bytes):
+            # The function got the bytes or their text, so a string is no JSON string.
+            return (value.encode(), old.content_type) if isinstance(value, str) else (value, "")
+        if self._kind is None:
+            value = self._floats.encode(value)
+        elif type(value) is type(self._argument):
+            value = with_unchanged_parts(old, dict if self._is_mapping else self._kind, value)
+        return (value, "") if old.is_json else (json_text(value), old.content_type)
 
     def _check_none(self) -> None:
         """Reject a result of None that comes from a missing ``return``."""

@@ -11,7 +11,6 @@ import re
 import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, overload
 from urllib.parse import quote, urlencode
@@ -33,15 +32,6 @@ _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need 
 Query = tuple[tuple[str, str], ...]
 
 
-def also_dataclass(kind: type[T]) -> type[T]:
-    """Let the functions of ``dataclasses``, such as ``replace``, accept a Struct.
-
-    Callers of ``Client.run`` handle these types, which were dataclasses up to 0.7.
-    """
-    return dataclass(init=False, repr=False, eq=False, match_args=False)(kind)
-
-
-@also_dataclass
 class Response(Struct, frozen=True):
     """An HTTP response. Header names are lower case."""
 
@@ -56,7 +46,6 @@ class Response(Struct, frozen=True):
         return self.headers.get("idempotent-replayed") == "true"
 
 
-@also_dataclass
 class Call(Struct, Generic[T], frozen=True):
     """A request, with the function that parses its response and its retry properties.
 
@@ -75,6 +64,8 @@ class Call(Struct, Generic[T], frozen=True):
         first_byte_s: How long the node may take to start its response. If set, the call's timeout
             limits only the search for a node.
         read_timeout_s: For streams, the longest time without data after the headers.
+        waited_s: How long the caller has already waited in earlier calls of the same operation.
+            The message of a timeout includes it.
         on_error: Converts an error response into a result, or raises.
     """
 
@@ -94,6 +85,7 @@ class Call(Struct, Generic[T], frozen=True):
     long_poll_s: float = 0.0
     first_byte_s: float = 0.0
     read_timeout_s: float = 0.0
+    waited_s: float = 0.0
     on_error: Callable[[ClientError], T] | None = None
 
     @property
@@ -345,11 +337,28 @@ def selector(
     return {name: without_bytes(value, name) for name, value in given.items() if value is not None}
 
 
-def delete_selector(*, prefix: str | None, start: str | None, end: str | None) -> Mapping[str, str]:
-    """Like :func:`selector`, but reject an empty ``end``, which older nodes read as no bound."""
-    selected = selector(prefix=prefix, start=start, end=end)
-    if selected.get("end") == "":
+def explicit_selector(
+    *,
+    key: str | None = None,
+    prefix: str | None = None,
+    start: str | None = None,
+    end: str | None = None,
+    everything: bool = False,
+) -> Mapping[str, str]:
+    """Like :func:`selector`, for a delete or a grant, which an unset variable must not widen."""
+    if (key is prefix is start is end is None) is not everything:
         raise InvalidRequest(
-            "end is empty: specify the end of the range, or omit end to select all later keys"
+            "everything=True cannot be combined with key, prefix, start or end"
+            if everything
+            else "no keys are selected: specify them, or pass everything=True for every key"
         )
+    if everything:
+        return {"start": "\0"}  # No key is empty, so none is smaller. Every release accepts this.
+    selected = selector(key=key, prefix=prefix, start=start, end=end)
+    for name in ("prefix", "start", "end"):
+        if selected.get(name) == "":
+            raise InvalidRequest(
+                f"{name} is empty: omit start or end for an open range, or pass everything=True "
+                "for every key"
+            )
     return selected

@@ -5,34 +5,30 @@ takes the keys under validation from there, and reads any others from the cluste
 
 - A class that is being validated, and has no source for the validated prefix, gets the validated
   keys from its other sources, with a warning. So it can validate the keys of another environment.
-- Until a started mirror has read its keys, it validates a cache file or the defaults. The validated
+- Until a started mirror has read its keys, it validates those of its cache file. The validated
   class then makes no request, which would delay the start during an outage: its other prefixes come
-  from the cache file. If the file lacks them, there is no value yet, unless its keys leave nothing
-  to default or to merge. Other classes try the cluster first, because the application may keep
-  their instances.
+  from that file. If the file lacks them, there is no value yet, unless its keys leave nothing to
+  default or to merge. Other classes try the cluster first, because the application may keep their
+  instances.
 - Under ``import --type``, a source without a client reads from the cluster of that command.
-- The keys are unknown while the defaults are validated, so a class that is no part of the validated
-  type reads all its keys from the cluster.
-
-These rules are frozen: programs depend on them, so they are neither changed nor extended.
 """
 
 import logging
 from contextlib import nullcontext
+from traceback import format_exception_only
 from typing import Any, NamedTuple
 
+from pydantic_core import InitErrorDetails, PydanticCustomError, ValidationError
 from pydantic_settings import BaseSettings, InitSettingsSource
 
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
-from kvorum.client.typed_settings import exact_json
+from kvorum.client.rejections import Rejection, rejections_in, without_quotations
 from kvorum.client.typed_settings.fields import Cluster, Fields, Validation, current_validation
-from kvorum.client.typed_settings.text_fallback import offer_text
-from kvorum.client.typed_settings.type_checks import type_check_of
-from kvorum.client.typed_settings.type_hints import fields_of, is_part_of
-from kvorum.client.typed_settings.validation import fitted_to_types
+from kvorum.client.typed_settings.type_hints import fields_of, variants_of
+from kvorum.client.values import private_strings
 
 _log = logging.getLogger("kvorum.client")
 
@@ -49,43 +45,90 @@ class KvorumSettingsSource(InitSettingsSource):
     validation, but is not watched. That read blocks an event loop. If it fails, the mirror keeps
     its value and retries, as in an outage. A ``cache_file`` also holds those keys.
 
-    Model validators run once, on the complete settings. So do the validators of a field that
-    accepts its stored value. If a ``before`` validator raises on a number or boolean, that whole
-    field, which may be a nested model, is validated again with the text. That takes an
-    ``AttributeError``, a ``TypeError``, or a validator that converts the text. Otherwise the error
-    is a rejection.
+    Model validators run once, on the complete settings. A field's validators may also run
+    beforehand, to choose between a stored number and its text. A class that uses this source
+    raises pydantic's ``ValidationError`` without the values.
     """
 
     def __init__(
         self, settings_cls: type[BaseSettings], prefix: str, client: Client | None = None
     ) -> None:
         source = _Source(settings_cls, Fields(prefix).prefix, client)
+        _hide_values(settings_cls)
         validation = current_validation()
-        self._kvorum_prefix = source.prefix
         self._undecided: tuple[_Source, Validation] | None = None
         if validation is None:
-            self._exact_values = source.read_arguments()
+            arguments = source.read_arguments()
         elif source.is_undecided(validation):
             self._undecided = source, validation
-            self._exact_values = validation.arguments
+            arguments = {}
         else:
-            self._exact_values = source.arguments_in(validation)
-        super().__init__(settings_cls, exact_json.plain(self._exact_values))
+            arguments = source.arguments_in(validation)
+        super().__init__(settings_cls, arguments)
 
     def __call__(self) -> dict[str, Any]:
         if self._undecided is not None:  # By now, the class has created all its sources.
             source, validation = self._undecided
-            self._exact_values = source.arguments_in(validation)
-            arguments = exact_json.plain(self._exact_values)
+            arguments = source.arguments_in(validation)
             self.init_kwargs = InitSettingsSource(self.settings_cls, arguments).init_kwargs
             self._undecided = None
-        validation_now = current_validation()
-        # A mirror tries the text of its own keys itself.
-        if validation_now is None or self._exact_values is not validation_now.arguments:
-            offer_text(self.settings_cls, self._kvorum_prefix, self._exact_values)
-        elif validation_now.source_values is not None:
-            offer_text(self.settings_cls, self._kvorum_prefix, validation_now.source_values)
         return super().__call__()
+
+
+class _ValueHider:
+    """Wraps the validator of a settings class, whose errors would quote the stored values.
+
+    pydantic-settings shows no error to a source, and ``hide_input_in_errors`` leaves the values in
+    ``errors()`` and in the messages of validators.
+    """
+
+    def __init__(self, kind: type[BaseSettings]) -> None:
+        self._validator = kind.__pydantic_validator__
+        self._kind = kind
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._validator, name)
+
+    def validate_python(self, values: Any, **options: Any) -> Any:
+        try:
+            return self._validator.validate_python(values, **options)
+        except Exception as error:
+            if current_validation() is not None:  # That needs the details, and hides them itself.
+                raise
+            if not (isinstance(error, ValidationError) or _quotes(error, values)):
+                raise
+            hidden = _without_values(error, values, self._kind)
+        raise hidden  # Outside the handler, so that the original is not its context.
+
+
+def _hide_values(kind: Any) -> None:
+    if not isinstance(kind.__pydantic_validator__, _ValueHider):
+        kind.__pydantic_validator__ = _ValueHider(kind)
+
+
+def _without_values(error: Exception, values: Any, kind: type) -> ValidationError:
+    """Return an error with the same locations and error types, and no input."""
+    codes = ["value_error"]
+    if isinstance(error, ValidationError):
+        codes = [details["type"] for details in error.errors()]
+    private = private_strings(values, kind)
+    rejections = without_quotations(rejections_in(error, values), [values, *private])
+    errors = []
+    for code, rejection in zip(codes, rejections, strict=True):
+        nested = ("<member>" if step in private else step for step in rejection.path[1:])
+        location = (*rejection.path[:1], *nested)
+        reason = PydanticCustomError(code, rejection.text)
+        errors.append(InitErrorDetails(type=reason, loc=location, input=None))
+    return ValidationError.from_exception_data(kind.__name__, errors, hide_input=True)
+
+
+def _quotes(error: BaseException, values: Any) -> bool:
+    """Return whether the traceback of an error would quote one of these nested values."""
+    printed = Rejection((), "", "".join(format_exception_only(error)))
+    if not without_quotations([printed], values)[0].message:
+        return True
+    earlier = error.__cause__ or error.__context__
+    return earlier is not None and _quotes(earlier, values)
 
 
 class _Source(NamedTuple):
@@ -96,10 +139,10 @@ class _Source(NamedTuple):
     client: Client | None
 
     def read_arguments(self) -> dict[str, Any]:
-        values, conflicts = Fields(self.prefix, self._read(self.client)).matched(self.kind)
+        values, conflicts = Fields(self.prefix, self._read(self.client)).for_source(self.kind)
         for conflict in conflicts:
             _log.warning("below %r, %s", self.prefix, conflict.text)
-        return fitted_to_types(values, type_check_of(self.kind))
+        return values
 
     def is_undecided(self, validation: Validation) -> bool:
         """Return whether the result depends on a later source for the validated prefix."""
@@ -108,26 +151,23 @@ class _Source(NamedTuple):
 
     def arguments_in(self, validation: Validation) -> dict[str, Any]:
         if self.kind is validation.kind and self.prefix == validation.fields.prefix:
-            validation.has_source = True
             validation.has_own_source = True
             return validation.arguments
         if self.is_undecided(validation):
-            validation.has_source = True
             validation.unread_prefixes.add(self.prefix)
             return validation.arguments
         if self._is_dispensable(validation):
             return {}
-        values, _conflicts = self._fields_in(validation).matched(self.kind)
-        return fitted_to_types(values, type_check_of(self.kind))
+        values, _conflicts = self._fields_in(validation).for_source(self.kind)
+        return values
 
     def _is_dispensable(self, validation: Validation) -> bool:
         """Return whether a cache file lacks this prefix, but has the whole value of every field."""
-        stand_in = validation.stand_in
-        if stand_in is None or self.kind is not validation.kind:
+        if validation.cached is None or self.kind is not validation.kind:
             return False
-        if self.prefix in stand_in.other_keys or self.prefix.startswith(validation.fields.prefix):
+        if self.prefix in validation.cached or self.prefix.startswith(validation.fields.prefix):
             return False
-        fields = fields_of(self.kind) or ()
+        fields = fields_of(*variants_of(self.kind))
         missing = {field.attribute for field in fields}
         for field in fields:
             # Sources merge their objects, so one of those may be incomplete.
@@ -136,9 +176,6 @@ class _Source(NamedTuple):
         return not missing
 
     def _fields_in(self, validation: Validation) -> Fields:
-        are_unknown = validation.stand_in is not None and not validation.stand_in.has_keys
-        if are_unknown and not is_part_of(self.kind, validation.kind):
-            return Fields(self.prefix, self._read_once(validation))
         if self.prefix.startswith(validation.fields.prefix):
             return validation.fields.below(self.prefix)
         return validation.fields.below(self.prefix, self._read_once(validation))
@@ -153,9 +190,8 @@ class _Source(NamedTuple):
         return read
 
     def _read_or_recall(self, validation: Validation) -> list[KeyValue] | ClientError:
-        stand_in = validation.stand_in
-        cached = {} if stand_in is None else stand_in.other_keys
-        if stand_in is not None and self.kind is validation.kind:
+        cached = validation.cached or {}
+        if validation.cached is not None and self.kind is validation.kind:
             unread = Unavailable(f"the keys below {self.prefix!r} have not been read yet")
             return cached.get(self.prefix, unread)
         try:

@@ -14,7 +14,14 @@ from kvorum.client.mirrors.mirror_cache import SourceCluster
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, fork_lock, to_seconds
 from kvorum.client.wire.cluster_tag import KnownCluster
-from kvorum.client.wire.http import FileName, Identity, parse_origin, socket_endpoint, span_maker
+from kvorum.client.wire.http import (
+    FileName,
+    Identity,
+    authorization,
+    parse_origin,
+    socket_endpoint,
+    span_maker,
+)
 from kvorum.client.wire.outage_log import OutageLog
 from kvorum.client.wire.retry import (
     Limits,
@@ -107,11 +114,12 @@ class ClientState:
             self.outage = predecessor.outage
             self.address_book = predecessor.address_book
 
-    def redirect(self, endpoints: tuple[str, ...]) -> None:
-        """Make an open client use other nodes, without credentials. The pytest plugin does this."""
-        if not self.is_closed and self._config.endpoints != endpoints:
+    def redirect(self, endpoints: Sequence[str], token: str) -> None:
+        """Make an open client use test nodes, with a token or "" in place of its credentials."""
+        urls, identity = tuple(endpoints), Identity(authorization(token=token))
+        if not self.is_closed and (token or self._config.endpoints != urls):
             self._config = self._config._replace(
-                endpoints=endpoints, identity=Identity(), socket_file=None, cluster_uid=""
+                endpoints=urls, identity=identity, socket_file=None, cluster_uid=""
             )
             self.outage_log = OutageLog(_RECOVERED)
             self._forget_cluster()

@@ -26,7 +26,7 @@ from msgspec import Raw
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration, Leased
 from kvorum.client.request import (
-    delete_selector,
+    explicit_selector,
     json_text,
     lifetime_fields,
     selector,
@@ -49,13 +49,6 @@ class Comparison:
             "a comparison is evaluated by the cluster and has no truth value: pass several as "
             "a list instead of joining them with `and`"
         )
-
-
-@dataclass(frozen=True, slots=True)
-class AllOf(Comparison):
-    """Several conditions in the place of one. ``fields`` are those of the first."""
-
-    parts: tuple[Comparison, ...]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -236,16 +229,18 @@ def delete(key: str) -> Delete:
 
 
 def delete_range(
-    *, prefix: str | None = None, start: str | None = None, end: str | None = None
+    *,
+    prefix: str | None = None,
+    start: str | None = None,
+    end: str | None = None,
+    everything: bool = False,
 ) -> Delete:
     """Build an operation that deletes all keys with ``prefix``, or from ``start`` to ``end``.
 
-    ``end`` is exclusive, and ``prefix=""`` selects all keys. Raises ``InvalidRequest`` if no range
-    is given, or if ``end`` is empty; omit it to select all later keys.
+    ``end`` is exclusive. Omit a bound for an open range, or pass ``everything=True`` for all keys.
+    An empty string raises ``InvalidRequest``.
     """
-    if prefix is start is end is None:
-        raise InvalidRequest('specify prefix, or start and end; prefix="" selects all keys')
-    return Delete(delete_selector(prefix=prefix, start=start, end=end))
+    return Delete(explicit_selector(prefix=prefix, start=start, end=end, everything=everything))
 
 
 def get(key: str) -> Get:

@@ -1,84 +1,143 @@
-"""Keeping the stored fields that a type lacks, when ``update`` rewrites a value. No I/O.
+"""Keeping what the function did not change, when ``update`` rewrites a value. No I/O.
 
-During a rolling deploy, old code updates values that new code has written. Three JSON documents
-show what to keep: the *stored* one, the *known* one, which is the stored one after a round trip
-through the old type, and the *new* one. A field that is stored but not known is copied to the same
-place in the new document.
+Reading a value loses the fields that its type lacks, and the digits that a float cannot hold.
+
+With a type, three JSON documents show what to keep: the *stored* one, the *known* one, which is the
+stored one after a round trip through the type, and the *new* one. A field that is stored but not
+known is copied to the same place in the new document. So is a stored number or string whose known
+and new forms are equal. Without a type, :class:`Floats` recognizes the floats that it has created.
 """
 
+import json
 from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from decimal import Decimal
 from typing import Any, NamedTuple
 
 import msgspec
+from msgspec import Raw
 from msgspec.structs import replace
 
 from kvorum.client.errors import TypeMismatch
-from kvorum.client.model import KeyValue
+from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import json_text
 from kvorum.client.values import decode, difference
 
-_parse = msgspec.json.Decoder(float_hook=Decimal).decode  # Numbers keep all their digits.
-_encode = msgspec.json.Encoder(decimal_format="number").encode
+_parse = msgspec.json.Decoder(float_hook=Raw).decode  # Numbers keep their text.
+_encode = msgspec.json.encode
 
 
-class _Unknown(NamedTuple):
-    """A stored field that the type lacks, and the object of the new document that gets it."""
+class Floats:
+    """The floats of an untyped value, which keep their text wherever a function moves them."""
 
-    target: dict[str, Any]
-    name: str
+    def __init__(self) -> None:
+        self._texts: dict[int, tuple[float, str]] = {}  # By id(), which the reference keeps unique.
+
+    def decode(self, text: bytes) -> Any:
+        return json.loads(text, parse_float=self._float)
+
+    def encode(self, value: object) -> Raw:
+        text = json_text(value)
+        return Raw(_encode(self._restored(value, _parse(text))) if self._texts else text)
+
+    def _float(self, text: str) -> float:
+        number = float(text)
+        if repr(number) != text:
+            self._texts[id(number)] = number, text
+        return number
+
+    def _restored(self, value: object, parsed: Any) -> Any:
+        """Return ``parsed``, the JSON form of ``value``, with the stored text of its floats."""
+        if isinstance(value, dict) and len(value) == len(parsed):  # 1 and "1" are one JSON key.
+            return dict(
+                zip(parsed, map(self._restored, value.values(), parsed.values()), strict=True)
+            )
+        if isinstance(value, list | tuple):
+            return list(map(self._restored, value, parsed))
+        return Raw(self._texts[id(value)][1]) if id(value) in self._texts else parsed
+
+
+class _Kept(NamedTuple):
+    """A stored field or element, and the object or list of the new document that gets it.
+
+    ``replaced`` is what the new document has there, or ``MISSING`` if the type lacks the field.
+    """
+
+    target: Any
+    place: str | int
     value: object
+    replaced: object
+
+    @property
+    def is_data(self) -> bool:
+        """Whether more than a spelling, such as that of ``1.50``, would be lost without it."""
+        if isinstance(self.value, Raw) and isinstance(self.replaced, Raw):
+            return Decimal(bytes(self.value).decode()) != Decimal(bytes(self.replaced).decode())
+        return self.replaced is MISSING
 
 
-def with_unknown_fields(item: KeyValue, kind: Any, value: object) -> msgspec.Raw:
-    """Encode ``value``, and add the fields of ``item`` that are lost by reading it as ``kind``.
+def with_unchanged_parts(item: KeyValue, kind: Any, value: object) -> Raw:
+    """Encode ``value``, and restore the parts of ``item`` that are lost by reading it as ``kind``.
 
     Raises ``TypeMismatch`` if it is unclear which element of a list they belong to.
     """
     text, known = json_text(value), json_text(decode(item, kind))
     if known == item.raw:
-        return msgspec.Raw(text)
-    new = _parse(text)
-    unknown = list(_find(item.key, _parse(item.raw), _parse(known), new))
-    if not unknown:
-        return msgspec.Raw(text)
+        return Raw(text)
+    root = [_parse(text)]
+    kept = list(_find(item.key, _parse(item.raw), _parse(known), root, 0))
+    if not kept:
+        return Raw(text)
     expected = decode(replace(item, raw=text), kind)
 
-    def add(fields: list[_Unknown]) -> bool:
-        """Add fields unless the type reads one of them after all, as under another alias."""
-        for field in fields:
-            field.target[field.name] = field.value
-        try:
-            if difference(expected, decode(replace(item, raw=_encode(new)), kind)) is None:
+    def restore(parts: list[_Kept]) -> bool:
+        """Restore parts unless the type then reads another value, as under a second alias."""
+        for part in parts:
+            part.target[part.place] = part.value
+        with suppress(TypeMismatch):
+            if difference(expected, decode(replace(item, raw=_encode(root[0])), kind)) is None:
                 return True
-        except TypeMismatch:
-            pass
-        for field in fields:
-            del field.target[field.name]
+        for part in parts:
+            if part.replaced is MISSING:
+                del part.target[part.place]
+            else:
+                part.target[part.place] = part.replaced
         return False
 
-    if not add(unknown):
-        for field in unknown:
-            add([field])
-    return msgspec.Raw(_encode(new))
+    _restore_most(kept, restore)
+    return Raw(_encode(root[0]))
 
 
-def _find(key: str, stored: Any, known: Any, new: Any) -> Iterator[_Unknown]:
-    are_lists = all(isinstance(value, list) for value in (stored, known, new))
+def _restore_most(parts: list[_Kept], restore: Callable[[list[_Kept]], bool]) -> None:
+    """Restore all parts, or else bisect them to leave out those that change the value."""
+    if not restore(parts) and (half := len(parts) // 2):
+        _restore_most(parts[:half], restore)
+        _restore_most(parts[half:], restore)
+
+
+def _find(key: str, stored: Any, known: Any, target: Any, place: str | int) -> Iterator[_Kept]:
+    """Yield what to keep of ``stored``, whose place in the new document is ``target[place]``."""
+    new = target[place]
     if all(isinstance(value, dict) for value in (stored, known, new)):
         for name, value in stored.items():
             if name in known and name in new:
-                yield from _find(key, value, known[name], new[name])
+                yield from _find(key, value, known[name], new, name)
             elif name not in known and name not in new:
-                yield _Unknown(new, name, value)
-    elif are_lists and len(stored) == len(known):
-        yield from _find_in_list(key, stored, known, new)
+                yield _Kept(new, name, value, MISSING)
+    elif all(isinstance(value, list) for value in (stored, known, new)):
+        if len(stored) == len(known):
+            yield from _find_in_list(key, _in_known_order(stored, known), known, new)
+    elif _encode(stored) != _encode(known) == _encode(new):
+        yield _Kept(target, place, stored, new)
 
 
-def _find_in_list(
-    key: str, stored: list[Any], known: list[Any], new: list[Any]
-) -> Iterator[_Unknown]:
+def _in_known_order(stored: list[Any], known: list[Any]) -> list[Any]:
+    """Return ``known`` if the type has only reordered the elements, as a set does."""
+    return known if sorted(map(_encode, stored)) == sorted(map(_encode, known)) else stored
+
+
+def _find_in_list(key: str, stored: list[Any], known: list[Any], new: list[Any]) -> Iterator[_Kept]:
     """Pair the elements that are unchanged, wherever they moved, and those changed in place."""
     pairs = {at: at for at in range(min(len(known), len(new))) if known[at] == new[at]}
     unpaired: dict[bytes, deque[int]] = defaultdict(deque)
@@ -94,12 +153,18 @@ def _find_in_list(
     gone = sorted(at for positions in unpaired.values() for at in positions)
     if gone == changed:
         pairs |= {at: at for at in changed}
-    elif changed and any(any(_find(key, stored[at], known[at], known[at])) for at in gone):
+    elif changed and any(_has_hidden_data(key, stored[at], known[at]) for at in gone):
         raise TypeMismatch(
-            f"key {key!r} was not updated: the elements of a list have fields that the type lacks, "
-            "and they cannot be kept if elements both change and move. Add the fields to the type, "
-            "or make the two changes in separate updates",
+            f"key {key!r} was not updated: the elements of a list have fields or digits that the "
+            "type lacks, and they cannot be kept if elements both change and move. Add the fields "
+            "to the type, use Decimal for the numbers, or make the two changes in separate updates",
             key=key,
         )
     for at, old in pairs.items():
-        yield from _find(key, stored[old], known[old], new[at])
+        yield from _find(key, stored[old], known[old], new, at)
+
+
+def _has_hidden_data(key: str, stored: Any, known: Any) -> bool:
+    """Return whether a changed element has parts that the function could not have seen."""
+    parts = _find(key, stored, known, [known], 0)
+    return isinstance(stored, dict | list) and any(part.is_data for part in parts)

@@ -12,7 +12,7 @@ import json
 import re
 import sys
 from collections.abc import Mapping
-from decimal import Decimal
+from contextlib import suppress
 from functools import cache, lru_cache
 from pathlib import PurePath
 from typing import Any
@@ -20,14 +20,13 @@ from typing import Any
 import msgspec
 
 from kvorum.client.errors import TypeMismatch
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.model import KeyValue
+from kvorum.client.rejections import dotted, rejections_in, without_quotations
 from kvorum.util.text import printable
 
 _NOT_JSON = (bytes, bytearray, memoryview, set, frozenset)
 """Types that would be read back as something else, unless they are in a typed field."""
-
-_LOCATION = re.compile(r"(.*?) - at `\$([^`]*)`(?: - at `\$([^`]*)`)?", re.DOTALL)
-"""A msgspec error. If it came from a nested pydantic model, the inner path is first."""
 
 
 def to_builtins(value: object) -> object:
@@ -85,14 +84,14 @@ def _check_round_trip(value: object, dumped: object) -> None:
     if getattr(kind, "__parameters__", ()):
         return  # Only the reader knows the arguments of this generic class.
     name = type(value).__name__
+    text = json.dumps(dumped, allow_nan=False).encode()
     try:
-        read = _decode_json(json.dumps(dumped, allow_nan=False).encode(), kind)
+        read, error = _attempt(text, kind)
     except NameError:
         return  # Its annotations name a type that only a type checker imports.
-    except (TypeError, ValueError, msgspec.DecodeError) as error:
-        reason, field = _explain(error)
-        where = f"{name}.{field}" if field else name
-        raise TypeError(f"{where} could not be read back ({reason})") from error
+    if error is not None:
+        _field, shown, reason = _explain(error, text, kind)
+        raise TypeError(f"{name}.{shown}".rstrip(".") + f" could not be read back: it {reason}")
     if (path := difference(value, read)) is not None:
         raise TypeError(
             f"{name}{path} would be read back as another value (check its annotation, alias and "
@@ -149,13 +148,31 @@ def decode(item: KeyValue, kind: Any) -> Any:
     """
     if kind is None or (kind is bytes and not item.is_json):
         return item.value
-    try:
-        if kind is str and not item.is_json:
+    if kind is str and not item.is_json:
+        with suppress(UnicodeDecodeError):
             return item.raw.decode()
-        return _decode_json(item.raw, kind)
-    except (ValueError, msgspec.DecodeError) as error:
-        reason, field = _explain(error)
-        raise _mismatch(item.key, kind, field, reason) from error
+    value, error = _attempt(item.raw, kind)
+    if error is None:
+        return value
+    field, shown, reason = _explain(error, item.raw, kind)
+    name = kind.__name__ if isinstance(kind, type) else kind
+    detail = f"key {item.key!r} does not match {name}: {shown or 'its value'} {reason}"
+    mismatch = TypeMismatch(printable(detail), key=item.key, field=field)
+    vars(mismatch)["field"] = shown
+    raise mismatch
+
+
+def _attempt(text: bytes, kind: Any) -> tuple[Any, Exception | None]:
+    """Return the result or the error, so that a later exception does not have it as its context."""
+    try:
+        return _decode_json(text, kind), None
+    except Exception as error:  # An application's validator can raise anything.
+        raise_interruption(error)
+        is_unsupported = type(error) is TypeError and not hasattr(kind, "__pydantic_validator__")
+        is_undefined = isinstance(error, NameError) and error.name is not None
+        if is_unsupported or is_undefined:  # It is about the type, not the value.
+            raise
+        return None, error
 
 
 def _decode_json(text: bytes, kind: Any) -> Any:
@@ -167,7 +184,7 @@ def _decode_json(text: bytes, kind: Any) -> Any:
 
 
 def _without_output_aliases(text: bytes, model: Any) -> bytes:
-    """Rename the top-level fields that release 0.5 stored under their serialization alias."""
+    """Rename the top-level fields that are stored under their serialization alias."""
     try:
         stored = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
     except msgspec.DecodeError:
@@ -196,51 +213,56 @@ def convert(value: object, kind: Any) -> Any:
     return msgspec.convert(value, kind, strict=False, str_keys=True, dec_hook=_load_other)
 
 
-def validate_model(kind: Any, values: object) -> Any:
-    """Convert plain values to a pydantic model, as :func:`convert` does for other types."""
-    return kind.__pydantic_validator__.validate_python(values, strict=False, **by_name())
-
-
-def load_model(kind: Any, value: object) -> object:
-    """Build a pydantic model that is nested in another type."""
-    return _decode_json(json.dumps(value, default=_decimal_text).encode(), kind)
-
-
 def _load_other(kind: Any, value: Any) -> object:
     """Build a path, or a pydantic model that is nested in another type such as ``list[Model]``."""
-    if type(value) is kind:
+    if isinstance(kind, type) and isinstance(value, kind):
         return value
     if isinstance(kind, type) and issubclass(kind, PurePath):
         return kind(value)
     if not hasattr(kind, "__pydantic_validator__"):
         raise TypeError(f"{kind.__name__} is not a supported type")
+    return _decode_json(json.dumps(value).encode(), kind)
+
+
+def _explain(error: Exception, text: bytes, kind: Any) -> tuple[str, str, str]:
+    """Return the path of an invalid field, that path as a message may show it, and the reason."""
     try:
-        return load_model(kind, value)
-    except ValueError as error:
-        reason, field = _explain(error)
-        raise ValueError(f"{reason} - at `$.{field}`") from error
+        value = json.loads(text)
+    except (ValueError, RecursionError):
+        return "", "", "is not text" if kind is str else "is not valid JSON"
+    private = private_strings(value, kind)
+    [rejection] = without_quotations(rejections_in(error, value)[:1], [value, *private])
+    shown = tuple("<member>" if step in private else step for step in rejection.path)
+    return dotted(rejection.path), dotted(shown), rejection.text
 
 
-def _decimal_text(value: object) -> str:
-    if not isinstance(value, Decimal):
-        raise TypeError(f"{type(value).__name__} is not a JSON type")
-    return str(value)
+def private_strings(value: object, kind: Any) -> set[str]:
+    """Return the names and strings in a value that its type does not declare."""
+    return _strings_in(value) - _strings_in(_description_of(kind))
 
 
-def _explain(error: Exception) -> tuple[str, str]:
-    """Return the reason for a validation error, and the path of the field, such as ``db.port``."""
-    if hasattr(error, "errors"):  # pydantic
-        first = error.errors()[0]
-        path = "".join(f"[{at}]" if isinstance(at, int) else f".{at}" for at in first["loc"])
-        return first["msg"], path.strip(".")
-    found = _LOCATION.fullmatch(str(error))
-    reason, inner, outer = found.groups("") if found else (str(error), "", "")
-    missing = re.fullmatch(r"Object missing required field `(.*)`", reason)
-    return reason, (outer + inner + (f".{missing[1]}" if missing else "")).strip(".")
+def _description_of(kind: Any) -> object:
+    """Return nested data that has the name of each field in a type."""
+    if not hasattr(kind, "__pydantic_core_schema__"):
+        with suppress(TypeError):  # msgspec does not support it.
+            return msgspec.inspect.type_info(kind)
+    return kind
 
 
-def _mismatch(key: str, kind: Any, field: str, reason: str) -> TypeMismatch:
-    name = kind.__name__ if isinstance(kind, type) else kind
-    where = f"field {field!r}: " if field else ""
-    detail = printable(f"key {key!r} does not match {name}: {where}{reason}")
-    return TypeMismatch(detail, key=key, field=field)
+def _strings_in(data: object) -> set[str]:
+    """Return the names and strings in a JSON value, or in the description of a type."""
+    parts = [data]
+    seen = set()  # A type can be recursive.
+    for part in parts:
+        if id(part) in seen:
+            continue
+        seen.add(id(part))
+        if isinstance(part, dict):
+            parts += [*part, *part.values()]
+        elif isinstance(part, list | tuple):
+            parts += part
+        elif isinstance(part, msgspec.Struct):
+            parts += msgspec.structs.astuple(part)
+        elif isinstance(part, type):
+            parts.append(getattr(part, "__pydantic_core_schema__", None))
+    return {part for part in parts if isinstance(part, str)}

@@ -21,7 +21,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from kvorum.errors import KvorumError, Unauthenticated
+from kvorum.errors import AnonymousDenied, KvorumError, Unauthenticated
 from kvorum.etcd.convert import KVS, add_pair
 from kvorum.etcd.errors import EtcdError, failure_of
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -355,24 +355,28 @@ class Callers:
 
         Return None if the credentials are not cached. Use :meth:`service_for` then.
         """
-        auth = self._auth
+        auth, peer = self._auth, call.peer
         found: KvService | None = auth.anonymous
-        if not auth.ignores_credentials:
+        if not auth.ignores_credentials(peer):
             found = auth.cached_service(caller_of(call))
         elif (certificate := call.certificate) is not None:
             auth.record_certificate(certificate)
-        PEER.set(call.peer)
+        PEER.set(peer)
         return found
 
-    async def service_for(self, call: Call, *, may_wait: bool = False) -> KvService:
+    async def service_for(
+        self, call: Call, *, may_wait: bool = False, unknown_host: bytes = b""
+    ) -> KvService:
         """Authenticate a call, and return a service with the caller's permissions.
 
         On a stream, call this for each message. Raises ``CallFailed`` or ``Overloaded``. With
         ``may_wait``, a user who exceeds the rate limit is delayed instead of rejected.
         """
-        caller = caller_of(call)
+        caller = caller_of(call, unknown_host)
         try:
             found = await self._auth.service_for(caller, may_wait=may_wait)
+        except AnonymousDenied as error:
+            raise failure_of(error) from error
         except Unauthenticated as error:
             if caller.authorization:  # clients authenticate again and retry
                 raise EtcdError.INVALID_TOKEN.error() from error
@@ -383,7 +387,7 @@ class Callers:
         return found
 
 
-def caller_of(call: Call) -> Caller:
+def caller_of(call: Call, unknown_host: bytes = b"") -> Caller:
     """Extract the credentials and the client address from a call.
 
     gRPC clients send a ``token`` header and gateway clients ``Authorization``. Some clients send
@@ -391,7 +395,8 @@ def caller_of(call: Call) -> Caller:
     """
     metadata = call.metadata
     token = metadata.get("token", "").partition(",")[0] or metadata.get("authorization", "")
-    return Caller(token.encode("latin-1", "replace"), call.certificate, host_of(call.peer))
+    credentials = token.encode("latin-1", "replace")
+    return Caller(credentials, call.certificate, host_of(call.peer), unknown_host=unknown_host)
 
 
 # --- Cached responses -----------------------------------------------------------------------------

@@ -21,7 +21,7 @@ from kvorum.errors import (
     Unauthenticated,
     UserChangeRefused,
 )
-from kvorum.etcd.api import METHODS, Headers, Messages, async_unary, service, stream
+from kvorum.etcd.api import METHODS, Headers, Messages, async_unary, caller_of, service, stream
 from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -215,7 +215,7 @@ class Logins:
                 login = await self._auth.login(request.name, request.password, address=address)
                 token = login.text
         except (Unauthenticated, UserChangeRefused, Overloaded) as error:
-            if self._auth.allows_anonymous:
+            if self._auth.serves_anonymously(caller_of(messages.call)):
                 user = request.name[:NAME_CHARACTERS_MAX]
                 self._auth.unauthenticated.record(user, address, str(error))
                 raise EtcdError.AUTH_NOT_ENABLED.error() from error

@@ -11,7 +11,7 @@ from asyncio import Future
 from functools import partial
 from typing import Final, NamedTuple
 
-from kvorum.errors import WatchEnded
+from kvorum.errors import KvorumError, WatchEnded
 from kvorum.etcd.api import Headers, Messages, async_unary, service, stream
 from kvorum.etcd.convert import content_type_of, fill_pair, lease_id, lease_number
 from kvorum.etcd.errors import EtcdError, check
@@ -33,6 +33,7 @@ from kvorum.node.api import (
     wait_for_delete,
     withdraw_in_background,
 )
+from kvorum.util.futures import shielded
 
 _TTL_MS: Final = 60_000
 """The TTL of the lease that is granted for a request without one."""
@@ -85,7 +86,7 @@ class Candidates:
         enqueue = partial(self._enqueue, prefix, b"%s/%x" % (name, number), number, value)
         enqueuing = asyncio.ensure_future(enqueue())
         try:
-            candidate = await asyncio.shield(enqueuing)
+            candidate = await shielded(enqueuing, KvorumError, CallFailed)
             with self._queues.waiting(prefix):
                 while True:
                     queue = await self._queues.read_local(self._node, prefix)
@@ -94,7 +95,7 @@ class Candidates:
                         if not await self._was_shared(candidate):
                             raise EtcdError.LEASE_NOT_FOUND.error()  # noqa: TRY301 - cleaned up below
                         enqueuing = asyncio.ensure_future(enqueue())
-                        candidate = await asyncio.shield(enqueuing)
+                        candidate = await shielded(enqueuing, KvorumError, CallFailed)
                         continue
                     predecessor = place.before
                     if predecessor is None:

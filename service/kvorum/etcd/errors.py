@@ -10,6 +10,7 @@ from enum import Enum, StrEnum
 from typing import Final, NoReturn
 
 from kvorum.errors import (
+    AnonymousDenied,
     Compacted,
     Conflict,
     Forbidden,
@@ -131,8 +132,8 @@ _BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = {
     WatchEnded: EtcdError.STOPPED,
 }
 
-_OWN_LIMITS: Final = (TooLarge, UserLimited)
-"""Limits that etcd does not have. Their message is appended to etcd's closest error string."""
+_OWN_RULES: Final = (AnonymousDenied, TooLarge, UserLimited)
+"""Rules that etcd does not have. Their message is appended to etcd's closest error string."""
 
 _BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = {
     WriteStatus.COMPACTED: EtcdError.COMPACTED,
@@ -157,7 +158,7 @@ def failure_of(error: KvorumError) -> CallFailed:
     for base in type(error).__mro__:
         kind = _BY_EXCEPTION.get(base)
         if kind is not None:
-            if isinstance(error, _OWN_LIMITS):
+            if isinstance(error, _OWN_RULES):
                 return CallFailed(kind.status, f"{kind.text}: {error}")
             return kind.error()
     if isinstance(error, UserChangeRefused) and error.reason and error.reason in _BY_AUTH_REASON:
@@ -209,5 +210,5 @@ def check(outcome: Outcome) -> Outcome:
     if kind is None:
         return outcome
     if outcome.status is WriteStatus.TOO_MANY or outcome.is_lease_limit:  # etcd has neither limit
-        raise CallFailed(kind.status, f"{kind.text}: {outcome.message}")
+        raise CallFailed(kind.status, f"{kind.text}: {outcome.detail}")
     raise kind.error()

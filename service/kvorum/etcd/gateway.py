@@ -642,8 +642,8 @@ def _path_of(scope: HTTPScope) -> str:
 class EtcdHttp:
     """The ASGI application of the etcd port.
 
-    ``check`` rejects cross-site browser requests, and ``allows`` says which origins get CORS
-    headers.
+    ``check`` rejects cross-site browser requests, ``allows`` says which origins get CORS headers,
+    and ``unknown_host`` returns a request's Host header if it is not a name of this node.
     """
 
     def __init__(
@@ -654,6 +654,7 @@ class EtcdHttp:
         *,
         check: Callable[[HTTPScope], None],
         allows: Callable[[bytes], bool] = lambda _: False,
+        unknown_host: Callable[[HTTPScope], bytes] = lambda _: b"",
         body_bytes_max: int = BODY_BYTES_MAX,
     ) -> None:
         self._node = auth.internal
@@ -663,6 +664,7 @@ class EtcdHttp:
         self._gateway = Gateway(handlers, body_bytes_max)
         self._check = check
         self._allows = allows
+        self._unknown_host = unknown_host
         self.health_counts = HealthCounts()
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
@@ -673,7 +675,7 @@ class EtcdHttp:
             cors = ((b"access-control-allow-origin", origin), *_CORS)
             send = on_start(send, lambda _, headers: headers.extend(cors))
         name = ROUTES.get(_path_of(scope))
-        if rejection := self._rejection(scope):
+        if rejection := await self._rejection(scope, name):
             await rejection(scope, receive, send)
         elif scope["method"] == "OPTIONS" and scope["path"] not in _HEALTH_PATHS:
             await EncodedResponse(200, b"", TEXT_TYPE)(scope, receive, send)
@@ -685,18 +687,22 @@ class EtcdHttp:
             handle = self._gateway.stream if name in STREAMS else self._gateway.unary
             await handle(METHODS[name], scope, receive, send)
 
-    def _rejection(self, scope: HTTPScope) -> EncodedResponse | None:
+    async def _rejection(self, scope: HTTPScope, name: str | None) -> EncodedResponse | None:
+        """Apply the rules for browsers to a request for the method ``name``, or for a page."""
         try:
             self._check(scope)
         except InvalidRequest as error:
             return _status_response(Status.PERMISSION_DENIED, str(error))
+        may_be_anonymous = name not in (None, "Authenticate") and not self._auth.is_required
+        if may_be_anonymous and scope["method"] == "POST" and self._unknown_host(scope):
+            return await self._authentication_error(scope)  # The handlers do not see Host.
         return None
 
     async def _websocket(self, handshake: Mapping[str, Any], receive: Receive, send: Send) -> None:
         scope = _as_post(handshake)
         name = ROUTES.get(_path_of(scope))
         await receive()  # websocket.connect
-        if name is None or self._rejection(scope):
+        if name is None or await self._rejection(scope, name):
             await send({"type": "websocket.close", "code": 1008, "reason": None})  # responds 403
             return
         protocol = "Bearer" if "Bearer" in handshake["subprotocols"] else None
@@ -732,7 +738,8 @@ class EtcdHttp:
     async def _authentication_error(self, scope: HTTPScope) -> EncodedResponse | None:
         """Return the error response for a client that may not call the API, or None if it may."""
         try:
-            await self._callers.service_for(JsonCall(scope["path"], scope))
+            call = JsonCall(scope["path"], scope)
+            await self._callers.service_for(call, unknown_host=self._unknown_host(scope))
         except (CallFailed, KvorumError) as error:
             rejection = error_response(failure(error))
             if rejection.status in (400, 401):  # missing credentials are INVALID_ARGUMENT in gRPC

@@ -7,9 +7,6 @@ A stream works in *rounds*. A round renews the leases of all requests that arriv
 previous one, each lease once, and then responds in the order of the requests. A slower disk thus
 makes rounds larger, and does not limit how many leases a client can keep. No response comes from a
 renewal that was proposed before its request arrived.
-
-From format level 9, one command renews many leases. Below that, each lease is a pending write, so
-rounds are limited to a share of PENDING_WRITES_MAX.
 """
 
 import asyncio
@@ -21,7 +18,6 @@ from kvorum.etcd.api import Callers, Headers, Messages, service, stream
 from kvorum.etcd.errors import check
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.format_level import KEEP_ALIVES_LEVEL
 from kvorum.mvcc.results import renewed_ttls_ms
 from kvorum.mvcc.types import Status
 from kvorum.net.http2.calls import CallFailed, Handlers, StreamCall
@@ -109,12 +105,11 @@ class KeepAlives:
         self, own: KvService, callers: Callers, headers: Headers, leases: LeaseIndex
     ) -> None:
         options = own.options
-        self._own = own
         self._callers = callers
         self._headers = headers
         self._leases = leases
         self._budget = _Budget(REQUESTS_PER_PENDING_WRITE * options.pending_writes_max)
-        self._writes_max = max(SLICE, options.pending_writes_max // SHARE)
+        self._round_max = max(SLICE, self._budget.held_max)
         self._command_leases_max = max(2, options.batch_weight_max // SHARE)
 
     def handlers(self) -> Handlers:
@@ -125,7 +120,7 @@ class KeepAlives:
         requests, is_first = _Requests(self._budget), True
         reading = asyncio.ensure_future(requests.read(messages))
         try:
-            while numbers := await requests.take(self._round_max()):
+            while numbers := await requests.take(self._round_max):
                 renewed = await self._renew_all(messages.call, list(dict.fromkeys(numbers)))
                 first = renewed.get(numbers[0])
                 if is_first and isinstance(first, PermissionDenied):
@@ -136,11 +131,6 @@ class KeepAlives:
         finally:
             reading.cancel()
             requests.close()
-
-    def _round_max(self) -> int:
-        if self._own.format_level < KEEP_ALIVES_LEVEL:
-            return self._writes_max
-        return max(SLICE, self._budget.held_max)
 
     async def _respond(self, call: StreamCall, numbers: Sequence[int], renewed: _Renewed) -> None:
         response = pb.LeaseKeepAliveResponse(header=self._headers.now())
@@ -173,9 +163,6 @@ class KeepAlives:
 
 async def _renew(node: KvService, leases: Mapping[int, str], renewed: _Renewed) -> None:
     """Renew leases, given as IDs by number, and add each result to ``renewed``."""
-    if len(leases) > 1 and node.format_level < KEEP_ALIVES_LEVEL:
-        await asyncio.gather(*[_renew(node, {lease: leases[lease]}, renewed) for lease in leases])
-        return
     try:
         ttls_ms = await _renew_together(node, list(leases.values()))
     except (KvorumError, CallFailed) as error:

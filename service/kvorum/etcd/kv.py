@@ -2,28 +2,25 @@
 
 A plain get, put or delete of one key, and kube-apiserver's conditional put, take short paths. Other
 reads wait for a read index, and are then served from local state in time slices. Other writes
-become one ``EtcdTxn`` command, which :func:`_emulate` emulates during a rolling upgrade.
+become one ``EtcdTxn`` command.
 """
 
 import asyncio
 from asyncio import Future
-from collections.abc import Callable, Generator, Iterable, Iterator, MutableMapping
+from collections.abc import Callable, Generator, Iterable
 from contextlib import suppress
 from functools import partial
 from io import BytesIO
 from typing import Final, NamedTuple
-from weakref import WeakValueDictionary
-
-from msgspec.structs import replace
 
 from kvorum.errors import Compacted, KvorumError, LeaseNotFound, TooLarge
 from kvorum.etcd.api import CachedResponses, CallWaiter, Headers, Reply, async_unary, service, unary
-from kvorum.etcd.convert import fill_pair, key_range, size_of_pairs, split, union
+from kvorum.etcd.convert import fill_pair, key_range, size_of_pairs
 from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import CountCache, LocalState, Ranges, check_range, is_simple_get
-from kvorum.etcd.slicing import TIME_SLICE_S, Reservation, Scheduler, Steps, Then, finish
+from kvorum.etcd.slicing import TIME_SLICE_S, Reservation, Scheduler, Steps, Then
 from kvorum.etcd.txn import (
     Request,
     RequestLimits,
@@ -33,7 +30,6 @@ from kvorum.etcd.txn import (
     check_key,
     check_put,
     conditional_put,
-    is_native,
     is_serializable,
     lease_numbers_in,
     put_op,
@@ -43,18 +39,13 @@ from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.commands import (
     Compare,
     Delete,
-    DeleteOp,
     EtcdTxn,
-    Field,
     Put,
     PutOp,
-    Relation,
-    WriteOp,
     parts_of,
 )
 from kvorum.mvcc.etcd_txn import Decision
-from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
-from kvorum.mvcc.types import BranchRejected, KeyRange, Outcome, Record, Status
+from kvorum.mvcc.types import BranchRejected, Outcome, Record, Status
 from kvorum.net.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.node.api import (
     Action,
@@ -70,8 +61,8 @@ from kvorum.node.api import (
 # --- Local evaluation -----------------------------------------------------------------------------
 
 
-def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, tuple[Decision, Outcome]]:
-    """Evaluate a transaction against local state. The outcome is that of writing nothing."""
+def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, Outcome]:
+    """Evaluate a transaction without writes against local state."""
 
     def has_lease(lease: str) -> bool:
         try:
@@ -84,69 +75,8 @@ def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, tuple[Deci
     try:
         yield from decision.evaluate(txn)
     except BranchRejected as error:
-        return decision, Outcome("", error.status, error.message, decision.revision, 0)
-    return decision, decision.outcome("", decision.revision, 0, 0)
-
-
-ATTEMPTS: Final = 64
-"""How often a guarded transaction may retry before it fails with "too many requests"."""
-_KeyLocks = MutableMapping[bytes, asyncio.Lock]
-
-
-async def _emulate(node: KvService, txn: EtcdTxn, key_locks: _KeyLocks) -> Outcome:
-    """Execute a transaction that may write in a cluster that is below format level 8.
-
-    One that a ``Txn`` cannot express is evaluated locally. Its writes are submitted with guards:
-    comparisons that the keys it depends on have not changed. If a guard fails, nothing was applied,
-    and it is evaluated again. Retries run one at a time per key, or they would defeat each other.
-    """
-    ops = (*txn.then, *txn.orelse)
-    if all(map(is_native, txn.compares)) and all(isinstance(op, WriteOp) for op in ops):
-        then, orelse = _disjoint(txn.then), _disjoint(txn.orelse)
-        return await node.write(txn.request_id, txn.compares, then, orelse)
-    await node.catch_up()
-    if (outcome := await _attempt(node, txn)) is not None:
-        return outcome
-    async with key_locks.setdefault(next(parts_of(txn)).key, asyncio.Lock()):
-        for _ in range(ATTEMPTS):
-            if (outcome := await _attempt(node, txn)) is not None:
-                return outcome
-    raise EtcdError.TOO_MANY_REQUESTS.error()
-
-
-async def _attempt(node: KvService, txn: EtcdTxn) -> Outcome | None:
-    decision, outcome = await finish(_evaluate(node, txn))
-    if outcome.status not in (Status.SUCCESS, Status.OTHERWISE) or not decision.writes:
-        return outcome
-    guards = tuple(dict.fromkeys(_guards(node, decision)))
-    written = check(await node.write(node.new_request_id(), guards, _disjoint(decision.writes)))
-    if not written.success:
-        return None
-    return replace(outcome, revision=written.revision, changed=written.changed)
-
-
-def _guards(node: KvService, decision: Decision) -> Iterator[Compare]:
-    """Yield comparisons that hold for as long as the decision would be the same."""
-    for key in decision.read_keys:
-        record = node.local_store().get_at(key, decision.revision)
-        yield Compare(key, Field.MOD_REVISION, Relation.EQUAL, record.mod_revision if record else 0)
-    for keys in decision.read_ranges:
-        unwritten = decision.revision + 1
-        yield Compare(keys.start, Field.MOD_REVISION, Relation.LESS, unwritten, keys.end or b"")
-
-
-def _disjoint(ops: Iterable[object]) -> list[WriteOp]:
-    """Return the writes among ``ops``, with deleted ranges trimmed so that they do not overlap."""
-    writes, deleted = list[WriteOp](), list[KeyRange]()
-    for op in ops:
-        if isinstance(op, PutOp):
-            writes.append(op)
-        elif isinstance(op, DeleteOp):
-            keys = KeyRange(op.key, op.key + b"\0" if op.end is None else op.end or None)
-            left = (part for part, is_gone in split(keys, deleted) if not is_gone)
-            writes += (DeleteOp(part.start, part.end or b"") for part in left)
-            deleted = union((*deleted, keys))
-    return writes
+        return Outcome("", error.status, error.message, decision.revision, 0)
+    return decision.outcome("", decision.revision, 0, 0)
 
 
 class SharedState(NamedTuple):
@@ -156,7 +86,6 @@ class SharedState(NamedTuple):
     responses: CachedResponses
     own: LocalState  # without permission checks
     scheduler: Scheduler
-    key_locks: _KeyLocks
     leases: LeaseIndex
     counts: CountCache
     limits: RequestLimits
@@ -167,9 +96,8 @@ class SharedState(NamedTuple):
     ) -> "SharedState":
         """Create the shared state. ``own`` is the node's unrestricted service."""
         state, responses = LocalState(own, leases), CachedResponses(headers)
-        key_locks: _KeyLocks = WeakValueDictionary()
         scheduler = Scheduler(min(TIME_SLICE_S, own.options.long_slice_s))
-        return cls(headers, responses, state, scheduler, key_locks, leases, CountCache(), limits)
+        return cls(headers, responses, state, scheduler, leases, CountCache(), limits)
 
 
 # --- Request execution ----------------------------------------------------------------------------
@@ -203,7 +131,7 @@ class KeyRequests:
         self._responses = shared.responses
         self._state = LocalState(node, shared.leases)
         self._ranges = Ranges(self._state, shared.counts)
-        self._counts, self._key_locks = shared.counts, shared.key_locks
+        self._counts = shared.counts
 
     def read(self, request: pb.RangeRequest) -> Steps:
         """Build the response to any ``Range`` request from local state."""
@@ -297,7 +225,7 @@ class KeyRequests:
 
     def read_txn(self, request: pb.TxnRequest, txn: EtcdTxn) -> Steps:
         """Build the response to a transaction without writes from local state."""
-        _, outcome = yield from _evaluate(self._node, txn)
+        outcome = yield from _evaluate(self._node, txn)
         return (yield from self._txn_response(request, check(outcome)))
 
     def write_txn(self, call: UnaryCall, request: pb.TxnRequest, txn: EtcdTxn) -> None:
@@ -308,10 +236,7 @@ class KeyRequests:
         then: Then[Outcome] = Then(
             call, self._scheduler.start, lambda outcome: applied(respond(check(outcome)))
         )
-        if self._node.format_level >= ETCD_TXN_LEVEL:
-            self._write(call, txn, then)
-        else:
-            then.wait_for(asyncio.ensure_future(_emulate(self._node, txn, self._key_locks)))
+        self._write(call, txn, then)
 
     def _write(self, call: UnaryCall, write: WriteRequest, waiter: CallWaiter[Outcome]) -> None:
         """Submit a write, which is dropped if the client leaves while it is queued."""

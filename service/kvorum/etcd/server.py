@@ -1,11 +1,11 @@
 """Assembles the handlers of all etcd services for one node. See :func:`services`."""
 
 import asyncio
-from asyncio import Future, Task
+from asyncio import Task
 from collections.abc import Callable
 from typing import Final
 
-from kvorum.errors import KvorumError, NoLeader
+from kvorum.errors import KvorumError
 from kvorum.etcd.api import Callers, Headers, failure
 from kvorum.etcd.auth import Auth, Logins
 from kvorum.etcd.cluster import Cluster
@@ -96,54 +96,18 @@ class PerCallerHandlers:
         return handle
 
 
-_PREFIX: Final = b"_first_revision/"
-_TTL_MS: Final = 1000
-"""The temporary key expires even if this node stops before it deletes the key."""
+async def _begin(node: KvService) -> None:
+    """Wait until the store has a revision, because clients treat revision 0 as an error.
 
-
-class FirstRevision:
-    """Delays calls until the store has a revision, because clients treat revision 0 as an error.
-
-    Normally the node creates the first revision before it becomes ready. It cannot if a member is
-    down or runs an older release. Then the first call writes a temporary key and deletes it, and
-    concurrent calls wait for the same writes.
+    The node creates one before it becomes ready, so only earlier calls get here.
     """
-
-    def __init__(self, auth: Authenticator) -> None:
-        self._auth = auth
-        self._node = auth.internal
-        self._made: Future[None] | None = None
-
-    async def make(self) -> None:
-        """Raise the store's revision above 0 by writing and deleting a temporary key.
-
-        Concurrent calls share one attempt, which can fail like any write.
-        """
-        if self._auth.awaits_users:  # the handler rejects the call
-            return
-        if self._made is None or self._made.done():
-            self._made = asyncio.ensure_future(self._write())
-            # All callers may leave before it fails.
-            self._made.add_done_callback(lambda made: made.cancelled() or made.exception())
-        try:
-            await asyncio.shield(self._made)
-        except KvorumError as error:
+    try:
+        await node.catch_up()
+        if not node.revision:
+            await node.begin(node.new_request_id())
+    except KvorumError as error:
+        if not node.revision:  # Otherwise replaying the local log was enough.
             raise failure_of(error) from error
-
-    async def _write(self) -> None:
-        node = self._node
-        try:
-            await node.catch_up()
-        except NoLeader:
-            if not node.revision:  # otherwise replaying the local log was enough
-                raise
-        await node.first_revision.settled()
-        if node.revision:
-            return
-        request_id = node.new_request_id()
-        key = _PREFIX + request_id.encode()
-        await node.put(request_id, key, b"null", ttl_ms=_TTL_MS)
-        await node.delete(node.new_request_id(), key)
 
 
 def services(
@@ -175,6 +139,10 @@ def services(
     def concurrency_handlers(node: KvService) -> Handlers:
         return Concurrency(node, headers, leases, queues).handlers()
 
+    async def prepare() -> None:
+        if not auth.awaits_users:  # Otherwise the handler rejects the call.
+            await _begin(own)
+
     gate = LeaderGate(own, wait_limits)
     watches = Watches(callers, own, headers, gate, progress_s=progress_s)
     key_handlers = _merge(
@@ -192,7 +160,7 @@ def services(
         per_caller(lambda node: Cluster(node, headers, etcd_address_of).handlers()),
         per_caller(lambda node: Maintenance(node, own, headers).handlers()),
     )
-    return _merge(gate.wrap(key_handlers, FirstRevision(auth).make), gate.wrap(others))
+    return _merge(gate.wrap(key_handlers, prepare), gate.wrap(others))
 
 
 def _merge(*parts: Handlers) -> Handlers:

@@ -50,7 +50,6 @@ from kvorum.mvcc.commands import (
     Relation,
     UpdateOp,
 )
-from kvorum.mvcc.etcd_txn import holds
 from kvorum.mvcc.results import branches_of
 from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
 from kvorum.net.http2.calls import CallFailed
@@ -244,11 +243,6 @@ def _compare(compare: pb.Compare) -> Compare:
 
 def _end(range_end: bytes) -> bytes | None:
     return b"" if range_end == b"\0" else range_end or None
-
-
-def is_native(compare: Compare) -> bool:
-    """Return whether a comparison means the same in a ``Txn`` as in an ``EtcdTxn``."""
-    return compare.field in _COUNTERS and (compare.end is None or holds(compare, None))
 
 
 def conditional_put(request: pb.TxnRequest, leases: LeaseIndex) -> tuple[Compare, PutOp] | None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from secrets import token_urlsafe
 from typing import Final
 
-from kvorum.bulk.readers import LOCK_PREFIXES
+from kvorum.bulk.formats.entries import LOCK_PREFIXES
 from kvorum.client import AsyncClient
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Permission, Role, User

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Final
 
 from kvorum.client import AsyncClient, errors
+from kvorum.client.aio.changesets import Changeset
 from kvorum.client.model import JSON_TYPE, Event, KeyValue
 from kvorum.client.txn import Write, delete, key, put
 from kvorum.etcd.convert import content_type_of
@@ -37,8 +38,11 @@ class KvorumStore:
     operations_max = 500
     takes_any_key = False
 
-    def __init__(self, client: AsyncClient, prefix: str) -> None:
+    def __init__(
+        self, client: AsyncClient, prefix: str, changeset: Changeset | None = None
+    ) -> None:
         self._client = client
+        self._changeset = changeset
         self._prefix = prefix
         self._end = prefix_end(prefix)
         self._listing = client.range(start=prefix, end=self._end)
@@ -109,7 +113,9 @@ class KvorumStore:
             raise WriteRejected("the key is not UTF-8") from error
         unchanged = key(mark.key.decode()).mod_revision == mark.revision
         with _translated():
-            result = await self._client.txn(when=unchanged, then=operations)
+            result = await self._client.txn(
+                when=unchanged, then=operations, changeset=self._changeset
+            )
         return result.revision if result.succeeded else None
 
     async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:

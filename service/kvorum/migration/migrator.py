@@ -17,8 +17,8 @@ from uuid import uuid4
 
 from msgspec import Struct
 
-from kvorum.bulk.journal import Journal, Undo
-from kvorum.bulk.readers import LOCK_PREFIXES, is_internal
+from kvorum.bulk.formats.entries import LOCK_PREFIXES, is_internal
+from kvorum.bulk.writing.journal import Journal
 from kvorum.etcd.remote import (
     Change,
     Entry,
@@ -238,7 +238,6 @@ class Writer:
         self._mark: Final = mark
         self._leases = leases
         self._on_failure = callbacks.failure
-        self._undo_of = callbacks.undo_of
         self._journal = journal
         self._run = uuid4().hex
         self._has_write_succeeded = False  # until a write succeeds, a rejection may be fatal
@@ -323,8 +322,6 @@ class Writer:
 
     async def _put(self, entries: Sequence[Entry], revision: int) -> None:
         journal = self._journal
-        if journal.undo is None:
-            journal.begin(self._undo_of(await self._target.revision()))
         if entries:
             journal.announce()
         self._number += 1
@@ -370,8 +367,6 @@ class Callbacks(NamedTuple):
     """Called with each source revision that the target has reached."""
     after_first_copy: Callable[[], Awaitable[None]] | None = None
     """Called while leases are renewed, and again if that copy must be repeated."""
-    undo_of: Callable[[int], Undo] = Undo
-    """Returns the undo, given the target's revision before the first write."""
 
 
 class Migrator:
@@ -383,9 +378,12 @@ class Migrator:
         self.revision = 0
         self.keys = 0
         """The number of source keys read by the latest copy."""
+        self.surplus = 0
+        """The number of keys that the copies have found only in the target, and deleted."""
         self._source = source
         self._target = target
         self._callbacks = callbacks
+        self._prefix_option = "--only" if target.name == "kvorum" else "--prefix"
         self._leases = Leases(source, target)
         self._writer = Writer(target, mark, self._leases, callbacks, journal)
 
@@ -398,6 +396,16 @@ class Migrator:
         working = asyncio.create_task(self._work(follows=follows, replaces=replaces))
         keeping = asyncio.create_task(self._leases.keep())
         await _first_of(working, keeping)
+
+    async def preview(self, *, replaces: bool) -> AsyncIterator[Entry]:
+        """Yield the puts and deletes that a copy would make now. It fails as the copy would."""
+        await self._writer.begin()
+        if not replaces:
+            await self._reject_foreign_keys()
+        first = await self._source.page()
+        ours = _entries(self._source, first, revision=first.revision)
+        async for entry in differences(ours, _present(self._target)):
+            yield entry
 
     async def confirm(self) -> None:
         """Check that the target still has all migrated keys. If unsure, zero ``revision``."""
@@ -453,6 +461,7 @@ class Migrator:
             ours, theirs = self._copied(first, on_progress), _present(self._target)
             async for entry in differences(ours, theirs):
                 await self._writer.add(entry, is_surplus=entry.value is None)
+                self.surplus += entry.value is None
                 if entry.lease and (self._target.takes_any_key or is_text(entry.key)):
                     leased[entry.key] = entry.lease
             await self._writer.flush(first.revision)
@@ -476,7 +485,8 @@ class Migrator:
                 name = entry.key.decode(errors="backslashreplace")
                 raise StoreFailed(
                     f"{self._target.name} has keys that this migration did not write, such as "
-                    f"{name}. Use --replace to overwrite them and to delete the keys that "
+                    f"{name}. If it is in use, copy only one prefix, with {self._prefix_option} "
+                    "PREFIX. Use --replace to overwrite the keys and to delete those that "
                     f"{self._source.name} does not have"
                 )
 

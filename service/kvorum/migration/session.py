@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from kvorum.bulk.journal import Journal, Undo
-from kvorum.bulk.selection import Scope
+from kvorum.bulk.writing.journal import Journal
 from kvorum.client import AsyncClient
+from kvorum.client.aio.changesets import Changeset
 from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth
 from kvorum.migration.handover import Handover, revision_advice, users_left_in
@@ -37,6 +37,7 @@ class MigrationOptions:
     prefix: str = ""
     once: bool = False
     replace: bool = False
+    dry_run: bool = False
 
 
 class Migration:
@@ -49,6 +50,9 @@ class Migration:
         self.handover: Handover | None = None
         self.source_revision = 0
         """The revision of the source when the migration was cancelled, or 0 if it is unknown."""
+        self.to_write = 0
+        self.to_delete: list[str] = []
+        """What a dry run has found."""
         self._options = options
         self._reporter = reporter
         self._journal = journal
@@ -64,28 +68,30 @@ class Migration:
         )
         try:
             etcd = EtcdStore(calls, options.prefix.encode(), self._reporter.warn)
-            ours = KvorumStore(client, options.prefix)
             auth = EtcdAuth(calls)
             if options.is_import:
-                undo_of = partial(self._undo_of_import, client)
-                await self._migrate(etcd, ours, partial(self._list_users, auth), undo_of)
+                ours = KvorumStore(client, options.prefix, self._begin(client))
+                await self._migrate(etcd, ours, partial(self._list_users, auth))
             else:
+                ours = KvorumStore(client, options.prefix)
                 self.handover = Handover(client, auth, options.prefix)
                 hand_over = partial(self._hand_over, self.handover, ours, etcd)
-                await self._migrate(ours, etcd, hand_over, Undo)
+                await self._migrate(ours, etcd, hand_over)
         finally:
             await calls.close()
 
-    def _undo_of_import(self, client: AsyncClient, revision: int) -> Undo:
-        uid = client._executor.router.cluster.uid  # noqa: SLF001  # not part of the public API
-        return Undo(revision, Scope(self._options.prefix, is_prefix=True), uid, leased=None)
+    def _begin(self, client: AsyncClient) -> Changeset:
+        changeset = client.changeset(self._journal.message)
+        router = client._executor.router  # noqa: SLF001  # not part of the public API
+        self._journal.changeset = changeset
+        self._journal.cluster_uid = lambda: router.cluster.uid
+        return changeset
 
     async def _migrate(
         self,
         source: Store,
         target: Store,
         after_first_copy: Callable[[], Awaitable[None]],
-        undo_of: Callable[[int], Undo],
     ) -> None:
         cluster_id = await source.cluster_id()
         if cluster_id == await target.cluster_id():
@@ -98,10 +104,16 @@ class Migration:
             copied=self._report_copied,
             reached=self._report_reached,
             after_first_copy=after_first_copy,
-            undo_of=undo_of,
         )
         self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks, self._journal)
         follows, replaces = not self._options.once, self._options.replace
+        if self._options.dry_run:
+            async for entry in self.migrator.preview(replaces=replaces):
+                if entry.value is None:
+                    self.to_delete.append(key_text(entry.key))
+                else:
+                    self.to_write += 1
+            return
         try:
             await self.migrator.run(follows=follows, replaces=replaces)
         except asyncio.CancelledError:

@@ -18,7 +18,6 @@ from kvorum.mvcc.commands import (
     Advertise,
     Begin,
     ChangeUsers,
-    Command,
     Compact,
     Compare,
     CompareAndSet,
@@ -34,6 +33,7 @@ from kvorum.mvcc.commands import (
     LeaseKeepAlive,
     LeaseKeepAlives,
     LeaseRevoke,
+    PlainCommand,
     Put,
     PutOp,
     RecordProgress,
@@ -449,7 +449,9 @@ class PlainPuts:
         self._outcomes = outcomes
         self._writes = writes
 
-    def apply(self, puts: Sequence[Put], index: int) -> list[Outcome] | None:
+    def apply(
+        self, puts: Sequence[Put], index: int, *, with_fingerprints: bool
+    ) -> list[Outcome] | None:
         """Apply the puts of log entry ``index`` and return their outcomes.
 
         Return None without changing anything if any put has a lease, might be rejected, or might be
@@ -465,9 +467,11 @@ class PlainPuts:
         if not (self._quota.has_room(added_bytes) and self._outcomes.are_new(request_ids)):
             return None
         first_revision = store.revision + 1
-        for key, lease in store.put_all(puts):
+        checksums: list[int] = []  # These are the fingerprints of puts without a TTL.
+        for key, lease in store.put_all(puts, checksums=checksums):
             self._writes.release(lease, key)
-        return self._outcomes.add_puts(request_ids, first_revision, index)
+        fingerprints = checksums if with_fingerprints else [0] * len(puts)
+        return self._outcomes.add_puts(request_ids, fingerprints, first_revision, index)
 
 
 # --- Transactions -------------------------------------------------------------------------
@@ -581,7 +585,7 @@ class Execution:
         self._users = users
         self._writes = writes
 
-    def execute(self, command: Command, time_ms: int, index: int) -> Outcome:  # noqa: PLR0911
+    def execute(self, command: PlainCommand, time_ms: int, index: int) -> Outcome:  # noqa: PLR0911
         """Apply a command from log entry ``index`` at log time ``time_ms``."""
         match command:
             case Put():
@@ -840,13 +844,13 @@ class Execution:
         return self._outcome(command, Status.LEASE_NOT_FOUND, message, time_ms)
 
     def _success(
-        self, command: Command, time_ms: int, changed: int, result: Result | None
+        self, command: PlainCommand, time_ms: int, changed: int, result: Result | None
     ) -> Outcome:
         request_id, revision = command.request_id, self._store.revision
         return Outcome(request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, changed, result)
 
     def _outcome(
-        self, command: Command, status: Status, message: str, time_ms: int, changed: int = 0
+        self, command: PlainCommand, status: Status, message: str, time_ms: int, changed: int = 0
     ) -> Outcome:
         revision = self._store.revision
         return Outcome(command.request_id, status, message, revision, time_ms, changed)

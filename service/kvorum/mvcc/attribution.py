@@ -17,6 +17,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.changesets import Labels
 from kvorum.mvcc.commands import Command
 from kvorum.mvcc.hashing import PRIME, REVISION_FACTOR, author_factor
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EXPIRY, Attribution, Author, AuthorKind, Outcome
@@ -61,7 +62,7 @@ class Attributions:
 
     Only the runs from the one with the compacted revision on are replicated state. That revision's
     time says how far back the history reaches. Revisions from before format level 10 precede the
-    first run.
+    first run. ``labels`` has the changesets of the same history.
     """
 
     __slots__ = (
@@ -73,6 +74,7 @@ class Attributions:
         "_revisions",
         "_times_ms",
         "_unix_ms",
+        "labels",
     )
 
     def __init__(self) -> None:
@@ -81,6 +83,7 @@ class Attributions:
         self._authors: list[Author] = []
         self._digests = array("Q")  # the total of all earlier runs
         self._digest = 0
+        self.labels = Labels()
         # These describe the last run.
         self._unix_ms = -1
         self._author = ANONYMOUS
@@ -139,6 +142,7 @@ class Attributions:
 
     def trim(self, compacted_revision: int) -> None:
         """Free the compacted runs if they are the majority. This changes no result."""
+        self.labels.trim(compacted_revision)
         first = self._first(compacted_revision)
         if 2 * first > len(self._authors):
             del self._revisions[:first]

@@ -46,6 +46,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import KeyRange, Row
+from kvorum.schemas.limits import PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
 
 ROOT: Final = "root"
 """The name of the user that cannot be locked out, and of the role with all permissions."""
@@ -565,9 +566,24 @@ class AuthChangeRejected(Exception):
         self.reason = reason
 
 
-# --- Changing users -----------------------------------------------------------------------
+def limit_text(table: UsersTable, change: Change) -> str:
+    """Name the limit behind ``AuthReason.FULL``, whose own text is replicated state."""
+    if table.size_bytes >= BYTES_MAX:
+        limit = f"{BYTES_MAX >> 20} MiB for all users, roles and tokens"
+    elif isinstance(change, AddUser):
+        limit = f"{USERS_MAX:,} users"
+    elif isinstance(change, AddRole):
+        limit = f"{ROLES_MAX:,} roles"
+    elif isinstance(change, GrantPermission):
+        limit = f"{PERMISSIONS_MAX:,} permissions per role"
+    elif len(table.tokens) >= TOKENS_MAX:
+        limit = f"{TOKENS_MAX:,} tokens"
+    else:
+        limit = f"{SERVICE_TOKENS_MAX:,} API tokens per user"
+    return f"the limit of {limit} is reached: delete some"
 
-USERS_MAX: Final = 10_000
+
+# --- Changing users -----------------------------------------------------------------------
 
 
 def change_user(
@@ -648,8 +664,6 @@ def _check_role(table: UsersTable, name: str) -> None:
 
 # --- Changing roles -----------------------------------------------------------------------
 
-ROLES_MAX: Final = 1_000
-PERMISSIONS_MAX: Final = 1_000
 """The most permissions per role."""
 
 

@@ -214,8 +214,6 @@ class Replay:
         """The bounds of the time of the next revision, once it has been found."""
         self.possible_revision = base.revision
         """The last revision found that may have been written before ``until_ms``."""
-        self.users_may_differ = False
-        """Whether the users changed within the batch that has both this revision and the next."""
         self.guessed_leases: list[str] = []
         """The leases to which :meth:`finish` gave ``UNKNOWN_TTL_MS``."""
         self.users = lasting_users(base.users)
@@ -248,20 +246,14 @@ class Replay:
             self._offset_ms = None if is_misdated else received.time_ms - head.now_ms
 
     def _add_batch(self, head: BatchHead, received: Received, frames: Iterator[Frame]) -> None:
-        before = newest = self.revision
-        has_other_users = False
+        newest = self.revision
         for frame in frames:
             if head.index <= self._index:
                 continue
             if isinstance(frame, Events):
                 newest = self._add_events(frame, head, received, newest)
-            elif isinstance(frame, UsersBlock):
-                if self._includes(head.revision, received.time_ms):
-                    self.use_users(head.index, frame)
-                else:
-                    has_other_users = not are_same_users(frame, self.users)
-        if has_other_users and self.revision > before:
-            self.users_may_differ = True
+            elif isinstance(frame, UsersBlock) and self._includes(head.revision, received.time_ms):
+                self.use_users(head.index, frame)
         if head.index > self._index:
             self._index, self._checked = head.index, (head.revision, head.digest)
 

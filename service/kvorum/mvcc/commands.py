@@ -40,6 +40,7 @@ from enum import IntEnum
 import msgspec
 from msgspec import Struct
 
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.types import KeyRange, Row
 
@@ -596,7 +597,31 @@ def parts_of(txn: Txn | EtcdTxn | NestedOp) -> Iterator[Compare | WriteOp]:
             yield op.put if isinstance(op, UpdateOp) else op
 
 
-Command = (
+ChangesetWrite = Put | CompareAndSet | Delete | Increment | IncrementWithTtl | Txn | LeaseRevoke
+"""The commands that can be part of a changeset. Each creates at most one revision."""
+
+
+class InChangeset(Row, frozen=True, tag=50):
+    """Apply ``command`` as a write of a changeset (:mod:`kvorum.mvcc.changesets`).
+
+    It fails with CHANGESET_REFUSED unless the changeset that ``label`` names is one of the same
+    author. The write keeps that changeset's message. If the history no longer shows the author, the
+    write starts a new changeset instead.
+    """
+
+    command: ChangesetWrite
+    label: Label
+
+    @property
+    def request_id(self) -> str:
+        return self.command.request_id
+
+    @property
+    def after_index(self) -> int:
+        return self.command.after_index
+
+
+PlainCommand = (
     Put
     | CompareAndSet
     | Delete
@@ -619,8 +644,14 @@ Command = (
     | RemoveRetention
     | ForgetKey
 )
+Command = PlainCommand | InChangeset
 KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
 """The commands that name the keys that they write."""
+
+
+def unwrapped(command: Command) -> PlainCommand:
+    """Return a command without the changeset that it may be in."""
+    return command.command if isinstance(command, InChangeset) else command
 
 
 REPEATABLE = frozenset(
@@ -657,9 +688,9 @@ def encode_command(command: Command) -> bytes:
     return _encode(command)
 
 
-def decode_command(encoded: bytes) -> Command:
-    """Deserialize one state machine command that :func:`encode_command` produced."""
-    return _decode_one(encoded)
+def decode_command(encoded: bytes) -> PlainCommand:
+    """Deserialize what :func:`encode_command` produced, without the changeset that it may be in."""
+    return unwrapped(_decode_one(encoded))
 
 
 def encode_batch(

@@ -67,10 +67,7 @@ def holds(compare: Compare, record: Record | None) -> bool:
 
 
 class Decision:
-    """The branches and writes that a transaction chooses in the state at ``revision``.
-
-    It stays valid while ``read_keys`` are unchanged and no key is put in ``read_ranges``.
-    """
+    """The branches and writes that a transaction chooses in the state at ``revision``."""
 
     def __init__(self, store: Callable[[], StoreReads], has_lease: Callable[[str], bool]) -> None:
         """Start at the current revision. ``store`` is called again after every pause."""
@@ -80,8 +77,6 @@ class Decision:
         self._work = 0
         self.revision = store().revision
         self.writes: list[WriteOp] = []
-        self.read_keys: list[bytes] = []
-        self.read_ranges: list[KeyRange] = []
 
     def evaluate(self, txn: EtcdTxn | NestedOp) -> Iterator[None]:
         """Evaluate a transaction in steps, without changing anything.
@@ -119,11 +114,10 @@ class Decision:
         return Outcome(request_id, status, message, revision, time_ms, changed, result)
 
     def _get(self, key: bytes) -> Record | None:
-        self.read_keys.append(key)
         return self._store().get_at(key, self.revision)
 
     def _holds_in_range(self, compare: Compare) -> Generator[None, None, bool]:
-        start, first = compare.key, None
+        start, is_empty = compare.key, True
         step_keys = self._store().thresholds.step_keys
         while True:
             keys = KeyRange(start, compare.end or None)
@@ -134,17 +128,12 @@ class Decision:
             if page.more or self._work >= step_keys:
                 self._work = 0
                 yield
-            for key, record in page.items:
+            for _, record in page.items:
                 if not holds(compare, record):
-                    self.read_keys.append(key)
                     return False
-                first = first or key
+                is_empty = False
             if not page.more:
-                self.read_ranges.append(KeyRange(compare.key, compare.end or None))
-                if first is None or holds(compare, None):
-                    return holds(compare, None)
-                self.read_keys.append(first)  # The range must not become empty.
-                return True
+                return not is_empty or holds(compare, None)
             assert page.last is not None, "a truncated page has a last key"
             start = page.last + b"\0"
 

@@ -4,6 +4,9 @@ A node writes nothing of a higher level than the current one to its log, snapsho
 directory. A log entry raises the level once every member supports the next one, so a rolling
 upgrade can be rolled back until its last step. The level is never lowered.
 
+Every supported peer has ``COMMON_LEVEL``, so a leader raises the level to it before its first
+write. The lower levels remain because stored data has them, and old logs must replay alike.
+
 =====  ===========================================================================
 level  what it adds
 =====  ===========================================================================
@@ -27,37 +30,34 @@ level  what it adds
        leases that count toward the quota (:class:`kvorum.mvcc.apply.Quota`)
 10     the time and author of each revision (:mod:`kvorum.mvcc.attribution`),
        prefixes that retain their history (:mod:`kvorum.mvcc.retention`)
+11     changesets and their messages (:mod:`kvorum.mvcc.changesets`),
+       the fingerprints of requests (:mod:`kvorum.mvcc.fingerprints`)
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 10
+NEWEST_LEVEL: Final = 11
 """The highest level that this release supports."""
-NEW_CLUSTER_LEVEL: Final = 10
-"""The level of the previous minor release. A new cluster assumes it for absent members."""
+COMMON_LEVEL: Final = 10
+"""The highest level of the previous minor release, which is the oldest that can be a peer."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4
 USERS_LEVEL: Final = 5
 BEGIN_LEVEL: Final = 6
 ALARMS_LEVEL: Final = 6
 CLIENT_ADDRESSES_LEVEL: Final = 7
-MOVES_LEVEL: Final = 8
-INCREMENT_LEVEL: Final = 8
-ETCD_TXN_LEVEL: Final = 8
 WHOLE_LEASES_LEVEL: Final = 8
 BCRYPT_LEVEL: Final = 8
 PROGRESS_LEVEL: Final = 9
-EARLY_COMMIT_LEVEL: Final = 9
 RESULTS_LEVEL: Final = 9
-KEEP_ALIVES_LEVEL: Final = 9
 CLUSTER_UID_LEVEL: Final = 9
-INCREMENT_TTL_LEVEL: Final = 9
-RECENT_HISTORY_LEVEL: Final = 9
 LEASE_QUOTA_LEVEL: Final = 9
 ATTRIBUTION_LEVEL: Final = 10
 RETENTION_LEVEL: Final = 10
+CHANGESETS_LEVEL: Final = 11
+FINGERPRINTS_LEVEL: Final = 11
 
 
 def encode_level(level: int) -> bytes:

@@ -10,7 +10,7 @@ swapped between records, which a plain sum of checksums would miss. Sums are tak
 so a change in one factor changes the product. The hash detects faults, not tampering.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Final
 from zlib import crc32
@@ -31,6 +31,10 @@ _STATUS: Final = 0x1F83D9AB
 _CHANGED: Final = 0x1B8A4E2D
 _ORDINAL_FACTOR: Final = 0x3E6C53B5
 REVISION_FACTOR: Final = 0x1D8AF6C7
+_CHANGESET: Final = 0x2B3C9F15
+DETAILS_BITS: Final = 32
+"""The size of the lower half of a fingerprint (:mod:`kvorum.mvcc.fingerprints`)."""
+DETAILS_MASK: Final = (1 << DETAILS_BITS) - 1
 _FOLD: Final = 0x9E3779B97F4A7C15
 _BOUNDARY: Final = 0x5BE0CD19
 """Separates a key's checksum from its value, so that ``ab`` → ``c`` differs from ``a`` → ``bc``."""
@@ -49,6 +53,37 @@ def record_digest(key_crc: int, record: Record) -> int:
         contents = crc32(_attributes(record.lease, record.content_type), contents ^ _BOUNDARY)
     return (contents + 1) * (
         record.create_revision * _CREATED + record.version * _VERSION + record.mod_revision
+    )
+
+
+def put_checksum(key: bytes, value: bytes, lease: str, content_type: str) -> int:
+    """Return the checksum of a key's contents, which is one factor of its :func:`record_digest`."""
+    contents = _checksum(crc32(key) ^ _BOUNDARY, value)
+    return (
+        crc32(_attributes(lease, content_type), contents ^ _BOUNDARY)
+        if lease or content_type
+        else contents
+    )
+
+
+def put_digest(key_crc: int, old: Record | None, new: Record, checksums: list[int]) -> int:
+    """Return how a put without a lease changes the sum of record hashes.
+
+    Its :func:`put_checksum` is appended to ``checksums``, which spares a second computation.
+    """
+    start = key_crc ^ _BOUNDARY
+    after = _checksum(start, new.value)
+    if new.content_type:
+        after = crc32(_attributes("", new.content_type), after ^ _BOUNDARY)
+    checksums.append(after)
+    if old is None:
+        return (after + 1) * (new.mod_revision * (_CREATED + 1) + _VERSION)
+    before = _checksum(start, old.value)
+    if old.lease or old.content_type:
+        before = crc32(_attributes(old.lease, old.content_type), before ^ _BOUNDARY)
+    counters = old.create_revision * _CREATED + old.version * _VERSION
+    return (after + 1) * (counters + _VERSION + new.mod_revision) - (before + 1) * (
+        counters + old.mod_revision
     )
 
 
@@ -151,9 +186,12 @@ def outcome_digest(outcome: Outcome, index: int) -> int:
 
     ``index`` is the log entry that produced the outcome.
     """
-    contents = crc32(outcome.request_id.encode())
+    fingerprint = outcome.fingerprint
+    contents = crc32(outcome.request_id.encode(), fingerprint & DETAILS_MASK)
     counters = index * _INDEX + outcome.time_ms * _TIME + outcome.revision
     counters += outcome.changed * _CHANGED
+    if fingerprint > DETAILS_MASK or outcome.changeset:
+        counters += (fingerprint >> DETAILS_BITS) + outcome.changeset * _CHANGESET
     if outcome.status or outcome.message != SUCCESS_MESSAGE:  # skipped in the common case
         contents = crc32(outcome.message.encode(), contents ^ _BOUNDARY)
         counters += outcome.status * _STATUS
@@ -163,17 +201,19 @@ def outcome_digest(outcome: Outcome, index: int) -> int:
 
 
 def success_digests(
-    request_ids: Iterable[str], first_revision: int, index: int, time_ms: int
+    request_ids: Sequence[str],
+    fingerprints: Sequence[int],
+    first_revision: int,
+    index: int,
+    time_ms: int,
 ) -> list[int]:
-    """Return the hashes of the outcomes of successful single-key writes, one per revision.
+    """Return the hashes of the outcomes of successful plain puts, one per revision.
 
     This is a faster form of :func:`outcome_digest` for consecutive revisions.
     """
     counters = (index * _INDEX + time_ms * _TIME + _CHANGED + first_revision) % _SMALL_PRIME
-    return [
-        (crc32(request_id.encode()) + 1) * (count % _SMALL_PRIME + 1)
-        for count, request_id in enumerate(request_ids, counters)
-    ]
+    contents = map(crc32, map(str.encode, request_ids), fingerprints)
+    return [(crc + 1) * (count % _SMALL_PRIME + 1) for count, crc in enumerate(contents, counters)]
 
 
 def combine(*parts: int) -> int:

@@ -5,12 +5,15 @@ contains the whole selection. :func:`choose_source` takes the one that reaches f
 agree where they overlap, so a position in one is valid in the other. They are never merged, because
 a selection whose parts have different starts could only be rolled back in part.
 
+A changeset is read from one source too: from the window if that has its start, and otherwise from a
+table that has. The table's copy is complete only if the changeset wrote nothing outside of it.
+
 A paused log entry has revisions without rows or authors. Both sources therefore show the state
 after the last complete entry, whose revisions the window keeps until the next one is complete.
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from heapq import merge
 from itertools import islice
 from typing import Final
@@ -19,10 +22,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.attribution import Attributions
+from kvorum.mvcc.changesets import Labels
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.retention_table import RetainedChange, RetentionTable
 from kvorum.mvcc.store import StoreReads, check_readable
 from kvorum.mvcc.types import (
+    EVERYTHING,
     Attribution,
     Change,
     Event,
@@ -75,6 +80,26 @@ class ChangesPage(Struct, frozen=True):
     rest: tuple[int, int] | None
 
 
+_Examined = tuple[tuple[int, int], PastEvent | None]
+"""The revision and ordinal of a change, and the change if its key is selected."""
+
+
+def _page_of(changes: Iterator[_Examined], limits: PageLimits) -> ChangesPage:
+    events: list[PastEvent] = []
+    size_bytes = 0
+    for examined, (position, past) in enumerate(changes):
+        if examined == EXAMINED_MAX:
+            return ChangesPage(events, position)
+        if past is not None:
+            if len(events) == limits.count or size_bytes >= limits.size_bytes:
+                return ChangesPage(events, position)
+            events.append(past)
+            event = past.event
+            size_bytes += limits.size_of(event.key, event.previous)
+            size_bytes += limits.size_of(event.key, event.record)
+    return ChangesPage(events, None)
+
+
 class HistorySource(ABC):
     """The changes of ``keys`` after ``oldest_revision``, up to ``revision``. Do not keep it.
 
@@ -84,6 +109,7 @@ class HistorySource(ABC):
 
     oldest_revision: int
     oldest_unix_ms: int
+    labels: Labels
 
     def __init__(self, store: StoreReads, revision: int, keys: KeyRange) -> None:
         self._store = store
@@ -103,19 +129,32 @@ class HistorySource(ABC):
         """Return a page of changes, back from ``ordinal`` in ``revision`` (0: the newest one)."""
         revision = revision or self.revision
         check_readable(revision, 0, self.revision)
-        events: list[PastEvent] = []
-        size_bytes = 0
-        for examined, (position, past) in enumerate(self._back_from(revision, ordinal)):
-            if examined == EXAMINED_MAX:
-                return ChangesPage(events, position)
-            if past is not None:
-                if len(events) == limits.count or size_bytes >= limits.size_bytes:
-                    return ChangesPage(events, position)
-                events.append(past)
-                event = past.event
-                size_bytes += limits.size_of(event.key, event.previous)
-                size_bytes += limits.size_of(event.key, event.record)
-        return ChangesPage(events, None)
+        return _page_of(self._back_from(revision, ordinal), limits)
+
+    def changes_in(
+        self,
+        changeset: int,
+        position: tuple[int, int],
+        limits: PageLimits,
+        is_selected: Callable[[bytes], bool],
+    ) -> ChangesPage:
+        """Like :meth:`changes`, but read only the revisions of a changeset, and only some keys."""
+        revision = position[0] or self.revision
+        check_readable(revision, 0, self.revision)
+        return _page_of(self._back_in(changeset, revision, position[1], is_selected), limits)
+
+    def _back_in(
+        self, changeset: int, newest: int, ordinal: int, is_selected: Callable[[bytes], bool]
+    ) -> Iterator[_Examined]:
+        for revision in self.labels.revisions_of(changeset, self.oldest_revision, newest):
+            for position, past in self._back_from(revision, ordinal if revision == newest else 0):
+                if position[0] != revision:
+                    break
+                yield position, past if past is not None and is_selected(past.event.key) else None
+
+    @abstractmethod
+    def has_all_of(self, changeset: int) -> bool:
+        """Return whether this history has every change of a changeset."""
 
     def keys_at(self, revision: int, limits: PageLimits, first: bytes = b"") -> RangePage:
         """Return a page of the keys from ``first`` on, as they were at ``revision``."""
@@ -140,10 +179,7 @@ class HistorySource(ABC):
     def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]: ...
 
     @abstractmethod
-    def _back_from(
-        self, revision: int, ordinal: int
-    ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
-        """Yield the revision and ordinal of each change, and the change if its key is selected."""
+    def _back_from(self, revision: int, ordinal: int) -> Iterator[_Examined]: ...
 
     @abstractmethod
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
@@ -161,6 +197,10 @@ class WindowSource(HistorySource):
         self.oldest_revision = store.compacted_revision
         oldest = attributions.find(self.oldest_revision)
         self.oldest_unix_ms = 0 if oldest is None else oldest.unix_ms
+        self.labels = attributions.labels
+
+    def has_all_of(self, changeset: int) -> bool:
+        return changeset > self.oldest_revision
 
     def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]:
         return [
@@ -170,9 +210,7 @@ class WindowSource(HistorySource):
             for change in self._store.changes(key, before, limit)
         ]
 
-    def _back_from(
-        self, revision: int, ordinal: int
-    ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
+    def _back_from(self, revision: int, ordinal: int) -> Iterator[_Examined]:
         store, keys = self._store, self.keys
         if keys == single_key(keys.start):
             events = self._events_near_key(keys.start, revision, ordinal)
@@ -225,6 +263,10 @@ class TableSource(HistorySource):
         self._table = table
         self.oldest_revision = table.start.revision
         self.oldest_unix_ms = table.start.unix_ms
+        self.labels = table.labels
+
+    def has_all_of(self, changeset: int) -> bool:
+        return self._table.first_of(changeset) is not None and changeset not in self._table.partial
 
     def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]:
         return list(islice(self._walk_back(key, before), limit))
@@ -240,9 +282,7 @@ class TableSource(HistorySource):
         if record is not None:
             yield Change(record.mod_revision, record, None)
 
-    def _back_from(
-        self, revision: int, ordinal: int
-    ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
+    def _back_from(self, revision: int, ordinal: int) -> Iterator[_Examined]:
         table, keys = self._table, self.keys
         for row in self._rows_back_from(revision, ordinal):
             past = None
@@ -298,3 +338,17 @@ def choose_source(
     if table is not None and table.start.revision < store.compacted_revision:
         return TableSource(store, revision, keys, table)
     return WindowSource(store, revision, keys, attributions)
+
+
+def source_of_changeset(
+    changeset: int,
+    store: StoreReads,
+    revision: int,
+    attributions: Attributions,
+    retention: Retention,
+) -> HistorySource:
+    """Return a source that has the start of a changeset, or else the window."""
+    table = retention.holding(changeset) if changeset <= store.compacted_revision else None
+    if table is None:
+        return WindowSource(store, revision, EVERYTHING, attributions)
+    return TableSource(store, revision, prefix_range(table.declaration.prefix), table)

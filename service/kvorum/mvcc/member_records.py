@@ -1,7 +1,7 @@
 """The encodings of the records that are stored in the member table, but are not members.
 
-Earlier releases load any entry of that table, and drop those of unknown members. They can therefore
-restore a backup with these records, whereas a section of their own would need a format level.
+Any entry of that table is valid at every format level. A backup with these records therefore needs
+no higher level, as it would if they had a section of their own.
 
     record               member ID                ``uid``            ``name``
     the cluster's UID    empty                    the UID            empty

@@ -12,6 +12,7 @@ from array import array
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Collection, Iterator, Sequence
+from itertools import count, repeat
 from operator import attrgetter
 from typing import Final
 
@@ -90,15 +91,15 @@ class OutcomeTable:
 
         The cost is proportional to the number of older outcomes.
         """
-        count, first = len(self._by_id), self._first
+        left, first = len(self._by_id), self._first
         for segment in self._segments:
             outcomes = segment.outcomes
             older = bisect_left(outcomes, oldest_allowed_ms, first, key=_time_ms_of) - first
-            count -= older
-            if count <= least or first + older < len(outcomes):
+            left -= older
+            if left <= least or first + older < len(outcomes):
                 break
             first = 0
-        return max(count, least)
+        return max(left, least)
 
     def get(self, request_id: str) -> Outcome | None:
         return self._by_id.get(request_id)
@@ -122,15 +123,19 @@ class OutcomeTable:
         self._text_bytes += _variable_bytes(outcome)
 
     def add_puts(
-        self, request_ids: Sequence[str], first_revision: int, index: int
+        self, request_ids: Sequence[str], fingerprints: list[int], first_revision: int, index: int
     ) -> list[Outcome]:
         """Record and return the outcomes of successful new puts at consecutive revisions."""
         now_ms = self.now_ms
-        outcomes = [
-            Outcome(request_id, _SUCCESS, SUCCESS_MESSAGE, revision, now_ms, 1)
-            for revision, request_id in enumerate(request_ids, first_revision)
-        ]
-        digests = success_digests(request_ids, first_revision, index, now_ms)
+        # The fields in order. Calling the class from C is faster than a comprehension.
+        status, message, revisions = (
+            repeat(_SUCCESS),
+            repeat(SUCCESS_MESSAGE),
+            count(first_revision),
+        )
+        rest = repeat(now_ms), repeat(1), repeat(None), fingerprints
+        outcomes = list(map(Outcome, request_ids, status, message, revisions, *rest))
+        digests = success_digests(request_ids, fingerprints, first_revision, index, now_ms)
         self._by_id.update(zip(request_ids, outcomes, strict=True))
         segment = self._segment()
         segment.outcomes += outcomes

@@ -1,15 +1,18 @@
 """Rebuilding a state machine from the blocks of a snapshot, and verifying the result."""
 
 from collections.abc import Sequence
-from typing import Final, assert_never
+from typing import Final
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.attribution import Attributions, Run
 from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.changesets import LabelRow
 from kvorum.mvcc.format_level import (
     ALARMS_LEVEL,
     BEGIN_LEVEL,
+    CHANGESETS_LEVEL,
     CLIENT_ADDRESSES_LEVEL,
+    FINGERPRINTS_LEVEL,
     FIRST_LEVEL,
     PROGRESS_LEVEL,
     RESULTS_LEVEL,
@@ -29,11 +32,14 @@ from kvorum.mvcc.snapshot import (
     Block,
     EventBlock,
     EventRow,
+    FingerprintBlock,
     Head,
     Kind,
+    LabelBlock,
     LeaseBlock,
     OutcomeBlock,
     OutcomeRow,
+    PartialBlock,
     ProgressBlock,
     RecordBlock,
     ResultBlock,
@@ -171,12 +177,20 @@ def _can_follow(previous: Record | None, record: Record | None, revision: int) -
 
 
 class LastingRestore:
-    """Rebuilds the times, authors and retained histories of a state at ``revision``.
+    """Rebuilds the times, authors, changesets and retained histories of a state at ``revision``.
 
     Raises ``ValueError`` for inconsistent data.
     """
 
-    __slots__ = ("_authors", "_newest_row", "_newest_run", "_revision", "attributions", "tables")
+    __slots__ = (
+        "_authors",
+        "_newest_label",
+        "_newest_row",
+        "_newest_run",
+        "_revision",
+        "attributions",
+        "tables",
+    )
 
     def __init__(self, revision: int) -> None:
         self._revision = revision
@@ -185,6 +199,7 @@ class LastingRestore:
         self._authors: dict[Author, Author] = {}  # Equal ones are shared.
         self._newest_run = 0  # its first revision
         self._newest_row = (0, 0)  # its revision and ordinal, in the last table
+        self._newest_label = 0  # its revision, in the last history
 
     def add(self, block: RunBlock | TableBlock | RetainedBlock) -> None:
         if isinstance(block, RunBlock):
@@ -195,6 +210,23 @@ class LastingRestore:
             self._add_rows(self.tables[-1], block.rows)
         else:
             raise ValueError("retained changes come before their declaration")
+
+    def add_labels(self, rows: Sequence[LabelRow]) -> None:
+        labels = self.tables[-1].labels if self.tables else self.attributions.labels
+        for revision, label in rows:
+            if not max(self._newest_label, label.changeset) < revision <= self._revision:
+                raise ValueError("changesets are not in order")
+            self._newest_label = revision
+            labels.add(revision, label)
+
+    def add_partial(self, block: PartialBlock) -> None:
+        if not self.tables:
+            raise ValueError("partial changesets come before their declaration")
+        self.tables[-1].partial.until = block.until
+        for number in block.numbers:
+            if number > self._revision:
+                raise ValueError("a partial changeset is in the future")
+            self.tables[-1].mark_partial(number)
 
     def _add_runs(self, runs: Sequence[Run]) -> None:
         for revision, unix_ms, author in runs:
@@ -212,6 +244,7 @@ class LastingRestore:
             raise ValueError("a retained history starts at a future revision")
         self.tables.append(RetentionTable(block.declaration, block.start))
         self._newest_row = (block.start.revision + 1, -1)
+        self._newest_label = block.start.revision
 
     def _add_rows(self, table: RetentionTable, rows: Sequence[RetainedRow]) -> None:
         for revision, ordinal, time_ms, stored, key, previous in rows:
@@ -328,7 +361,7 @@ class Restore:
 
     def _load(self, block: Block) -> None:
         match block:
-            case OutcomeBlock() | ResultBlock():
+            case OutcomeBlock() | ResultBlock() | FingerprintBlock():
                 self._add_outcomes(block)
             case LeaseBlock(lease_rows):
                 self._add_leases(lease_rows)
@@ -353,7 +386,14 @@ class Restore:
                 self._require_level(RETENTION_LEVEL, "times, authors or retained changes")
                 self._lasting.add(block)
             case _:
-                assert_never(block)
+                self._add_changesets(block)
+
+    def _add_changesets(self, block: LabelBlock | PartialBlock) -> None:
+        self._require_level(CHANGESETS_LEVEL, "changesets")
+        if isinstance(block, LabelBlock):
+            self._lasting.add_labels(block.rows)
+        else:
+            self._lasting.add_partial(block)
 
     def _require_level(self, level: int, what: str) -> None:
         if self._level < level:
@@ -366,15 +406,24 @@ class Restore:
             self._newest_id = lease[0]
             self._leases.load(lease)
 
-    def _add_outcomes(self, block: OutcomeBlock | ResultBlock) -> None:
+    def _add_outcomes(self, block: OutcomeBlock | ResultBlock | FingerprintBlock) -> None:
         results: Sequence[Result | None] = [None] * len(block.rows)
-        if isinstance(block, ResultBlock):
+        fingerprints: Sequence[int] = [0] * len(block.rows)
+        changesets = fingerprints
+        if not isinstance(block, OutcomeBlock):
             self._require_level(RESULTS_LEVEL, "typed results")
             results = block.results
-        for row, result in zip(block.rows, results, strict=True):
-            self._add_outcome(row, result)
+        if isinstance(block, FingerprintBlock):
+            self._require_level(FINGERPRINTS_LEVEL, "fingerprints")
+            fingerprints, changesets = block.fingerprints, block.changesets
+        for row, result, fingerprint, changeset in zip(
+            block.rows, results, fingerprints, changesets, strict=True
+        ):
+            self._add_outcome(row, result, fingerprint, changeset)
 
-    def _add_outcome(self, row: OutcomeRow, result: Result | None) -> None:
+    def _add_outcome(
+        self, row: OutcomeRow, result: Result | None, fingerprint: int, changeset: int
+    ) -> None:
         request_id, status, message, revision, time_ms, changed, index = row
         if self._outcomes.get(request_id) is not None:
             raise ValueError(f"request id {request_id!r} has two outcomes")
@@ -383,5 +432,7 @@ class Restore:
         self._newest_index = index
         if message == SUCCESS_MESSAGE:
             message = SUCCESS_MESSAGE  # Share one string among all outcomes.
-        outcome = Outcome(request_id, status, message, revision, time_ms, changed, result)
+        outcome = Outcome(
+            request_id, status, message, revision, time_ms, changed, result, fingerprint, changeset
+        )
         self._outcomes.add(outcome, index)

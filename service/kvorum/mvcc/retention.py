@@ -29,8 +29,8 @@ from kvorum.mvcc.types import (
     StartReason,
     prefix_range,
 )
+from kvorum.schemas.limits import DECLARATIONS_MAX
 
-DECLARATIONS_MAX: Final = 64
 _NEVER: Final = 1 << 62
 
 
@@ -97,6 +97,13 @@ class Retention:
             return self.tables[number // 2]
         return None
 
+    def holding(self, revision: int) -> RetentionTable | None:
+        """Return the first table that has a change of ``revision``, if one does."""
+        for table in self.tables:
+            if table.first_of(revision) is not None:
+                return table
+        return None
+
     def overlapping(self, keys: KeyRange) -> list[RetentionTable]:
         """Return the tables that cover any part of a range of keys."""
         bounds = self._bounds
@@ -156,6 +163,11 @@ class Retention:
             self._note_dropped(table)
             self._is_settled = False
 
+    def start_changesets(self, revision: int) -> None:
+        """Note that the tables record their partial changesets only after ``revision``."""
+        for table in self.tables:
+            table.partial.until = revision
+
     def _use(self, tables: list[RetentionTable]) -> None:
         self.tables = sorted(tables, key=_prefix_of)
         self.reserved_bytes = sum([table.declaration.bytes_max for table in tables])
@@ -177,19 +189,29 @@ class Retention:
             return False
         return store.time_ms > self._expiry_ms or store.may_have_written(self._bounds)
 
-    def record(self, store: Store, attributions: Attributions, unix_ms: int) -> Iterator[None]:
+    def record(
+        self, store: Store, attributions: Attributions, unix_ms: int, *, with_changesets: bool
+    ) -> Iterator[None]:
         """Copy the events of the entry that ``store`` is applying, and enforce the limits.
 
         ``unix_ms`` is the entry's stamp. The result does not depend on the size of the steps.
         """
         step_keys = store.thresholds.step_keys
         touched: list[RetentionTable] = []
-        revision = ordinal = examined = 0
+        revision = ordinal = examined = changeset = 0
+        previous: RetentionTable | None = None  # the table of the preceding event
         if self.tables:
             for event, time_ms in store.timed_events(store.compactable_revision):
                 ordinal = ordinal + 1 if event.revision == revision else 0
                 revision = event.revision
                 table = self.table_of(event.key)
+                if with_changesets and not ordinal:
+                    changeset = attributions.labels.find(revision).changeset or revision
+                    if changeset != revision:
+                        self._note_continuation(changeset, table)
+                elif with_changesets and table is not previous:
+                    _mark_partial(changeset, table, previous)
+                previous = table
                 # A single revision that exceeds the budget has become the start.
                 if table is not None and revision > table.start.revision:
                     _copy(table, event, ordinal, time_ms, attributions)
@@ -207,6 +229,12 @@ class Retention:
             self._is_settled = True
         self._enforce_limits(self.tables if is_due else touched, store.time_ms, unix_ms)
         self._sweep(step_keys)
+
+    def _note_continuation(self, changeset: int, written: RetentionTable | None) -> None:
+        """Mark a changeset as partial in the other tables that have its start."""
+        for table in self.tables:
+            if table is not written and table.first_of(changeset) is not None:
+                table.mark_partial(changeset)
 
     def _enforce_budgets(self, tables: list[RetentionTable]) -> None:
         for table in tables:
@@ -254,7 +282,14 @@ def _copy(
     table: RetentionTable, event: Event, ordinal: int, time_ms: int, attributions: Attributions
 ) -> None:
     attribution = attributions.find(event.revision)
+    table.labels.add(event.revision, attributions.labels.find(event.revision))
     table.add(event.key, event.previous, (event.revision, ordinal), time_ms, attribution)
+
+
+def _mark_partial(changeset: int, *tables: RetentionTable | None) -> None:
+    for table in tables:
+        if table is not None:
+            table.mark_partial(changeset)
 
 
 def _first_expiry_ms(tables: list[RetentionTable]) -> int:

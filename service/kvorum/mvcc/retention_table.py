@@ -25,6 +25,7 @@ from zlib import crc32
 from msgspec import Struct, msgpack
 from msgspec.structs import replace
 
+from kvorum.mvcc.changesets import Labels, LabelsView, PartialChangesets, PartialView
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.hashing import PRIME, combine, retained_digest
 from kvorum.mvcc.keys import OrderedKeys
@@ -70,6 +71,8 @@ class TableView(Struct, frozen=True):
     start: Start
     rows: Iterator[RetainedChange]
     rows_digest: int
+    labels: LabelsView
+    partial: PartialView
 
 
 class _Rows:
@@ -121,7 +124,10 @@ def _head_digest(declaration: Declaration, start: Start) -> int:
 
 
 class RetentionTable:
-    """The changes of one prefix after ``start``, in order, with an index by key and revision."""
+    """The changes of one prefix after ``start``, in order, with an index by key and revision.
+
+    ``labels`` and ``partial`` describe the changesets of those changes.
+    """
 
     __slots__ = (
         "_digest",
@@ -131,6 +137,8 @@ class RetentionTable:
         "_rows",
         "_size",
         "declaration",
+        "labels",
+        "partial",
         "start",
     )
 
@@ -140,6 +148,8 @@ class RetentionTable:
         self._dropped: deque[list[RetainedChange]] = deque()
         self._size = 0  # running totals, including dropped rows
         self._digest = 0
+        self.labels = Labels()
+        self.partial = PartialChangesets()
         self._set_head(declaration, start)
 
     def __len__(self) -> int:
@@ -152,8 +162,9 @@ class RetentionTable:
 
     @property
     def digest(self) -> int:
-        """The hash of the declaration, the start and the rows."""
-        return combine(self._head_digest, self._rows_digest())
+        """The hash of the declaration, the start, the rows and their changesets."""
+        digest = combine(self._head_digest, self._rows_digest())
+        return digest ^ combine(self.labels.digest(self.start.revision), self.partial.digest)
 
     @property
     def has_intact_head(self) -> bool:
@@ -171,7 +182,14 @@ class RetentionTable:
         return bool(self._dropped)
 
     def view(self) -> TableView:
-        return TableView(self.declaration, self.start, self._rows.view(), self._rows_digest())
+        return TableView(
+            self.declaration,
+            self.start,
+            self._rows.view(),
+            self._rows_digest(),
+            self.labels.view(self.start.revision),
+            self.partial.view(),
+        )
 
     def _rows_digest(self) -> int:
         return (self._digest - self._rows[0].digest_before) % PRIME if self._rows else 0
@@ -182,6 +200,11 @@ class RetentionTable:
         """Return the first change of ``key`` after a revision that is not before the start."""
         row = self._index.ceiling(RetainedChange(key, revision + 1))
         return row if row is not None and row.key == key else None
+
+    def first_of(self, revision: int) -> RetainedChange | None:
+        """Return the first row of a revision, if it has any."""
+        rows, count = self._rows, self._count_below(_revision_of, revision)
+        return rows[count] if count < len(rows) and rows[count].revision == revision else None
 
     def next_of_key(self, row: RetainedChange) -> RetainedChange | None:
         """Return the change of the same key that follows ``row``."""
@@ -275,6 +298,11 @@ class RetentionTable:
         self._size += EVENT_BYTES + len(key) + (0 if previous is None else len(previous.value))
         self._digest = (self._digest + digest_of(row)) % PRIME
 
+    def mark_partial(self, changeset: int) -> None:
+        """Record that a changeset has also written outside of the prefix."""
+        if changeset > self.start.revision:
+            self.partial.add(changeset)
+
     def set_limits(self, declaration: Declaration) -> None:
         """Replace the declaration. The caller must then drop what exceeds its limits."""
         self._set_head(declaration, self.start)
@@ -291,6 +319,7 @@ class RetentionTable:
             self._dropped.extend(self._rows.take_first(discards.changes))
             unix_ms = 0 if last.attribution is None else last.attribution.unix_ms
             self._set_head(self.declaration, Start(last.revision, last.time_ms, unix_ms, reason))
+            self.partial.drop(last.revision)
 
     def drop_all(self) -> None:
         """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""
@@ -301,6 +330,7 @@ class RetentionTable:
         rows = self._dropped.popleft()
         for row in rows:
             self._index.remove(row)
+        self.labels.trim(rows[-1].revision)
         return len(rows)
 
     def _set_head(self, declaration: Declaration, start: Start) -> None:

@@ -3,7 +3,7 @@
 Each block is a MessagePack array. The first is preceded by one byte, the current format level
 (:mod:`kvorum.mvcc.format_level`)::
 
-    u8 level (3 to 10), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
+    u8 level (3 to 11), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
                          key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
                          {member: [uid, name]}]
     [5, counters, [user, ...], [role, ...], [token, ...]]                         insertion order
@@ -12,12 +12,15 @@ Each block is a MessagePack array. The first is preceded by one byte, the curren
     [8, {member: [[uid, incarnation, [term, last_index]], ...]}]                  by member
     [1, [[request_id, status, message, revision, time_ms, changed, index], ...]]  oldest first
     [9, [[request_id, ..., index], ...], [result or nil, ...]]                    in place of 1
+    [13, [[request_id, ...], ...], [result, ...], [fingerprint, ...], [changeset, ...]]    likewise
     [2, [[id, ttl_ms, deadline_ms], ...]]                                         by id
     [3, [key, ...], [record, ...]]                                                by key
     [4, [[revision, time_ms, key, kind, record, previous], ...]]                  oldest first
     [10, [[first_revision, unix_ms, author], ...]]                                oldest first
     [11, [prefix, bytes_max, age_s_max], [revision, time_ms, unix_ms, reason]]    by prefix
     [12, [[revision, ordinal, time_ms, attribution, key, previous], ...]]           oldest first
+    [14, [[revision, [changeset, message]], ...]]                                 oldest first
+    [15, until, [changeset, ...]]                                                 sorted
 
     author: [kind, name]; attribution: [unix_ms, author], or nil
     record: [value, create_revision, mod_revision, version, lease, content_type]
@@ -31,6 +34,11 @@ A block of outcomes has tag 9 only if one of them has a typed result, which requ
 
 Blocks 10 to 12 require level 10. Block 10 has the runs of :mod:`kvorum.mvcc.attribution`. Block 11
 has the declaration and the start of a retained history, and is followed by its rows in blocks 12.
+
+Blocks 13 to 15 require level 11. A block of outcomes has tag 13 only if one of them has a
+fingerprint. Blocks 14 have the labels (:mod:`kvorum.mvcc.changesets`) of the preceding retained
+history, or those of the store's history if none precedes them. Blocks 15 have the partial
+changesets of the preceding retained history.
 
 Events omit, as nil, records that are stored elsewhere in the snapshot. Kind 0 is a delete. Kind 1
 is a put that wrote the key's current record, which is omitted. Kind 2 is any other put, and
@@ -51,6 +59,7 @@ from msgspec import Meta, Struct
 
 from kvorum.mvcc.attribution import Run
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
+from kvorum.mvcc.changesets import Label, LabelsView, PartialView
 from kvorum.mvcc.format_level import decode_level, encode_level
 from kvorum.mvcc.leases import Leases, lease_rows
 from kvorum.mvcc.member_progress import MemberProgress
@@ -75,12 +84,14 @@ from kvorum.mvcc.verification import (
     Digests,
     Records,
     verified_events,
+    verified_labels,
     verified_leases,
     verified_outcomes,
     verified_records,
     verified_rows,
     verified_runs,
     verified_users,
+    verify_partial,
 )
 
 BLOCK_BYTES: Final = 256 << 10
@@ -181,9 +192,26 @@ class RetainedBlock(Row, frozen=True, tag=12):
     rows: Sequence[RetainedRow]
 
 
+class FingerprintBlock(Row, frozen=True, tag=13):
+    rows: Sequence[OutcomeRow]
+    results: Sequence[Result | None]
+    fingerprints: Sequence[_Count]
+    changesets: Sequence[_Count]
+
+
+class LabelBlock(Row, frozen=True, tag=14):
+    rows: Sequence[tuple[_Count, Label]]
+
+
+class PartialBlock(Row, frozen=True, tag=15):
+    until: _Count
+    numbers: Sequence[_Count]
+
+
 Block = (
     OutcomeBlock
     | ResultBlock
+    | FingerprintBlock
     | LeaseBlock
     | RecordBlock
     | EventBlock
@@ -194,6 +222,8 @@ Block = (
     | RunBlock
     | TableBlock
     | RetainedBlock
+    | LabelBlock
+    | PartialBlock
 )
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -219,17 +249,28 @@ def decode_block(block: bytes) -> Block:
 
 
 class LastingHistory(Struct, frozen=True):
-    """A point-in-time view of what format level 10 adds: times, authors and retained histories."""
+    """A point-in-time view of times, authors, changesets and retained histories."""
 
     runs: Iterable[Run] = ()
     runs_digest: int = 0
     tables: Sequence[TableView] = ()
+    labels: LabelsView = LabelsView()
 
     def blocks(self) -> Iterator[Block]:
         yield from map(RunBlock, _batched(verified_runs(self.runs, self.runs_digest)))
+        yield from map(LabelBlock, _batched(verified_labels(self.labels)))
         for table in self.tables:
             yield TableBlock(table.declaration, table.start)
             yield from map(RetainedBlock, _packed(_sized_rows(table)))
+            yield from map(LabelBlock, _batched(verified_labels(table.labels)))
+            yield from _partial_blocks(table.partial)
+
+
+def _partial_blocks(view: PartialView) -> Iterator[PartialBlock]:
+    verify_partial(view)
+    if view.until or view.numbers:
+        for first in range(0, max(1, len(view.numbers)), BLOCK_ITEMS):
+            yield PartialBlock(view.until, list(view.numbers[first : first + BLOCK_ITEMS]))
 
 
 class FrozenState:
@@ -358,7 +399,7 @@ def _record_batches(view: StoreView) -> Iterator[Records]:
         yield [key for key, _ in items], [record for _, record in items]
 
 
-def _outcome_block(outcomes: Sequence[tuple[Outcome, int]]) -> OutcomeBlock | ResultBlock:
+def _outcome_block(outcomes: Sequence[tuple[Outcome, int]]) -> Block:
     rows = [
         (
             outcome.request_id,
@@ -372,6 +413,10 @@ def _outcome_block(outcomes: Sequence[tuple[Outcome, int]]) -> OutcomeBlock | Re
         for outcome, index in outcomes
     ]
     results = [outcome.result for outcome, _ in outcomes]
+    fingerprints = [outcome.fingerprint for outcome, _ in outcomes]
+    changesets = [outcome.changeset for outcome, _ in outcomes]
+    if any(fingerprints) or any(changesets):
+        return FingerprintBlock(rows, results, fingerprints, changesets)
     return ResultBlock(rows, results) if any(results) else OutcomeBlock(rows)
 
 

@@ -6,25 +6,33 @@ environment, or depends on the interpreter's limits.
 
 from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
-from typing import Final, cast
+from typing import Any, Final, cast
+
+from msgspec.structs import force_setattr, replace
 
 from kvorum.mvcc.apply import Execution, PlainPuts, Quota, Writes, expire_leases
 from kvorum.mvcc.attribution import Attributions, authors_of
 from kvorum.mvcc.auth import UsersTable, drop_logins, expire_tokens
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     REPEATABLE,
     UNSTAMPED,
     Command,
     EtcdTxn,
+    InChangeset,
     LeaseRevoke,
     Mode,
+    PlainCommand,
     Put,
     Stamp,
     checked_index_of,
     decode_batch,
 )
+from kvorum.mvcc.fingerprints import fingerprint_of
 from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
+    CHANGESETS_LEVEL,
+    FINGERPRINTS_LEVEL,
     FIRST_LEVEL,
     LEASE_QUOTA_LEVEL,
     OUTCOMES_BYTES_LEVEL,
@@ -33,7 +41,7 @@ from kvorum.mvcc.format_level import (
     WHOLE_LEASES_LEVEL,
 )
 from kvorum.mvcc.hashing import combine
-from kvorum.mvcc.history_sources import HistorySource, choose_source
+from kvorum.mvcc.history_sources import HistorySource, choose_source, source_of_changeset
 from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.member_records import declaration_entries, declarations_in, restore_records_in
@@ -46,7 +54,9 @@ from kvorum.mvcc.store import LEASE_BYTES, Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     ANONYMOUS,
+    CHANGESET_REFUSED_MESSAGE,
     EXPIRED_MESSAGE,
+    Attribution,
     Author,
     Declaration,
     Introduction,
@@ -332,6 +342,12 @@ class StateMachine(StateReads):
         revision = self.complete_revision
         return choose_source(keys, self._visible, revision, self._attributions, self.retention)
 
+    def history_of_changeset(self, changeset: int) -> HistorySource:
+        """Return the history from which to read a changeset, as of ``complete_revision``."""
+        return source_of_changeset(
+            changeset, self._visible, self.complete_revision, self._attributions, self.retention
+        )
+
     def applying_request_ids(self) -> set[str]:
         """Return the request IDs in the partly applied entry, if there is one."""
         return {command.request_id for command in self._sliced}
@@ -370,7 +386,8 @@ class StateMachine(StateReads):
         )
 
     def _lasting_digests(self) -> list[int]:
-        return [self._attributions.digest(self.compacted_revision), self.retention.digest]
+        runs, oldest = self._attributions, self.compacted_revision
+        return [runs.digest(oldest) ^ runs.labels.digest(oldest), self.retention.digest]
 
     def use_thresholds(self, thresholds: Thresholds) -> None:
         """Replace the limits and slice sizes, between entries. :meth:`adopt` keeps them."""
@@ -391,6 +408,8 @@ class StateMachine(StateReads):
     def apply_level(self, index: int, level: int) -> None:
         """Apply an entry that raises the format level, which all members support by then."""
         self._check_next(index)
+        if self._level < CHANGESETS_LEVEL <= level:
+            self.retention.start_changesets(self._store.revision)
         self._level = max(self._level, level)
         self.applied_index = index
 
@@ -398,8 +417,8 @@ class StateMachine(StateReads):
         """Apply the batch in entry ``index`` and return one outcome per command, in order.
 
         A command whose request ID already has an outcome changes nothing and gets that outcome
-        again, even within one batch and even if its content differs. A command whose outcome may
-        have been evicted is rejected. ``REPEATABLE`` commands are exempt from both rules.
+        again, even within one batch and even if its fingerprint differs. A command whose outcome
+        may have been evicted is rejected. ``REPEATABLE`` commands are exempt from both rules.
 
         If a permission was revoked after the batch was authorized, no command is applied or
         recorded, and the result is empty. The commands may be proposed again.
@@ -434,7 +453,7 @@ class StateMachine(StateReads):
             authors = authors_of(commands, self.users)
         results: list[Outcome] = []
         for kind, run in groupby(commands, type):
-            if kind is EtcdTxn or kind is LeaseRevoke:
+            if kind is EtcdTxn or kind is LeaseRevoke or kind is InChangeset:
                 break
             results += self._execute(kind, list(run), index)
         else:  # Most entries cannot take long, and need no generator.
@@ -469,19 +488,79 @@ class StateMachine(StateReads):
     ) -> Generator[None, None, list[Outcome]]:
         time_ms, whole = self._outcomes.now_ms, self._level >= WHOLE_LEASES_LEVEL
         for kind, run in groupby(commands, type):
-            if kind is EtcdTxn or (kind is LeaseRevoke and whole):
+            if kind is InChangeset:
+                for write in cast("list[InChangeset]", list(run)):
+                    outcome = self._earlier_outcome(write.command)
+                    if outcome is None:
+                        author = authors[len(results)] if authors else ANONYMOUS
+                        outcome = yield from self._execute_in_changeset(write, author, index)
+                        outcome = self._record(write.command, outcome, index)
+                    results.append(outcome)
+            elif kind is EtcdTxn or (kind is LeaseRevoke and whole):
                 for command in cast("list[EtcdTxn | LeaseRevoke]", list(run)):
                     outcome = self._earlier_outcome(command)
                     if outcome is None:
                         outcome = yield from self._execution.execute_in_steps(command, time_ms)
-                        outcome = self._record(outcome, index)
+                        outcome = self._record(command, outcome, index)
                     results.append(outcome)
             else:
                 results += self._execute(kind, list(run), index)
         yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
         self._attribute(stamp, authors, results)
-        yield from self.retention.record(self._store, self._attributions, stamp.unix_ms)
+        yield from self.retention.record(
+            self._store,
+            self._attributions,
+            stamp.unix_ms,
+            with_changesets=self._level >= CHANGESETS_LEVEL,
+        )
+        self._attributions.labels.trim(self.compacted_revision)
         return self._finish(index, stamp, results)
+
+    def _execute_in_changeset(
+        self, write: InChangeset, author: Author, index: int
+    ) -> Generator[None, None, Outcome]:
+        """Execute a new write of a changeset, and label the revision that it creates."""
+        command, store, time_ms = write.command, self._store, self._outcomes.now_ms
+        label = self._label_for(write.label, author)
+        if label is None:
+            status, message = Status.CHANGESET_REFUSED, CHANGESET_REFUSED_MESSAGE
+            return Outcome(command.request_id, status, message, store.revision, time_ms)
+        if isinstance(command, LeaseRevoke):
+            outcome = yield from self._execution.execute_in_steps(command, time_ms)
+        else:
+            outcome = self._execution.execute(command, time_ms, index)
+        if not outcome.changed:
+            return outcome
+        self._attributions.labels.add(outcome.revision, label)
+        return replace(outcome, changeset=label.changeset or outcome.revision)
+
+    def _label_for(self, asked: Label, author: Author) -> Label | None:
+        """Return the label that a write by ``author`` gets, or None if the write is refused."""
+        number = asked.changeset
+        if not number:
+            return asked
+        if number > self._store.compactable_revision:  # No client has seen that revision yet.
+            return None
+        attribution, label = self._trace_of(number)
+        if attribution is None:
+            return Label(0, asked.message)
+        if attribution.author != author or label.changeset not in (0, number):
+            return None
+        return Label(number, label.message)
+
+    def _trace_of(self, changeset: int) -> tuple[Attribution | None, Label]:
+        """Return the author and label of a changeset's start, or else of a later revision."""
+        runs, store = self._attributions, self._store
+        if changeset > store.compacted_revision:
+            return runs.find(changeset), runs.labels.find(changeset)
+        table = self.retention.holding(changeset)
+        row = None if table is None else table.first_of(changeset)
+        if table is not None and row is not None:
+            return row.attribution, table.labels.find(changeset)
+        oldest, newest = store.compacted_revision, store.compactable_revision
+        for revision in runs.labels.revisions_of(changeset, oldest, newest):
+            return runs.find(revision), runs.labels.find(revision)
+        return None, Label()
 
     def _attribute(self, stamp: Stamp, authors: list[Author], results: list[Outcome]) -> None:
         """Record the time and the authors of the revisions that the current entry has created."""
@@ -627,7 +706,9 @@ class StateMachine(StateReads):
 
     def _lasting_history(self) -> LastingHistory:
         runs, oldest = self._attributions, self.compacted_revision
-        return LastingHistory(runs.view(oldest), runs.digest(oldest), self.retention.views())
+        return LastingHistory(
+            runs.view(oldest), runs.digest(oldest), self.retention.views(), runs.labels.view(oldest)
+        )
 
     def adopt(self, other: "StateMachine") -> None:
         """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
@@ -653,31 +734,36 @@ class StateMachine(StateReads):
         yield from self._store.drain()
         yield from self._leases.drain()
 
-    def _execute(self, kind: type[Command], run: list[Command], index: int) -> list[Outcome]:
+    def _execute(self, kind: type[Command], run: list[Any], index: int) -> list[Outcome]:
         """Execute consecutive commands of one type from entry ``index``; return their outcomes."""
         if kind is Put and len(run) >= self._store.thresholds.puts_min:
-            outcomes = self._puts.apply(cast("list[Put]", run), index)
+            outcomes = self._puts.apply(
+                run, index, with_fingerprints=self._level >= FINGERPRINTS_LEVEL
+            )
             if outcomes is not None:
                 return outcomes
         return [self._execute_one(command, index) for command in run]
 
-    def _execute_one(self, command: Command, index: int) -> Outcome:
+    def _execute_one(self, command: PlainCommand, index: int) -> Outcome:
         execution, time_ms = self._execution, self._outcomes.now_ms
         if type(command) in REPEATABLE:
             return execution.execute(command, time_ms, index)
         outcome = self._earlier_outcome(command)
         if outcome is None:
-            outcome = self._record(execution.execute(command, time_ms, index), index)
+            outcome = self._record(command, execution.execute(command, time_ms, index), index)
         return outcome
 
-    def _record(self, outcome: Outcome, index: int) -> Outcome:
+    def _record(self, command: PlainCommand, outcome: Outcome, index: int) -> Outcome:
         """Store a new outcome in the form of the cluster's format level, and return that form."""
-        if outcome.result is not None and self._level < RESULTS_LEVEL:
+        if self._level >= FINGERPRINTS_LEVEL:
+            # The outcome is new, and a copy would cost a single put another percent.
+            force_setattr(outcome, "fingerprint", fingerprint_of(command))
+        elif outcome.result is not None and self._level < RESULTS_LEVEL:
             outcome = with_result_in_message(outcome)
         self._outcomes.add(outcome, index)
         return outcome
 
-    def _earlier_outcome(self, command: Command) -> Outcome | None:
+    def _earlier_outcome(self, command: PlainCommand) -> Outcome | None:
         """Return the outcome of a command that was or may have been executed before, or None."""
         recorded = self._outcomes
         outcome = recorded.get(command.request_id)

@@ -22,6 +22,7 @@ from kvorum.mvcc.hashing import (
     PRIME,
     combine,
     overwrite_digest,
+    put_digest,
     record_digest,
     record_digests,
     records_digest,
@@ -642,13 +643,19 @@ class Store(StoreReads):
         return event.previous
 
     def put_all(
-        self, puts: Sequence[Put | PutOp], *, together: bool = False
+        self,
+        puts: Sequence[Put | PutOp],
+        *,
+        together: bool = False,
+        checksums: list[int] | None = None,
     ) -> list[tuple[bytes, str]]:
         """Apply many puts, each at its own revision, at about half the cost of single puts.
 
         With ``together``, they share one revision and their keys must be distinct. Leases in the
         puts are ignored. Returns the keys that had a lease, with its ID, for the caller to detach.
+        The :func:`~kvorum.mvcc.hashing.put_checksum` of each put is appended to ``checksums``.
         """
+        checksums = [] if checksums is None else checksums
         first = self.revision + 1
         self.revision = first if together else self.revision + len(puts)
         shards, view, size_bytes = self._shards, self._view, self.size_bytes
@@ -663,17 +670,16 @@ class Store(StoreReads):
                 view.records.keep(key, old)
             if old is None:
                 record = Record(value, revision, revision, 1, "", content_type)
-                changes.append(record_digest(crc, record))
                 new.append(key)
                 size_bytes += KEY_BYTES + len(key) + len(value) + len(content_type)
             else:
                 version = old.version + 1
                 record = Record(value, old.create_revision, revision, version, "", content_type)
-                changes.append(overwrite_digest(crc, old, record))
                 size_bytes += len(value) - len(old.value)
                 if old.lease or content_type != old.content_type:
                     former = charge(key, value, old.lease, old.content_type)
                     size_bytes += charge(key, value, "", content_type) - former
+            changes.append(put_digest(crc, old, record, checksums))
             shard[key] = record
             events.append(Event(revision, key, record, old))
         self.size_bytes = size_bytes

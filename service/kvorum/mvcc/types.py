@@ -148,6 +148,14 @@ PREFIX_OVERLAPS_MESSAGE = "the prefix overlaps another one whose history is reta
 PREFIXES_FULL_MESSAGE = "too many prefixes retain their history: remove one"
 PREFIX_MISSING_MESSAGE = "the prefix does not retain its history"
 NO_ROOM_FOR_BUDGET_MESSAGE = "the budget does not fit into the quota"
+CHANGESET_REFUSED_MESSAGE = (
+    "cannot continue the changeset: this user has not started one at that revision"
+)
+_LIMITS = {
+    LEASES_FULL_MESSAGE: "1,000,000 leases",
+    TOO_MANY_DELETED_MESSAGE: "10,000 keys",
+    TOO_MANY_COMPARED_MESSAGE: "10,000 keys and 4 MiB of JSON",
+}
 
 
 def missing_key_message(key: bytes) -> str:
@@ -185,6 +193,7 @@ class Status(IntEnum):
     COMPACTED = 9  # The compaction target is already compacted.
     FUTURE_REVISION = 10  # The store has not reached the requested revision.
     USERS_REFUSED = 11  # An auth change was rejected; see kvorum.mvcc.auth.
+    CHANGESET_REFUSED = 12  # The write names a changeset that its author has not started.
 
 
 class BranchRejected(Exception):
@@ -234,10 +243,18 @@ class Outcome(Struct, frozen=True, gc=False):
     time_ms: int  # the batch's log time, for retention
     changed: int = 0  # keys put or deleted; 0 if it created no revision
     result: Result | None = None
+    fingerprint: int = 0  # of the command (kvorum.mvcc.fingerprints); 0 below format level 11
+    changeset: int = 0  # set only if the command was an InChangeset that created a revision
 
     @property
     def success(self) -> bool:
         return self.status is Status.SUCCESS
+
+    @property
+    def detail(self) -> str:
+        """The message with the limit that it concerns, which the stored message cannot gain."""
+        limit = _LIMITS.get(self.message)
+        return self.message if limit is None else f"{self.message} (the limit is {limit})"
 
     @property
     def is_lease_limit(self) -> bool:

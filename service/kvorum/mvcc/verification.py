@@ -17,6 +17,7 @@ from msgspec import Struct
 from kvorum.errors import StateDamaged
 from kvorum.mvcc.attribution import Run
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersTable
+from kvorum.mvcc.changesets import LabelRow, LabelsView, PartialView, label_digest, partial_digest
 from kvorum.mvcc.hashing import (
     PRIME,
     attribution_digest,
@@ -97,6 +98,20 @@ def verified_runs(runs: Iterable[Run], digest: int) -> Iterator[Run]:
         found += attribution_digest(*run)
         yield run
     _require(found % PRIME == digest, "times and authors")
+
+
+def verified_labels(view: LabelsView) -> Iterator[LabelRow]:
+    """Yield the labels of a history, which must have the hash that the view has."""
+    found = 0
+    for row in view.rows:
+        found += label_digest(*row)
+        yield row
+    _require(found % PRIME == view.digest, "changesets")
+
+
+def verify_partial(view: PartialView) -> None:
+    """Raise ``StateDamaged`` unless a retained history's partial changesets have their hash."""
+    _require(partial_digest(view.until, sum(view.numbers)) == view.digest, "changesets")
 
 
 def verified_rows(table: TableView) -> Iterator[RetainedChange]:

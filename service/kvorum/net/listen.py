@@ -36,21 +36,10 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
     is in use: a second process must not start on the free IPv6 half of a port.
     """
     address = f"{variable} {join_address(host, port)}"
-    # SELF_ADDRESS is part of the member id and cannot change, but LISTEN_ADDRESS overrides it.
-    setting = "LISTEN_ADDRESS" if variable == "SELF_ADDRESS" else variable
-    try:
-        targets = dict.fromkeys(
-            (family, target)
-            for name in _BOTH_FAMILIES.get(host, (host,))
-            for family, *_, target in socket.getaddrinfo(
-                name, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-            )
-        )
-    except (OSError, UnicodeError) as error:
-        raise _cannot_listen(address, setting, error) from error
+    setting = _setting_for(variable)
     sockets: list[socket.socket] = []
     failures: list[OSError] = []
-    for family, target in targets:
+    for family, target in _resolve(host, port, variable):
         try:
             sockets.append(_bind_one(family, target))
         except OSError as error:
@@ -76,6 +65,32 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
             "process, or choose another port"
         ) from conflict
     raise _cannot_listen(address, setting, failures[0]) from failures[0]
+
+
+def is_local_only(host: str, port: int, variable: str) -> bool:
+    """Return whether :func:`bind` would use only loopback addresses. Raises StartError."""
+    return all(is_loopback(target[0]) for _, target in _resolve(host, port, variable))
+
+
+def _resolve(host: str, port: int, variable: str) -> list[tuple[int, tuple[Any, ...]]]:
+    """Return the family and socket address of each address of ``host``."""
+    try:
+        targets = dict.fromkeys(
+            (family, target)
+            for name in _BOTH_FAMILIES.get(host, (host,))
+            for family, *_, target in socket.getaddrinfo(
+                name, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+            )
+        )
+    except (OSError, UnicodeError) as error:
+        address = f"{variable} {join_address(host, port)}"
+        raise _cannot_listen(address, _setting_for(variable), error) from error
+    return list(targets)
+
+
+def _setting_for(variable: str) -> str:
+    """SELF_ADDRESS is part of the member id and cannot change, but LISTEN_ADDRESS overrides it."""
+    return "LISTEN_ADDRESS" if variable == "SELF_ADDRESS" else variable
 
 
 async def listen(make: Callable[[], asyncio.BaseProtocol], bound: socket.socket) -> asyncio.Server:

@@ -101,6 +101,11 @@ class Permissions:
     def check_age(self, behind_ms: int | None) -> None:
         """Raise ``Rejected`` if a node that lags by ``behind_ms`` may not serve this caller."""
 
+    @property
+    def token(self) -> str:
+        """The ID of the token that the caller authenticated with, or ""."""
+        return ""
+
     def end_ms(self, _now_ms: int) -> int:
         """Return the log time at which the caller's credential expires, or 0 if it has none."""
         return 0

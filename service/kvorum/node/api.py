@@ -30,6 +30,7 @@ from kvorum.node.kv.locks import (
     wait_for_delete,
     withdraw_in_background,
 )
+from kvorum.node.kv.reverts import RevertAction, RevertItem, RevertPage, RevertPosition
 from kvorum.node.kv.txn_results import (
     RESULTS_BYTES_MAX,
     Deleted,
@@ -61,12 +62,14 @@ from kvorum.node.types import (
     ATTEMPT,
     Action,
     Age,
+    ChangesetRead,
     ChangesQuery,
     ChangesRead,
     HistoryPosition,
     KeyQuery,
     KeyRead,
     LeaseView,
+    NetChange,
     PastKeysQuery,
     Query,
     RangeQuery,

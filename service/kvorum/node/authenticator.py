@@ -3,12 +3,16 @@
 Each service is bound to the permissions of one caller and checks them on every operation, so a
 route cannot forget a check. What a caller gets depends on the cluster's authentication mode:
 
-- ``OFF``: credentials are ignored, and every caller shares one anonymous service.
-- ``OPTIONAL``: every caller is served, but requests that ``ON`` would reject are recorded, so that
-  an operator can fix those clients first.
+- ``OFF``: every admitted caller shares one anonymous service, and its credentials are ignored.
+- ``OPTIONAL``: every admitted caller is served, but requests that ``ON`` would reject are recorded,
+  so that an operator can fix those clients first.
 - ``ON``: missing or invalid credentials raise ``Unauthenticated`` (HTTP 401, gRPC UNAUTHENTICATED).
   :mod:`kvorum.node.auth.login` raises it for invalid credentials, and
   :mod:`kvorum.node.auth.permissions` for missing or revoked ones.
+
+A caller is *admitted* without credentials only from the node's own machine, or with a client
+certificate, unless ALLOW_ANONYMOUS is set. Any other caller needs valid credentials in every mode,
+and gets ``AnonymousDenied`` (HTTP 403) if it has none. It has only its user's permissions.
 
 Verified credentials are cached together with their service. Each request checks the cached entry
 against the users table, so a revocation takes effect as soon as this node applies it.
@@ -24,13 +28,16 @@ from math import inf
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.errors import (
+    AnonymousDenied,
     Conflict,
     Overloaded,
     PasswordsWait,
     Rejected,
     Unauthenticated,
+    UnknownHost,
     UserLimited,
 )
 from kvorum.mvcc.attribution import prefix_of
@@ -53,6 +60,7 @@ from kvorum.node.auth.permissions import (
     AnonymousPermissions,
     UserPermissions,
 )
+from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX, MergedRoles, parse_jwt, token_text
 from kvorum.node.auth.wiring import Users
 from kvorum.node.bootstrap.wiring import Bootstrap
@@ -73,6 +81,21 @@ LOGIN_SLACK_MS: Final = 120_000
 OIDC_CHECK_S: Final = 2.0
 """The interval at which watches are checked for expired OIDC tokens."""
 _OFF: Final = Mode.OFF  # a global is faster than an enum lookup
+_ON: Final = Mode.ON
+
+_LOCAL_PEERS: Final = ("127.", "[::1]:")
+"""How a connection from loopback begins. Listeners never map IPv4 addresses to IPv6."""
+_REMEDIES: Final = (
+    "enable authentication (kvorum user add root --role root, then kvorum auth enable), or set "
+    "ALLOW_ANONYMOUS=true on the nodes"
+)
+_ONLY_LOCAL: Final = (
+    "this node serves clients without credentials only from its own machine; there, " + _REMEDIES
+)
+_ONLY_CERTIFIED: Final = (
+    "this node has TLS_CLIENT_CA_FILE, so it serves no client without credentials; send a client "
+    "certificate (--cert and --key), " + _REMEDIES
+)
 
 
 # --- Unauthenticated clients ------------------------------------------------------------------
@@ -214,8 +237,11 @@ class LoginLimitWarning:
 
 # --- The authenticator ------------------------------------------------------------------------
 
-_CacheKey = bytes | tuple[bytes, PeerCertificate | None]
-"""Identifies cached credentials. For a token, it is the Authorization header itself."""
+_CacheKey = bytes | tuple[bytes, PeerCertificate | None, bool]
+"""Identifies cached credentials, and whether their caller is served without them.
+
+For a token that is needed, it is the Authorization header itself.
+"""
 
 
 class _Session(Struct, frozen=True):
@@ -251,11 +277,12 @@ class Authenticator:
     ) -> None:
         machine, clock = context.machine, context.clock
         self._new_service = new_service
+        self._replay = replay = Replay(context)
         self.internal = self._new_service(UNRESTRICTED)
         """The unrestricted service for a front end's own work, such as probes, not for callers."""
-        self.anonymous = self._new_service(AnonymousPermissions(machine))
-        """Serves all callers while authentication is disabled, and otherwise rejects them."""
-        self._optional = self._new_service(AnonymousPermissions(machine, Mode.OPTIONAL))
+        self.anonymous = self._new_service(AnonymousPermissions(machine, replay))
+        """Serves admitted callers while authentication is disabled, and otherwise rejects them."""
+        self._optional = self._new_service(AnonymousPermissions(machine, replay, Mode.OPTIONAL))
         self.bootstrap = self._new_service(Permissions(via="AUTH_SETUP_DIR"))
         """The service that creates the initial users of a new cluster."""
         self.unauthenticated = UnauthenticatedClients(clock)
@@ -271,6 +298,9 @@ class Authenticator:
         self._options = context.options
         self.cluster_id = self._options.cluster_id
         self.has_open_peers = self._options.has_open_peers
+        self._admits_all = self._options.allows_anonymous
+        self._admits_local = not self._options.has_client_ca
+        self._denials = Throttle(_QUIET_S, clock.monotonic_s)
         per_s = self._options.user_requests_per_s_max
         self._rates = RateLimiter(per_s, clock) if per_s else None
         self._metrics = context.metrics.users
@@ -284,20 +314,21 @@ class Authenticator:
         self._sessions: dict[_CacheKey, _Session] = {}
         self._hmac_key = secrets.token_bytes(32)
 
-    @property
-    def ignores_credentials(self) -> bool:
-        """Whether requests can skip authentication: it is off, and nothing is audited.
+    def ignores_credentials(self, peer: str) -> bool:
+        """Return whether every request from ``peer`` (host:port) gets the ``anonymous`` service.
 
-        Every caller then gets the ``anonymous`` service. This is false while a new cluster waits
-        for its initial users.
+        That is so if authentication is off, the address is admitted, and nothing is audited. It is
+        false while a new cluster waits for its initial users.
         """
         if self._is_audited or self._machine.users.counters.mode is not _OFF:
             return False
-        return not (self._needs_setup and self.awaits_users)
+        if self._needs_setup and self.awaits_users:
+            return False
+        return self._admits_all or (self._admits_local and peer.startswith(_LOCAL_PEERS))
 
     @property
     def awaits_users(self) -> bool:
-        """Whether requests are rejected because the cluster's initial users do not exist yet."""
+        """Whether requests are rejected because AUTH_SETUP_DIR has yet to take effect."""
         return self.first_users.are_awaited
 
     @property
@@ -305,9 +336,41 @@ class Authenticator:
         return bool(self._machine.users.users)
 
     @property
-    def allows_anonymous(self) -> bool:
-        """Whether clients without credentials are served."""
-        return self._machine.users.counters.mode is not Mode.ON
+    def is_required(self) -> bool:
+        """Whether every caller needs credentials."""
+        return self._machine.users.counters.mode is Mode.ON
+
+    @property
+    def has_public_metrics(self) -> bool:
+        """Whether ``/metrics`` needs no credentials.
+
+        A cluster that fails to form must be monitored before it has users. One that relies on
+        required client certificates may have no users at all.
+        """
+        is_exempt = self._options.requires_client_certificate and not self.is_required
+        return is_exempt or self.awaits_users
+
+    def serves_anonymously(self, caller: Caller) -> bool:
+        """Return whether the caller is served without valid credentials."""
+        return self._machine.users.counters.mode is not _ON and self._admits(caller)
+
+    def _admits(self, caller: Caller) -> bool:
+        if not caller.unknown_host and (
+            self._admits_all
+            or (self._admits_local and (caller.address[:4] == "127." or caller.address == "::1"))
+        ):
+            return True
+        return caller.is_owner or caller.certificate is not None
+
+    def _deny(self, caller: Caller) -> AnonymousDenied:
+        """Log that a caller is not admitted, and return the error for it."""
+        error = AnonymousDenied(_ONLY_LOCAL if self._admits_local else _ONLY_CERTIFIED)
+        if self._admits(replace(caller, unknown_host=b"")):
+            error = UnknownHost(caller.unknown_host)
+        self._auditor.authentication_failed("", "", caller.address, error)
+        if self._denials.allows():
+            _log.warning("rejected a client: %s", error, extra={"address": caller.address})
+        return error
 
     def cached_service(self, caller: Caller) -> KvService | None:
         """Return the ``KvService`` for already verified credentials, without waiting.
@@ -321,8 +384,9 @@ class Authenticator:
             self.record_certificate(caller.certificate)
         if self._is_audited:
             ADDRESS.set(caller.address)
-        if self._machine.users.counters.mode is _OFF:
-            return None if self._needs_setup and self.awaits_users else self.anonymous
+        if self._machine.users.counters.mode is _OFF and self._admits(caller):
+            is_held = self._needs_setup and self.awaits_users and not caller.is_owner
+            return None if is_held else self.anonymous
         if caller.is_owner:
             return self._admin_socket
         if not caller.authorization and caller.certificate is None:
@@ -350,9 +414,10 @@ class Authenticator:
         password checks are throttled, and ``Rejected`` until a new cluster has its initial users. A
         user over the rate limit gets ``UserLimited``, or is delayed if ``may_wait`` is set.
 
-        While authentication is optional, such callers are served and recorded in
-        ``unauthenticated``. The exception is a full password hashing queue, which still raises
-        ``Overloaded``.
+        While authentication is optional, such callers are served if they are admitted, and recorded
+        in ``unauthenticated``. The exception is a full password hashing queue, which still raises
+        ``Overloaded``. A caller that is not admitted and has no credentials gets
+        ``AnonymousDenied``.
         """
         service = self.cached_service(caller)
         if service is not None:
@@ -367,6 +432,10 @@ class Authenticator:
             is_busy = isinstance(error, PasswordsWait)
             service = None if is_busy else self._allow_if_optional(caller, str(error))
             if service is None:
+                # Without users, no credentials can be valid, so a 401 would be no help.
+                is_anonymous = not (caller.authorization and self.has_users)
+                if is_anonymous and not self.is_required and not self._admits(caller):
+                    raise self._deny(caller) from None
                 user, via = asserted_identity(caller)
                 self._auditor.authentication_failed(user, via, caller.address, error)
                 raise
@@ -398,7 +467,7 @@ class Authenticator:
     def _cached_session(self, caller: Caller) -> _Session | None:
         """Return the caller's cached session, or None if there is none or it is no longer valid."""
         key: _CacheKey = caller.authorization
-        session = self._sessions.get(key)
+        session = None if self.serves_anonymously(caller) else self._sessions.get(key)
         if session is None:
             key = self._cache_key(caller)
             session = self._sessions.get(key)
@@ -417,7 +486,7 @@ class Authenticator:
 
     def _allow_if_optional(self, caller: Caller, reason: str) -> KvService | None:
         """Record an unauthenticated caller and return its service, or None if it is rejected."""
-        if self._machine.users.mode is Mode.ON:
+        if self.awaits_users or not self.serves_anonymously(caller):
             return None
         self.unauthenticated.record(asserted_identity(caller).user, caller.address, reason)
         return self._optional
@@ -501,21 +570,30 @@ class Authenticator:
             self._auditor.login(user[:NAME_CHARACTERS_MAX], address, "", error)
             raise
 
-    async def logout(self, caller: Caller, *, keep_api_token: bool = False) -> None:
-        """Revoke the token that the caller sent. Raise ``Conflict`` if it sent none."""
+    async def logout(self, caller: Caller, *, is_browser: bool = False) -> None:
+        """Revoke the login token that the caller sent. Raise ``Conflict`` if it sent none.
+
+        An API token stays valid, because applications use it too. A browser only forgets it.
+        """
         identity = await self._verifier.identify(caller)
         if not identity.token:
             raise Conflict("cannot log out: the request was not authenticated with a token")
         token = self._machine.users.tokens.by_id.get(identity.token)
-        if keep_api_token and token is not None and not token.is_login:
-            return
+        if token is not None and not token.is_login:
+            if is_browser:
+                return
+            raise Conflict(
+                "cannot log out: an API token is no login, and stays valid. To revoke it, run "
+                f"`kvorum token revoke {token.id}`"
+            )
         service = self._new_service(self._permissions_of(identity, caller.address))
         await service.users.change(RevokeTokens((identity.token,)))
 
     async def _authenticate(self, caller: Caller) -> _Session:
         """Verify the caller's credentials and cache a new session for them."""
         identity = await self._verifier.identify(caller)
-        permissions = self._permissions_of(identity, caller.address)
+        is_admitted = self.serves_anonymously(caller)
+        permissions = self._permissions_of(identity, caller.address, is_admitted=is_admitted)
         if len(self._sessions) >= SERVICES_MAX:
             del self._sessions[next(iter(self._sessions))]
         expires_s = self._clock.monotonic_s() + PASSWORD_CACHE_S if identity.generation else inf
@@ -530,11 +608,15 @@ class Authenticator:
         self._usage.record(session.permissions)
         session.service.expires_in_s = self._expiry.record(session.permissions)
 
-    def _permissions_of(self, identity: Identity, address: str) -> UserPermissions:
+    def _permissions_of(
+        self, identity: Identity, address: str, *, is_admitted: bool = False
+    ) -> UserPermissions:
         return UserPermissions(
             identity,
             self._machine,
             self._merged,
+            self._replay,
+            is_admitted=is_admitted,
             stale_ms_max=self._options.stale_rights_s_max * 1000,
             on_tolerated=lambda user, reason: self.unauthenticated.record(user, address, reason),
             on_denied=self._auditor.permission_denied,
@@ -546,10 +628,10 @@ class Authenticator:
         A password is kept only as a keyed hash. The hash covers the client's address, so that
         guesses from another address cannot bypass login throttling by hitting the cache.
         """
-        authorization = caller.authorization
+        authorization, is_admitted = caller.authorization, self.serves_anonymously(caller)
         if not authorization:
-            return b"", caller.certificate
+            return b"", caller.certificate, is_admitted
         if authorization[:6].lower() == b"basic ":
             message = b"%b %b" % (caller.address.encode(), authorization)  # an address has no space
-            return hmac.digest(self._hmac_key, message, "sha256"), None
-        return authorization
+            return hmac.digest(self._hmac_key, message, "sha256"), None, is_admitted
+        return (authorization, None, True) if is_admitted else authorization

@@ -4,7 +4,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.mvcc.format_level import COMMON_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.raft.types import APPEND_BYTES_MAX, INFLIGHT_APPENDS_MAX, SAVE_BYTES_MAX, NodeId
 
@@ -71,6 +71,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     scrub_interval_s: float = 0  # the pause between passes over memory; 0 disables scrubbing
     progress_interval_s: float = 0.0  # between records of the members' progress; 0 disables them
     is_read_replica: bool = False  # the node serves reads and does not vote
+    level_min: int = COMMON_LEVEL  # the format level that every peer must support
     level_max: int = NEWEST_LEVEL  # the newest format level that this release supports
     log_memory_bytes: int = 16 << 20  # the log's memory budget for a small store
     token_ttl_s: int = 3600  # a login token expires this long after its last use
@@ -78,11 +79,12 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     user_requests_per_s_max: int = 0  # per user; 0 means unlimited
     user_watches_max: int = 0  # open watches per user; 0 means unlimited
     waits_for_all_nodes: bool = False  # then no voter is late (kvorum.raft.late_voters)
-    begins_with_users: bool = False  # a new cluster rejects requests until it has users
+    begins_with_users: bool = False  # requests are rejected until authentication is enabled
+    allows_anonymous: bool = True  # from any address; see kvorum.node.authenticator
     has_client_ca: bool = False
     has_peer_tls: bool = False
     requires_client_certificate: bool = False
-    has_open_peers: bool = False  # the peer port accepts unauthenticated connections
+    has_open_peers: bool = False  # the peer port accepts anyone, from other machines too
     begins_at_one: bool = False  # a new store advances to revision 1, as in etcd
     etcd_address: str = ""  # advertised to clients; "" if etcd's API is not served
     slow_request_s: float = 0  # slower requests are logged; 0 disables this

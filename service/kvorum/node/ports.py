@@ -271,6 +271,7 @@ class HostSample(Struct, frozen=True, kw_only=True):
     sync_ms: float | None = None
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None
+    disk_size_bytes: int | None = None
     restore_notice: str = ""
     has_dropped_log: bool = False
 

@@ -8,7 +8,6 @@ from functools import partial
 from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
-from kvorum.mvcc.format_level import MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
@@ -20,6 +19,7 @@ from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.locks import LockService
 from kvorum.node.kv.retention import RetentionAdmin
+from kvorum.node.kv.reverts import Reverts
 from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import WriteService
@@ -37,7 +37,7 @@ from kvorum.node.status.views import (
 )
 from kvorum.node.status.wiring import Status
 from kvorum.node.types import Action, member_change
-from kvorum.raft.membership import Change, Move, Remove
+from kvorum.raft.membership import Change, Remove
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad
 from kvorum.schemas.verdicts import Verdict
@@ -80,16 +80,16 @@ class KvService(WriteService):
         self._no_leader = Leadership(False, "")
         self._admin = users.admin
         self._lock_queues = kv.lock_queues
+        self._held_changesets = kv.held_changesets
         self.expires_in_s = 0
         """The seconds until the caller's credential expires if it should be warned, or else 0."""
-        self.first_revision = bootstrap.first_revision
         self.cluster_uid = bootstrap.cluster_uid
         self.limits = kv.limits
         self.drain = status.drain
         self.readiness = status.readiness
         self.accounts = status.accounts
 
-    # These five refer to the service. Stored, they would keep it in memory after its last use.
+    # These six refer to the service. Stored, they would keep it in memory after its last use.
 
     @property
     def users(self) -> AuthAdmin:
@@ -106,6 +106,10 @@ class KvService(WriteService):
     @property
     def retention(self) -> RetentionAdmin:
         return RetentionAdmin(self._context, self._permissions, self, self._log_time.now_ms)
+
+    @property
+    def reverts(self) -> Reverts:
+        return Reverts(self._context, self._permissions, self, self._held_changesets)
 
     @property
     def overviews(self) -> Overviews:
@@ -160,7 +164,9 @@ class KvService(WriteService):
         action = Action("backup")
         with self._audited(action):
             self._permissions.check_role(BACKUP, action)
-            if self._status.allows_backup(stale=stale):
+            if stale and self._status.allows_stale_backup():
+                if not self.user:  # A user may rescue the last copy, however old it is.
+                    self.check_age()
                 return await self._driver.backups.open()
             if stale:
                 self.check_age()
@@ -221,8 +227,6 @@ class KvService(WriteService):
         action = member_change(change)
         with self._audited(action):
             await self._check_operator(action)
-            if isinstance(change, Move):
-                await self.formats.require(MOVES_LEVEL, "changing a member's address")
             if isinstance(change, Remove):
                 await self._driver.removals.remove(change)
             else:
@@ -269,11 +273,6 @@ class KvService(WriteService):
     def term(self) -> int:
         """This node's current Raft term."""
         return self._raft.term
-
-    @property
-    def format_level(self) -> int:
-        """The cluster's format level, as far as this node has applied the log."""
-        return self._machine.level
 
     def leadership(self) -> Leadership:
         """Return whether this node leads, and the name of the leader that it knows."""

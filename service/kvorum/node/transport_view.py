@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.mvcc.commands import Introduce
+from kvorum.mvcc.commands import Introduce, Mode
 from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.node.integrity.divergence import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
@@ -123,12 +123,12 @@ class LocalNodeState:
         known = self.member.machine.members.get(member)
         return None if known is None else known.uid
 
-    def admit_empty_directory(self, member: NodeId, uid: str) -> bool:
-        """Return whether this node may send to ``member``, whose data directory ``uid`` is empty.
+    def admit_empty_process(self, member: NodeId, incarnation: int) -> bool:
+        """Return whether this node may send to a process of ``member`` whose directory is empty.
 
-        A candidate abandons its campaign when it first sees the directory.
+        A candidate abandons its campaign when it first sees the process.
         """
-        return self.member.driver.empty_directories.admit(member, uid)
+        return self.member.driver.empty_directories.admit(member, incarnation)
 
     def on_lost(self, member: NodeId) -> None:
         """Handle a peer handshake which shows that ``member`` has returned with an empty disk.
@@ -138,8 +138,19 @@ class LocalNodeState:
         self.member.driver.membership_changes.replace_lost_member(member)
 
     def on_asked_to_join(self, address: str) -> None:
-        """Handle a request to join the cluster from a new read replica at ``address``."""
-        self.member.driver.membership_changes.add_replica(address)
+        """Handle a request to join the cluster from a new read replica at ``address``.
+
+        It is ignored until this node has caught up, and so knows whether it restricts clients.
+        """
+        if self.member.service.has_caught_up():
+            self.member.driver.membership_changes.add_replica(address)
+
+    def restricts_clients(self) -> bool:
+        """Return whether the data is, or is about to be, protected by users or a client CA."""
+        member = self.member
+        is_open = member.options.allows_anonymous or not member.options.has_client_ca
+        has_users = member.machine.users.mode is not Mode.OFF or member.auth.awaits_users
+        return has_users or member.options.requires_client_certificate or not is_open
 
     def on_assigned(self, assignment: Assignment) -> None:
         """Restart under the member id that the cluster has assigned to this node.

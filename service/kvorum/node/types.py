@@ -3,12 +3,13 @@
 They are separate from the modules that use them because mypyc cannot compile msgspec Structs.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from typing import Final, Generic, NamedTuple, Protocol, TypeVar
 
 from msgspec import Struct
 
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Change as UserChange
 from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, Level, RangePage, Record
 from kvorum.net.tls.peer_certificate import PeerCertificate
@@ -140,6 +141,7 @@ class KeyHistory(Struct, frozen=True):
     revision: int  # the store's current revision
     reach: Reach
     staleness: Staleness | None = None
+    labels: Mapping[int, Label] = {}  # by revision; none for a change older than the history
 
 
 class Age(NamedTuple):
@@ -165,6 +167,29 @@ class ChangesRead(Struct, frozen=True):
     reach: Reach
     oldest_age_ms: int  # a lower bound
     staleness: Staleness | None = None
+    labels: Mapping[int, Label] = {}  # by revision
+    is_complete: bool = True  # The history has every change of the selected changeset.
+    hidden: int = 0  # the changeset's changes that this page omits for lack of permission
+
+
+class NetChange(Struct, frozen=True, gc=False):
+    """What a changeset did to a key. A record is None if the key did not exist.
+
+    If another write of the key came between two of the changeset's, ``before`` is from after it.
+    """
+
+    key: bytes
+    before: Record | None
+    after: Record | None
+
+
+class ChangesetRead(Struct, frozen=True):
+    """A whole changeset, by key. ``hidden`` counts the changes that the caller may not read."""
+
+    changes: Sequence[NetChange]
+    hidden: int
+    attribution: Attribution | None  # of its first readable change
+    message: str
 
 
 class LevelRead(Struct, frozen=True, gc=False):
@@ -249,12 +274,17 @@ class HistoryQuery(Query[KeyHistory], frozen=True):
 
 
 class ChangesQuery(Query[ChangesRead], frozen=True):
-    """A read of a range's changes, backward from position ``ordinal`` of ``revision``."""
+    """A read of a range's changes, backward from position ``ordinal`` of ``revision``.
+
+    ``changeset`` limits it to that changeset. If the range is then all keys, it needs no
+    permission, and omits the keys that the caller may not read.
+    """
 
     keys: KeyRange
     limit: int
     ordinal: int = 0
     value_bytes_max: int | None = None
+    changeset: int = 0
 
 
 class PastKeysQuery(Query[KeyRead], frozen=True):

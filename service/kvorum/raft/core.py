@@ -110,6 +110,7 @@ class Core:
         )
         self.log_bytes_max = sys.maxsize
         """The memory limit for ``compaction.trim``. The driver may change it at any time."""
+        self._commit_to_save = Index(0)
         self._saving: Save | None = None
 
     # --- Input ------------------------------------------------------------------------
@@ -312,6 +313,10 @@ class Core:
             ready.chunks_wanted, state.chunks_wanted = tuple(state.chunks_wanted), []
         return ready
 
+    def save_commit(self) -> None:
+        """Have the current commit index saved, even if no entry or vote needs a save."""
+        self._commit_to_save = self.state.log.commit
+
     def _next_save(self) -> Save | None:
         """Return the state that must be persisted next, or None if everything is durable.
 
@@ -319,6 +324,7 @@ class Core:
         """
         state, log = self.state, self.state.log
         changed = (state.term, state.vote) != (state.durable.term, state.durable.vote)
+        changed = changed or state.durable.commit < self._commit_to_save
         if log.stable == log.last_index and not changed and state.rebase is None:
             state.messages += state.messages_after_sync
             state.messages_after_sync = []

@@ -18,7 +18,7 @@ The first rule assumes that a node that has lost its disk stays empty. That is e
 
 from collections.abc import Mapping, Sequence
 
-from kvorum.raft.membership import majority
+from kvorum.raft.membership import added_at_index, majority
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId
 
@@ -30,7 +30,14 @@ def _registrations(state: State, voters: Sequence[NodeId]) -> dict[NodeId, Index
 
 
 def _count_committed(state: State, registrations: Mapping[NodeId, Index]) -> int:
-    return sum(index <= state.log.commit for index in registrations.values())
+    """Return how many of the voters' registrations are known to be committed.
+
+    After a restart, the commit index can be too low. But a learner is promoted only once its
+    registration is applied, so the log is committed at least up to that of each promoted voter.
+    """
+    promoted = [index for voter, index in registrations.items() if added_at_index(voter)]
+    commit = max([state.log.commit, *promoted])
+    return sum(index <= commit for index in registrations.values())
 
 
 def joined_voters(state: State, voters: Sequence[NodeId]) -> list[NodeId]:

@@ -115,7 +115,7 @@ EMPTY_MEMBERSHIP = Membership(())
 class AddLearner(Struct, frozen=True, tag="add", forbid_unknown_fields=True, omit_defaults=True):
     """Add a learner at ``address``. A learner receives the log but does not vote (§4.2.1).
 
-    With ``promote``, which needs format level 8, the leader promotes it once it has caught up.
+    With ``promote``, the leader promotes it once it has caught up.
     """
 
     address: str
@@ -141,7 +141,7 @@ class Replace(Struct, frozen=True, tag="replace", forbid_unknown_fields=True):
 
 
 class Move(Struct, frozen=True, tag="move", forbid_unknown_fields=True):
-    """Dial a member at ``address`` from now on. This needs format level 8."""
+    """Dial a member at ``address`` from now on."""
 
     node: NodeId
     address: str

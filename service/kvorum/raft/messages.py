@@ -217,7 +217,7 @@ class Save(Struct, frozen=True):
 
     At most one save is outstanding. ``messages`` are the votes and acknowledgements that depend on
     it. The driver must not send them: the core releases them in ``advance`` (§3.8). A change of the
-    commit hint in ``hard_state`` never causes a save by itself.
+    commit hint in ``hard_state`` causes a save only after ``Core.save_commit``.
 
     If ``base`` is set, a snapshot was installed. The driver must discard the whole log on disk and
     restart it after that entry.

@@ -56,7 +56,7 @@ class HardState(Struct, frozen=True, gc=False):
     """The state that a node must persist across crashes (§3.8).
 
     ``term`` and ``vote`` must be durable before any message that depends on them is sent.
-    ``commit`` is only a hint that speeds up recovery.
+    ``commit`` is only a hint. It speeds up recovery, and shows which voters have joined.
     """
 
     term: Term = Term(0)

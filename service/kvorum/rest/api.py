@@ -21,6 +21,7 @@ from kvorum.errors import InvalidRequest
 from kvorum.net.asgi import CLOSE, EncodedResponse
 from kvorum.rest.controllers import (
     auth,
+    changesets,
     cluster,
     key_history,
     keys,
@@ -37,10 +38,11 @@ from kvorum.rest.framework import (
     Request,
     Response,
     provide_kv,
+    provide_label,
     provide_request_id,
     validate_request,
 )
-from kvorum.rest.middleware import OTHER, error_response
+from kvorum.rest.middleware import OTHER, error_response, may_use_cluster
 from kvorum.rest.openapi import MsgspecSchemaPlugin, build_document, openapi_config
 from kvorum.rest.urls import KEY_ROUTE, check_length, percent_decode
 
@@ -84,6 +86,7 @@ def create_api() -> Litestar:
             keys.IncrementController,
             keys.RangeController,
             key_history.HistoryController,
+            changesets.ChangesetController,
             usage.UsageController,
             keys.TxnController,
             watch.WatchController,
@@ -102,7 +105,11 @@ def create_api() -> Litestar:
             site.HealthController,
             site.SiteController,
         ],
-        dependencies={"kv": Provide(provide_kv), "request_id": Provide(provide_request_id)},
+        dependencies={
+            "kv": Provide(provide_kv),
+            "request_id": Provide(provide_request_id),
+            "label": Provide(provide_label),
+        },
         before_request=before_request,
         exception_handlers=exception_handlers,
         request_class=Request,
@@ -152,7 +159,9 @@ async def _before_request(request: Request) -> Response[None] | None:
             key = percent_decode(request.path_params["key"].encode(), "the key in the path")
             check_length(key, "the key", request.options.key_bytes_max)
         elif request.context.route == "/readyz":  # HAProxy checks with OPTIONS by default.
-            await request.backend.probes.readyz(request.context.kv, verbose=False, start_wait_ms=0)
+            await request.backend.probes.readyz(
+                has_details=may_use_cluster(request.scope), verbose=False, start_wait_ms=0
+            )
         return _options(request, request.context.route)
     validate_request(request)
     return None

@@ -11,9 +11,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.errors import InvalidRequest
+from kvorum.errors import InvalidRequest, UnknownHost
 from kvorum.net.asgi import HTTPScope
-from kvorum.rest.errors import ForeignPage, UnknownHost
+from kvorum.rest.errors import ForeignPage
 from kvorum.util.addresses import is_ip_address, is_loopback
 
 ANY: Final = "*"
@@ -30,7 +30,8 @@ _SAME_ORIGIN: Final = frozenset({b"same-origin", b"none"})
 class BrowserRules(Struct, frozen=True):
     """The host names of this node, and the other origins that may use its API.
 
-    ``names`` may contain :data:`ANY`. With ``only_known``, requests for other names are rejected.
+    ``names`` may contain :data:`ANY`. With ``only_known``, all requests for other names are
+    rejected. Otherwise the authenticator rejects those that have no credentials.
     """
 
     names: frozenset[str] = frozenset()
@@ -50,6 +51,11 @@ class BrowserRules(Struct, frozen=True):
         if name == "localhost" or name.endswith(".localhost"):
             return True
         return bool(self.names & {name, ANY}) or is_ip_address(name)
+
+    def unknown_host(self, scope: HTTPScope) -> bytes:
+        """Return the request's Host header if it is not a name of this node, and otherwise b""."""
+        host = next((value for name, value in scope["headers"] if name == b"host"), b"")
+        return b"" if self.knows(host) else host
 
     def allows(self, origin: bytes) -> bool:
         """Return whether ``origin`` is listed in ALLOWED_ORIGINS."""
@@ -80,10 +86,7 @@ class BrowserRules(Struct, frozen=True):
         if len(hosts) != 1 or not _HOST.fullmatch(hosts[0]):
             raise InvalidRequest("a request needs one Host header, with the name of this node")
         if self.only_known and not self.knows(hosts[0]):
-            raise UnknownHost(
-                f"{_excerpt(hosts[0])} is not a name of this node; if a proxy uses this name, add "
-                "it to ALLOWED_HOSTS"
-            )
+            raise UnknownHost(hosts[0])
 
     def _is_same_origin(self, origin: bytes, host: bytes) -> bool:
         """Return whether the Origin header matches Host, and that host name is trusted.
@@ -104,7 +107,7 @@ def build_rules(
     """
     hosts = frozenset(hosts)
     return BrowserRules(
-        names=hosts | frozenset(name.lower() for name in own),
+        names=hosts | frozenset(name.lower().removesuffix(".") for name in own),
         origins=frozenset(origins),
         only_known=is_loopback(listens_on) or bool(hosts),
     )
@@ -119,15 +122,10 @@ def _excerpt(value: bytes) -> str:
 # includes the scheme, because a cookie set over HTTP cannot replace one set over HTTPS.
 
 
-def _cookie_names(cluster_id: str) -> tuple[bytes, bytes, bytes, bytes]:
-    """Return the login cookie's names in order of precedence: HTTPS, HTTP and two legacy ones."""
+def _cookie_names(cluster_id: str) -> tuple[bytes, bytes]:
+    """Return the login cookie's names in order of precedence: HTTPS, then HTTP."""
     cluster = cluster_id.encode("ascii")
-    return (
-        b"kvorum-login-https-" + cluster,
-        b"kvorum-login-http-" + cluster,
-        b"kvorum-login-" + cluster,
-        b"kvorum-login",
-    )
+    return b"kvorum-login-https-" + cluster, b"kvorum-login-http-" + cluster
 
 
 def login_cookie(scope: HTTPScope, cluster_id: str, token: str) -> bytes:
@@ -135,7 +133,7 @@ def login_cookie(scope: HTTPScope, cluster_id: str, token: str) -> bytes:
 
     Logging out sets an empty token. Deleting the HTTPS cookie would reactivate an HTTP cookie.
     """
-    https, http, *_ = _cookie_names(cluster_id)
+    https, http = _cookie_names(cluster_id)
     is_secure = https in _cookies(scope) or _browser_scheme(scope) == b"https"
     name, secure = (https, b"; Secure") if is_secure else (http, b"")
     return b"%b=%b; Path=/; HttpOnly; SameSite=Strict%b" % (name, token.encode("ascii"), secure)

@@ -86,8 +86,7 @@ METHOD_NOT_ALLOWED = _define(405, "method-not-allowed", "The route does not supp
 CONFLICT = _define(
     409,
     "conflict",
-    "The request conflicts with the current state, or with an earlier request that used its "
-    "Idempotency-Key.",
+    "The request conflicts with the current state, or continues another user's changeset.",
 )
 VALUE_MISMATCH = _define(
     409, "value-mismatch", "The key's value is not `oldValue`.", "Old value does not match"
@@ -111,6 +110,12 @@ UNSUPPORTED_MEDIA_TYPE = _define(
 )
 WRONG_CLUSTER = _define(
     421, "wrong-cluster", "X-Kvorum-Cluster is not this node's Kvorum-Cluster. Try another node."
+)
+REQUEST_ID_REUSED = _define(
+    422,
+    "request-id-reused",
+    "A different request has used this Idempotency-Key.",
+    "Request ID reused",
 )
 OVERLOADED = _define(429, "overloaded", "The node has reached a limit. It is safe to retry.")
 INTERNAL = _define(500, "internal-error", "An unexpected error occurred; see the node's log.")
@@ -137,13 +142,9 @@ class ForeignPage(InvalidRequest):
     """A web page of another origin sent a write."""
 
 
-class UnknownHost(InvalidRequest):
-    """The Host header is not a name of this node."""
-
-
 _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     ForeignPage: FOREIGN_PAGE,
-    UnknownHost: UNKNOWN_HOST,
+    errors.UnknownHost: UNKNOWN_HOST,
     InvalidRequest: INVALID,
     errors.FutureRevision: FUTURE_REVISION,
     errors.Unauthenticated: UNAUTHENTICATED,
@@ -155,6 +156,7 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     errors.UserChangeRefused: USER_CHANGE_REJECTED,
     errors.Compacted: COMPACTED,
     errors.AttemptTooOld: ATTEMPT_TOO_OLD,
+    errors.RequestIdReused: REQUEST_ID_REUSED,
     errors.TooLarge: TOO_LARGE,
     errors.Overloaded: OVERLOADED,
     errors.Rejected: REJECTED,
@@ -174,6 +176,7 @@ BY_STATUS: Final[Mapping[Status, ProblemType]] = {
     Status.COMPACTED: COMPACTED,
     Status.FUTURE_REVISION: FUTURE_REVISION,
     Status.USERS_REFUSED: USER_CHANGE_REJECTED,
+    Status.CHANGESET_REFUSED: CONFLICT,
 }
 _NOT_FOUND: Final = frozenset(
     {AuthReason.USER_NOT_FOUND, AuthReason.ROLE_NOT_FOUND, AuthReason.TOKEN_NOT_FOUND}
@@ -284,8 +287,11 @@ def command_location(request_id: str) -> str:
 
 
 def replay_headers(outcome: Outcome) -> Headers:
-    """Return the Idempotent-Replayed header if a retry got an earlier attempt's outcome."""
-    return _REPLAYED if type(outcome) is Repeated else ()
+    """Return the headers that say whether a write is a replay, and which changeset it is in."""
+    headers = _REPLAYED if type(outcome) is Repeated else ()
+    if outcome.changeset:
+        return (*headers, (b"kvorum-changeset", b"%d" % outcome.changeset))
+    return headers
 
 
 def command_error(
@@ -300,9 +306,10 @@ def command_error(
     """Build the error for a command that was committed but did not succeed.
 
     ``problem_type`` and ``message`` default to those of the outcome, and ``detail`` to the message.
-    A status outside ``expected`` means that another kind of request used the same id.
+    A status outside ``expected`` means that another kind of request used the same id, which the
+    node cannot detect earlier below format level 11.
     """
-    message = message or outcome.message
+    detail, message = detail or message or outcome.detail, message or outcome.message
     if outcome.status not in expected:
         problem_type = CONFLICT
         detail = (
@@ -311,7 +318,7 @@ def command_error(
         )
     return RequestFailed(
         problem_type or BY_STATUS[outcome.status],
-        detail or message,
+        detail,
         replay_headers(outcome),
         request_id=outcome.request_id,
         success=False,

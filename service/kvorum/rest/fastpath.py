@@ -56,14 +56,17 @@ from kvorum.node.api import (
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
     AFTER_INDEX,
+    CHANGESET,
     CLUSTER,
     EXPECTED_CLUSTER,
     EXPIRES_IN,
+    MESSAGE,
     REVISION_MAX,
     check_json_type,
     is_raw,
     parse_after_index,
     parse_idempotency_key,
+    parse_label,
     parse_media_type,
     preconditions,
 )
@@ -129,7 +132,7 @@ _VARIABLE_HEADER: Final = re.compile(
 )
 """Headers that differ between users or requests, which are removed before the cache lookup.
 
-Apart from X-Kvorum-After-Index, the second group is added by proxies and tracing libraries, and
+Apart from the X-Kvorum headers, the second group is added by proxies and tracing libraries, and
 does not affect the response.
 """
 _UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
@@ -179,6 +182,7 @@ class RequestParser:
     def __init__(
         self,
         serves_host: Callable[[bytes], bool] = lambda host: host != b"",
+        knows_host: Callable[[bytes], bool] = lambda _host: True,
         *,
         is_tracing: bool = True,
     ) -> None:
@@ -189,6 +193,7 @@ class RequestParser:
         self.missing_bytes = 0
         """If :meth:`parse` returned None only because the body is incomplete, what it lacks."""
         self._serves_host = serves_host
+        self._knows_host = knows_host
         self._is_tracing = is_tracing
         self._heads: dict[bytes, ParsedHead] = {}
 
@@ -240,6 +245,9 @@ class RequestParser:
             values.get(AFTER_INDEX, b""),
             values[b"traceparent"].decode() if is_traced else "",
             values.get(b"tracestate", b"").decode() if is_traced else "",
+            head.unknown_host,
+            values.get(CHANGESET),
+            values.get(MESSAGE),
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
         if len(values) == 1 and head.authorization.startswith(b"Bearer "):
@@ -278,6 +286,7 @@ class RequestParser:
             b"" if content_type == JSON_TYPE else content_type,
             b"" if accept in (JSON_TYPE, b"*/*") else accept,
             cluster=values.get(EXPECTED_CLUSTER, b""),
+            unknown_host=b"" if self._knows_host(values[b"host"]) else values[b"host"],
         )
 
 
@@ -386,7 +395,7 @@ class FastRequest(ABC):
     """A fast path request in progress, which receives its result from the node like a future.
 
     Writes with a client's id use the service's future-based methods, because only those look for
-    the outcome of an earlier attempt.
+    the outcome of an earlier attempt. So do the writes of a changeset.
     """
 
     __slots__ = (
@@ -525,18 +534,22 @@ class _Read(FastRequest):
 
 
 class _Write(FastRequest):
-    __slots__ = ("_write",)
+    __slots__ = ("_label", "_write")
 
     def __init__(self, parsed: ParsedRequest, write: KeyWrite) -> None:
         super().__init__(parsed)
         self._write = write
+        head = parsed.head
+        is_plain = head.changeset is None and head.message is None
+        self._label = None if is_plain else parse_label(head.changeset, head.message)
 
     def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
         write, request_id = self._write, self.request_id
         key, new = write.key, write.new
-        if is_retryable or write.conditions or write.previous or (new is not None and new.ttl_ms):
+        is_plain = self._label is None and not (is_retryable or write.conditions or write.previous)
+        if not is_plain or (new is not None and new.ttl_ms):
             self.kv = authorize_write(kv, write)
-            self._wait_for(submit_write(self.kv, request_id, write))
+            self._wait_for(submit_write(self.kv, request_id, write, self._label))
         elif new is None:
             kv.submit(Delete(request_id, key), self)
         elif write.expected is not None:
@@ -547,7 +560,7 @@ class _Write(FastRequest):
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
-        if type(outcome) is not Outcome or write.previous or write.conditions:
+        if type(outcome) is not Outcome or outcome.changeset or write.previous or write.conditions:
             return b""
         is_usual = outcome.status is _SUCCESS and outcome.message == SUCCESS_MESSAGE
         return templates.written(outcome) if is_usual else b""
@@ -583,16 +596,17 @@ class _Page(FastRequest):
 class _Txn(FastRequest):
     """A batch, or a transaction whose few single-key reads can be done while responding."""
 
-    __slots__ = ("_txn",)
+    __slots__ = ("_label", "_txn")
 
     def __init__(self, parsed: ParsedRequest, txn: TxnRequest) -> None:
         super().__init__(parsed)
         self._txn = txn
+        self._label = parse_label(parsed.head.changeset, parsed.head.message)
 
     def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
         txn = self._txn
-        if is_retryable:
-            running = kv.txn(self.request_id, txn.compares, txn.then, txn.orelse)
+        if is_retryable or self._label is not None:
+            running = kv.txn(self.request_id, txn.compares, txn.then, txn.orelse, self._label)
             self._wait_for(asyncio.ensure_future(running))
         else:
             kv.submit(Transaction(self.request_id, txn.compares, txn.then, txn.orelse), self)
@@ -739,7 +753,8 @@ class FastPath:
         self._sampler = self._accounts.sampler
         self._call_soon = call_soon
         self._spans = spans
-        self._parser = RequestParser(options.browsers.serves, is_tracing=spans is not None)
+        hosts = options.browsers
+        self._parser = RequestParser(hosts.serves, hosts.knows, is_tracing=spans is not None)
         self._split_bytes_max = min(SPLIT_BODY_BYTES_MAX, options.value_bytes_max)
         self._templates = ResponseTemplates()
         self._finished: list[FastRequest] = []
@@ -757,15 +772,17 @@ class FastPath:
             return False
         if request is None:
             return False
-        caller = connection.caller
-        if caller.authorization != parsed.head.authorization:
-            caller = connection.caller = replace(caller, authorization=parsed.head.authorization)
+        caller, head = connection.caller, parsed.head
+        if caller.authorization != head.authorization or caller.unknown_host != head.unknown_host:
+            caller = connection.caller = replace(
+                caller, authorization=head.authorization, unknown_host=head.unknown_host
+            )
         # This check is last, because it counts against the user's rate limit.
         kv = self._auth.cached_service(caller)
         if kv is None:
             return False
         connection.fast_request = request
-        spans, head = self._spans, parsed.head
+        spans = self._spans
         if spans is None or (admission := spans.admit(head.traceparent, head.tracestate)) is None:
             request.start(kv, connection, self._on_done)
             return True

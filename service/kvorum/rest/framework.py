@@ -22,6 +22,7 @@ from litestar.typing import FieldDefinition
 from msgspec import Struct
 
 from kvorum.errors import InvalidRequest
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.asgi import (
     JSON_TYPE,
@@ -39,6 +40,8 @@ from kvorum.net.asgi import (
 from kvorum.node.api import ATTEMPT, KvService
 from kvorum.rest.headers import (
     AFTER_INDEX,
+    CHANGESET,
+    MESSAGE,
     REVISION_MAX,
     check_encoding,
     check_json_type,
@@ -46,6 +49,7 @@ from kvorum.rest.headers import (
     parse_after_index,
     parse_content_length,
     parse_idempotency_key,
+    parse_label,
 )
 from kvorum.rest.json_body import decode_body
 from kvorum.rest.middleware import Backend, RequestContext, context_of
@@ -357,9 +361,26 @@ _IdempotencyKey = Annotated[
         "that was already used is not applied again. Any node returns the first outcome instead, "
         "for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response "
         "has `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of "
-        "the outcome.",
+        "the outcome. A different request with that id gets 422.",
         min_length=1,
         max_length=130,
+    ),
+]
+_Changeset = Annotated[
+    str | None,
+    in_header(
+        "X-Kvorum-Changeset",
+        "`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues that one, "
+        "or gets 409 if another user started it.",
+        pattern="^[0-9]{1,18}$",
+    ),
+]
+_Message = Annotated[
+    str | None,
+    in_header(
+        "X-Kvorum-Message",
+        "The message of the changeset that this write starts: up to 256 bytes of text, as "
+        "percent-encoded UTF-8. A write that continues a changeset keeps its message.",
     ),
 ]
 
@@ -371,6 +392,8 @@ Kv = NamedDependency[KvService]
 """The node's service, limited to the caller's permissions."""
 RequestId = NamedDependency[str]
 """The client's Idempotency-Key, or a generated id."""
+WriteLabel = NamedDependency[Label | None]
+"""The changeset and the message in a write's headers, if it has either."""
 
 
 async def provide_kv(request: Request) -> KvService:
@@ -388,3 +411,12 @@ async def provide_request_id(
         field = request.raw_headers.get(AFTER_INDEX)
         ATTEMPT.set(None if field is None else (context.request_id, parse_after_index(field)))
     return context.request_id
+
+
+async def provide_label(
+    request: Request,
+    request_id: RequestId,  # noqa: ARG001 - It continues the chain.
+    changeset_header: _Changeset = None,  # noqa: ARG001 - declared for OpenAPI
+    message_header: _Message = None,  # noqa: ARG001 - likewise
+) -> Label | None:
+    return parse_label(request.raw_headers.get(CHANGESET), request.raw_headers.get(MESSAGE))

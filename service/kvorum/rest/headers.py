@@ -1,12 +1,15 @@
-"""Parsers for request headers: content negotiation, Prefer, Idempotency-Key and preconditions."""
+"""Parsers for request headers: content negotiation, Prefer, IDs, changesets and preconditions."""
 
 import re
 from collections.abc import Iterable, Iterator
 from typing import Final
+from urllib.parse import unquote_to_bytes
 
 from kvorum.errors import InvalidRequest
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Compare, Field, Relation
 from kvorum.rest.errors import UNKNOWN_CODING, UNSUPPORTED_MEDIA_TYPE, RequestFailed
+from kvorum.util.messages import check_message
 
 REVISION_MAX = (1 << 63) - 1
 
@@ -14,11 +17,14 @@ CLUSTER: Final = b"kvorum-cluster"
 """The response header with the cluster's tag (:mod:`kvorum.node.bootstrap.cluster_uid`)."""
 EXPIRES_IN: Final = b"kvorum-credential-expires-in"
 """The response header that warns a caller: the seconds until its token or certificate expires."""
-# These two start with x-, because earlier releases serve no other unknown header on the fast path.
 EXPECTED_CLUSTER: Final = b"x-kvorum-cluster"
 """The request header with the tag of the only cluster that may serve the request."""
 AFTER_INDEX: Final = b"x-kvorum-after-index"
 """The request header with a log index that precedes all attempts (:mod:`kvorum.node.kv.writes`)."""
+CHANGESET: Final = b"x-kvorum-changeset"
+"""The request header with the changeset that a write continues, or 0 if it starts one."""
+MESSAGE: Final = b"x-kvorum-message"
+"""The request header with the message of a changeset, as percent-encoded UTF-8."""
 
 _LIST_MARK = re.compile(rb'\\.|"|,', re.DOTALL)
 _SF_STRING = re.compile(rb'"((?:[\x20-\x21\x23-\x5b\x5d-\x7e]|\\["\\])*)"')
@@ -213,6 +219,31 @@ def parse_request_id(text: bytes, name: str) -> str:
             "for example a random UUID"
         )
     return text.decode("ascii")
+
+
+# --- Changesets ------------------------------------------------------------------------
+
+
+def parse_label(changeset: bytes | None, message: bytes | None) -> Label | None:
+    """Parse the headers X-Kvorum-Changeset and X-Kvorum-Message. Return None without both."""
+    if changeset is None and message is None:
+        return None
+    number = b"0" if changeset is None else changeset.strip()
+    if not number.isdigit() or len(number) > 18:
+        raise InvalidRequest(
+            f"X-Kvorum-Changeset {_excerpt(number)!r} is not a number; send 0 to start a "
+            "changeset, or the Kvorum-Changeset of an earlier response to continue it"
+        )
+    try:
+        return Label(
+            int(number), check_message(unquote_to_bytes((message or b"").strip()).decode())
+        )
+    except UnicodeDecodeError as error:
+        raise InvalidRequest(
+            "X-Kvorum-Message is not percent-encoded UTF-8; write a percent sign as %25"
+        ) from error
+    except ValueError as error:
+        raise InvalidRequest(f"X-Kvorum-Message: {error}") from error
 
 
 # --- Entity tags (RFC 9110 §8.8.3, §13.1) ----------------------------------------------

@@ -16,6 +16,7 @@ from msgspec import UNSET, Raw, UnsetType
 from msgspec.structs import asdict
 
 from kvorum.errors import Compacted, InvalidRequest
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import (
     MISMATCH_MESSAGE,
@@ -289,7 +290,7 @@ def read_response(
             missing_key_message(key),
             request_id=result.request_id,
             success=False,
-            message=READ_MISSING_MESSAGE,  # Released clients expect this text, without the key.
+            message=READ_MISSING_MESSAGE,  # Clients compare this text, without the key.
             revision=result.revision,
             **staleness_fields(result.staleness),
         )
@@ -335,7 +336,9 @@ def authorize_write(kv: KvService, write: KeyWrite) -> KvService:
     return kv.checked((Access.READ, key), (Access.WRITE, key))
 
 
-def submit_write(kv: KvService, request_id: str, write: KeyWrite) -> "Future[Outcome]":
+def submit_write(
+    kv: KvService, request_id: str, write: KeyWrite, label: Label | None
+) -> "Future[Outcome]":
     """Submit a put, delete or compare-and-set of one key, and return a future of its outcome.
 
     A compare-and-set ignores ``write.conditions``, since it always requires the key to exist.
@@ -343,13 +346,13 @@ def submit_write(kv: KvService, request_id: str, write: KeyWrite) -> "Future[Out
     key, new = write.key, write.new
     if new is None:
         if write.conditions:
-            return kv.write(request_id, write.conditions, (DeleteOp(key),))
-        return kv.delete(request_id, key)
+            return kv.write(request_id, write.conditions, (DeleteOp(key),), label=label)
+        return kv.delete(request_id, key, label)
     if write.expected is not None:
-        return kv.compare_and_set(request_id, key, write.expected, new.value)
+        return kv.compare_and_set(request_id, key, write.expected, new.value, label=label)
     if write.conditions:
         put = PutOp(key, new.value, new.lease, new.ttl_ms, new.content_type)
-        return kv.write(request_id, write.conditions, (put,))
+        return kv.write(request_id, write.conditions, (put,), label=label)
     return kv.put(
         request_id,
         key,
@@ -357,6 +360,7 @@ def submit_write(kv: KvService, request_id: str, write: KeyWrite) -> "Future[Out
         lease=new.lease,
         ttl_ms=new.ttl_ms,
         content_type=new.content_type,
+        label=label,
     )
 
 

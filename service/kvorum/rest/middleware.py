@@ -97,16 +97,20 @@ def context_of(scope: Scope) -> RequestContext:
     return context
 
 
+def may_use_cluster(scope: HTTPScope) -> bool:
+    """Return whether the caller has authenticated, or is served without that."""
+    context = context_of(scope)
+    auth = context.backend.auth
+    return context.kv is not auth.anonymous or auth.serves_anonymously(caller_of(scope))
+
+
 def error_response(scope: HTTPScope, error: Exception) -> EncodedResponse:
     """Build the RFC 9457 error response for an exception.
 
     It names the leader only to callers that may use the cluster.
     """
     context = context_of(scope)
-    auth, kv = context.backend.auth, context.kv
-    leadership = (
-        _LEADER_HIDDEN if kv is auth.anonymous and not auth.allows_anonymous else kv.leadership()
-    )
+    leadership = context.kv.leadership() if may_use_cluster(scope) else _LEADER_HIDDEN
     return problem_response(
         error,
         ErrorContext(
@@ -157,8 +161,8 @@ class ClusterMiddleware(Struct):
 class AuthMiddleware(Struct):
     """Authenticate the caller, and put a service with their permissions into the context.
 
-    It responds with 401 to missing or invalid credentials, 429 if the user is rate limited, and
-    503 if the credentials cannot be checked now.
+    It responds with 401 or 403 to missing or invalid credentials, 429 if the user is rate limited,
+    and 503 if the credentials cannot be checked now.
     """
 
     app: HttpApp
@@ -190,25 +194,23 @@ class AuthMiddleware(Struct):
 
 def caller_of(scope: HTTPScope) -> Caller:
     """Return the caller's address and credentials. Two Authorization headers match no user."""
+    backend = context_of(scope).backend
     sent = [value for name, value in scope["headers"] if name == b"authorization"]
-    if not sent and (token := cookie_token(scope, context_of(scope).backend.auth.cluster_id)):
+    if not sent and (token := cookie_token(scope, backend.auth.cluster_id)):
         sent = [b"Bearer " + token]
     caller: Caller | None = scope["state"].get(CALLER)
     if caller is None:
         client = scope["client"]
         caller = Caller(address=client[0] if client else "")
-    return replace(caller, authorization=b", ".join(sent)) if sent else caller
+    unknown_host = backend.options.browsers.unknown_host(scope)
+    return replace(caller, authorization=b", ".join(sent), unknown_host=unknown_host)
 
 
 def _is_public(path: str, auth: Authenticator) -> bool:
-    """Return whether a path needs no credentials.
-
-    The console's files contain no cluster data. Metrics are public until a new cluster has its
-    first users, so that a cluster that fails to form can be monitored.
-    """
+    """Return whether a path needs no credentials. The console's files contain no cluster data."""
     if path in ("/livez", "/auth/login", "/console") or path.startswith("/console/"):
         return True
-    return path == "/metrics" and auth.awaits_users
+    return path == "/metrics" and auth.has_public_metrics
 
 
 async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
@@ -216,7 +218,7 @@ async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
 
     Bad credentials on a probe must not make a node appear unready.
     """
-    if caller == Caller(address=caller.address):
+    if not (caller.authorization or caller.certificate or caller.is_owner):
         return auth.anonymous
     try:
         return await auth.service_for(caller)

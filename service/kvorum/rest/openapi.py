@@ -2,7 +2,7 @@
 
 This module adds what Litestar lacks. Schemas come from msgspec, whose generator knows ``UNSET``,
 ``Raw`` and docstrings. Errors are references to shared ``components/responses``. A final pass
-puts the document into the form that client generators and released clients expect.
+puts the document into the form that client generators expect.
 """
 
 import json
@@ -30,6 +30,7 @@ from kvorum.rest.errors import (
     OVERLOADED,
     PERMISSION_DENIED,
     PROBLEM_TYPES,
+    REQUEST_ID_REUSED,
     TOO_LARGE,
     UNAUTHENTICATED,
     UNSUPPORTED_MEDIA_TYPE,
@@ -84,8 +85,6 @@ _SECURITY_SCHEMES = {
     "token": {"type": "http", "scheme": "bearer", "description": "A login token or an API token."},
     "password": {"type": "http", "scheme": "basic", "description": "A user name and password."},
 }
-_OPEN_SCHEMAS = ("SwapBody", "MemberBody", "TransferBody")
-"""Release 0.1.0 documented these as accepting unknown fields, and a schema must not narrow."""
 _FORMATS = {"integer": "int64", "number": "double"}
 """Without a format, client generators choose 32 bits, which revisions and sizes exceed."""
 
@@ -94,7 +93,7 @@ _FORMATS = {"integer": "int64", "number": "double"}
 
 BODY_ERRORS = (TOO_LARGE, UNSUPPORTED_MEDIA_TYPE)
 READ_ERRORS = (OVERLOADED, NO_LEADER)
-WRITE_ERRORS = (*READ_ERRORS, OUTCOME_UNKNOWN)
+WRITE_ERRORS = (REQUEST_ID_REUSED, *READ_ERRORS, OUTCOME_UNKNOWN)
 
 
 def errors(*types: ProblemType, public: bool = False) -> dict[int, ResponseSpec]:
@@ -115,6 +114,11 @@ def write_route(*types: ProblemType, may_defer: bool = False) -> Json:
     """
     responses = (ACCEPTED if may_defer else {}) | errors(*types, *WRITE_ERRORS)
     return {"status_code": 200, "responses": responses, "response_headers": [REPLAYED]}
+
+
+def changeset_route(*types: ProblemType, may_defer: bool = False) -> Json:
+    """Return :func:`write_route` for a write that can be part of a changeset."""
+    return write_route(*types, may_defer=may_defer) | {"response_headers": [REPLAYED, CHANGESET]}
 
 
 def header(name: str, description: str, example: str | int) -> ResponseHeader:
@@ -139,6 +143,12 @@ def _name(problem_type: ProblemType) -> str:
 
 ACCEPTED = {202: _shared("Accepted")}
 NOT_MODIFIED = {304: _shared("NotModified")}
+CHANGESET = header(
+    "Kvorum-Changeset",
+    "The changeset that the write is in. Present if the request named a changeset or a message, "
+    "the write changed a key, and the cluster has format level 11.",
+    46,
+)
 REPLAYED = header(
     "Idempotent-Replayed",
     "Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.",
@@ -236,7 +246,7 @@ def build_document(app: Litestar) -> Json:
         "responses": {name: responses[name] for name in responses if name in used},
         "securitySchemes": _SECURITY_SCHEMES,
     }
-    # The schemas of responses were released under names that end in "Answer".
+    # The schemas of responses have names that end in "Answer".
     text = re.sub(r'(["/][A-Z]\w*)Response"', r'\1Answer"', json.dumps(document))
     finished: Json = json.loads(text, object_hook=_with_format)
     return finished
@@ -253,11 +263,9 @@ def _schemas(structs: set[type[Struct]]) -> Json:
     for body in bodies:
         bodies += body.__subclasses__()
         schemas.get(body.__name__, {}).update(body.schema_extra)
-    for name, schema in schemas.items():
+    for schema in schemas.values():
         schema["description"] = _unwrap(cleandoc(schema["description"]))
-        if name in _OPEN_SCHEMAS:
-            del schema["additionalProperties"]
-    # Its defaults only serve to decode responses of older releases. Every field is always sent.
+    # Its defaults stand for a member that has not reported. Every field is always sent.
     status = schemas["MemberStatusItem"]
     status["required"] = list(status["properties"])
     for field in status["properties"].values():

@@ -23,11 +23,13 @@ class Probes:
         self._registry = registry
         self._has_been_ready = False
 
-    async def readyz(self, kv: KvService, *, verbose: bool, start_wait_ms: int) -> EncodedResponse:
+    async def readyz(
+        self, *, has_details: bool, verbose: bool, start_wait_ms: int
+    ) -> EncodedResponse:
         """Return 200 if the node is ready, or raise a 503 error.
 
         Until the node is ready for the first time, wait up to ``start_wait_ms`` for that, unless
-        it is stopping. If authentication is enabled, unauthenticated clients get no details.
+        it is stopping. Without ``has_details``, the response gives no reason and no Raft state.
         """
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + start_wait_ms / 1000
@@ -39,8 +41,9 @@ class Probes:
                 break
             await asyncio.sleep(_POLL_S)  # Readiness has no event to wait for.
         text = "ok" if ready else "not ready"
-        if kv is not self._auth.anonymous or self._auth.allows_anonymous:
-            text += ("" if ready else f": {reason}") + (f"\n{_raft_state(kv)}" if verbose else "")
+        if has_details:
+            text += "" if ready else f": {reason}"
+            text += f"\n{_raft_state(self._auth.internal)}" if verbose else ""
         if not ready:
             raise RequestFailed(NOT_READY, text, RETRY_SOON)
         return EncodedResponse(200, text.encode(), TEXT_TYPE)

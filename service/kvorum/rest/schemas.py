@@ -399,6 +399,16 @@ class KeySelector(RequestBody, frozen=True):
     end: Annotated[str | UnsetType, doc("End of the range, exclusive.")] = UNSET
 
 
+class ExplicitSelector(RequestBody, frozen=True):
+    """The fields that select the keys of a delete or a grant. None of them may be empty."""
+
+    key: _NewKey | UnsetType = UNSET
+    prefix: Annotated[str | UnsetType, doc("Select keys with this prefix.")] = UNSET
+    start: Annotated[str | UnsetType, doc("First key of the range, inclusive.")] = UNSET
+    end: Annotated[str | UnsetType, doc("End of the range, exclusive.")] = UNSET
+    all: Annotated[bool, doc("Select every key.")] = False
+
+
 class PutOperation(PutBody, frozen=True, kw_only=True):
     """Set a key.
 
@@ -408,11 +418,10 @@ class PutOperation(PutBody, frozen=True, kw_only=True):
     key: _NewKey
 
 
-class DeleteOperation(KeySelector, frozen=True):
-    """Delete the keys selected by `key`, by `prefix`, or by `start` and `end`.
+class DeleteOperation(ExplicitSelector, frozen=True):
+    """Delete the keys selected by `key`, by `prefix`, by `start` and `end`, or by `all`.
 
-    An empty `prefix`, or an empty `start` without `end`, deletes every key. An empty `end` is
-    rejected; omit it to select all later keys.
+    Empty strings are rejected. Omit `start` or `end` to select all earlier or later keys.
     """
 
     limit: Annotated[

@@ -30,7 +30,7 @@ from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_value, new_value, valid_lease, value_bytes
 from kvorum.rest.schemas import PAGE_LIMIT, common_fields
 from kvorum.rest.types import RestOptions, Selection, TxnRequest
-from kvorum.rest.urls import SELECTORS, check_length, empty_end_error, select
+from kvorum.rest.urls import SELECTORS, check_length, select, select_explicitly
 
 # Enum members are looked up once, because that costs more than reading a constant.
 _EQUAL: Final = Relation.EQUAL
@@ -78,7 +78,7 @@ def parse_batch(body: schemas.BatchBody, options: RestOptions) -> tuple[WriteOp,
     return tuple([op for op in ops if not isinstance(op, Get)])  # The schema has no get.
 
 
-def select_fields(fields: schemas.KeySelector, path: str, key_bytes_max: int) -> Selection:
+def _select_fields(fields: schemas.KeySelector, path: str, key_bytes_max: int) -> Selection:
     """Return the keys that a JSON object selects."""
     key, prefix, start, end = fields.key, fields.prefix, fields.start, fields.end
     selection = select(
@@ -87,6 +87,17 @@ def select_fields(fields: schemas.KeySelector, path: str, key_bytes_max: int) ->
     if selection is None:
         raise InvalidRequest(f"{path[:-1]} selects no keys; give {SELECTORS}")
     return selection
+
+
+def select_explicit_fields(
+    fields: schemas.ExplicitSelector, path: str, key_bytes_max: int
+) -> Selection:
+    """Return the keys that a delete or a grant selects."""
+    given = fields.key, fields.prefix, fields.start, fields.end
+    key, prefix, start, end = [None if text is UNSET else text for text in given]
+    return select_explicitly(
+        key, prefix, start, end, key_bytes_max, everything=fields.all, path=path
+    )
 
 
 def _utf8(text: str | UnsetType) -> bytes | None:
@@ -170,13 +181,11 @@ def _operation(operation: schemas.WriteOperation, path: str, options: RestOption
         new = new_value(put, options.value_bytes_max, f"{path}.put.")
         return PutOp(key, new.value, new.lease, new.ttl_ms, new.content_type)
     if delete is not UNSET:
-        selection = select_fields(delete, f"{path}.delete.", options.key_bytes_max)
-        if delete.end == "":
-            raise empty_end_error(f"{path}.delete.")
+        selection = select_explicit_fields(delete, f"{path}.delete.", options.key_bytes_max)
         limit = _limit(delete.limit, 0, f"{path}.delete.limit", DELETE_KEYS_MAX)
         return DeleteOp(selection.range.start, selection.end, limit)
     assert get is not UNSET, "one of the three is set"
-    selection = select_fields(get, f"{path}.get.", options.key_bytes_max)
+    selection = _select_fields(get, f"{path}.get.", options.key_bytes_max)
     limit = _limit(get.limit, PAGE_LIMIT, f"{path}.get.limit", RANGE_KEYS_MAX)
     return Get(selection.range, 1 if selection.is_single else limit)
 
@@ -193,7 +202,7 @@ def _limit(limit: int | UnsetType, default: int, name: str, high: int) -> int:
 
 
 def _compare(fields: schemas.Compare, path: str, options: RestOptions) -> Compare:
-    selection = select_fields(fields, path, options.key_bytes_max)
+    selection = _select_fields(fields, path, options.key_bytes_max)
     key, end, target = selection.range.start, selection.end, fields.target
     relation = RELATIONS.get(fields.op)
     if relation is None:

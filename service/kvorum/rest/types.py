@@ -38,6 +38,9 @@ class ParsedHead(Struct, frozen=True, gc=False):
     after_index: bytes = b""
     traceparent: str = ""
     tracestate: str = ""
+    unknown_host: bytes = b""
+    changeset: bytes | None = None
+    message: bytes | None = None
 
 
 class ParsedRequest(Struct, frozen=True, gc=False):

@@ -10,7 +10,7 @@ from typing import Final
 from urllib.parse import quote_from_bytes, unquote, unquote_to_bytes
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.rest.types import Selection
 
 KEY_ROUTE: Final = "/key/{key}"
@@ -20,6 +20,10 @@ SELECTORS: Final = "key, prefix, or start and end"
 _BROKEN_ESCAPE: Final = re.compile(rb"%(?![0-9A-Fa-f]{2})")
 _SECONDS: Final = re.compile(rb"[0-9]{1,8}(?:\.[0-9]{1,6})?")
 _EXCERPT_MAX: Final = 40
+_EMPTY_NAME: Final = re.compile(
+    r"/(?:leases|locks|elections|cluster/members|auth/(?:users|roles|tokens))/"
+)
+_NO_ROUTE: Final = "/-/-/"
 
 
 # --- Paths -----------------------------------------------------------------------------
@@ -49,18 +53,26 @@ def routing_path(path: bytes) -> str:
     """Convert a canonical path to the one that Litestar routes by.
 
     Each key, request id and name becomes one segment. Path parameters stay percent-encoded until
-    :func:`percent_decode` is applied to them.
+    :func:`percent_decode` is applied to them. A path with an empty segment, as an unset variable
+    leaves it, matches no route: Litestar would drop the segment, and so select another resource.
     """
     for prefix in (b"/key/", b"/increment/", b"/command/"):
         if path.startswith(prefix):
             return prefix.decode() + quote_from_bytes(path[len(prefix) :], "%")
+    routed = _quote_names(path)
+    if _EMPTY_NAME.fullmatch(routed):
+        routed += "/"
+    return routed.replace("//", _NO_ROUTE)
+
+
+def _quote_names(path: bytes) -> str:
     if path.startswith((b"/locks/", b"/elections/")):
-        return quote_from_bytes(path, "%/").replace("//", "/-/-/")  # An empty name is a 404.
+        return quote_from_bytes(path, "%/")
     if b"%" not in path and path.isascii():
         return path.decode("ascii")
     if not path.startswith(b"/auth/"):
         return unquote(path.decode("latin-1")).replace("%", "%25")
-    parts = [part for part in path.split(b"/") if part]
+    parts = path.split(b"/")[1:]
     has_names = unquote_to_bytes(parts[1]) in (b"users", b"roles")
     return "".join(
         [
@@ -209,7 +221,7 @@ def select(
         check_length(key, f"{path}key", key_bytes_max)
     if prefix is None and start is None and end is None:
         if key == b"":
-            raise InvalidRequest(f"{path}key is empty; to select all keys, give an empty prefix")
+            raise InvalidRequest(f"{path}key is empty")
         return None if key is None else Selection(single_key(key), is_single=True)
     check_length(prefix or b"", f"{path}prefix", key_bytes_max)
     # The successor of the longest key is that key plus a zero byte.
@@ -226,9 +238,29 @@ def select(
     return Selection(KeyRange(start or b"", end or None))
 
 
-def empty_end_error(path: str = "") -> InvalidRequest:
-    """Return the error for a delete with an empty ``end``, which an unset variable can cause."""
-    return InvalidRequest(
-        f"{path}end is empty, so nothing was deleted; give the end of the range, or omit end to "
-        "select all later keys"
-    )
+def select_explicitly(
+    key: str | None,
+    prefix: str | None,
+    start: str | None,
+    end: str | None,
+    key_bytes_max: int,
+    *,
+    everything: bool,
+    path: str = "",
+) -> Selection:
+    """Select the keys of a delete or a grant. An unset variable must not widen the selection."""
+    bounds = {"prefix": prefix, "start": start, "end": end}
+    for name, bound in bounds.items():
+        if bound == "":
+            raise InvalidRequest(
+                f"{path}{name} is empty, so nothing was changed; omit start or end for an open "
+                "range, or set all to true for every key"
+            )
+    encoded = [None if text is None else text.encode() for text in (key, prefix, start, end)]
+    selection = select(encoded[0], encoded[1], encoded[2], encoded[3], key_bytes_max, path=path)
+    if (selection is None) is not everything:
+        raise InvalidRequest(
+            f"{path[:-1] or 'the request'} needs either {SELECTORS}; or all set to true for "
+            "every key"
+        )
+    return selection or Selection(EVERYTHING)

@@ -4,7 +4,6 @@
 running cluster is restored in place for a ``request``, which a Job's ``manifest`` carries. The
 ``coordinator`` takes a ``survey`` of each ``node_state``, follows the ``plan`` if it has
 ``consent``, and gives ``advice``. It calls the ``participant`` on each node, which keeps a
-``lineage`` for the status's ``notices``, and old data for an ``undo``. The chart's
-``deprecated_values`` add their own rules. These do no I/O; ``job``, ``agent``,
-``agent_protocol``, ``calls``, ``chart_files`` and ``own_pod`` provide it.
+``lineage`` for the status's ``notices``, and old data for an ``undo``. These do no I/O; ``job``,
+``agent``, ``agent_protocol``, ``calls``, ``chart_files`` and ``own_pod`` provide it.
 """

@@ -60,8 +60,7 @@ def consequences(
     if unknown and not is_untouched:
         facts.append(f"It is unknown whether the data of {', '.join(unknown)} was replaced.")
     done = " ".join(facts) or "No data was changed."
-    removal = "" if request.is_command else " Remove the restore values."
-    return f"{done} {_next_steps(request, survey, changed)}{removal}"
+    return f"{done} {_next_steps(request, survey, changed)}"
 
 
 def _next_steps(request: RestoreRequest, survey: Survey, changed: Collection[str]) -> str:

@@ -8,6 +8,7 @@ cannot start can be restored too. It changes nothing in a directory that another
 ``GET /state``     the :class:`NodeState`
 ``POST /intent``   record that an operator has printed the manifest of a restore
 ``POST /claim``    make the calling attempt the holder, whose every call renews the request
+``GET /users``     the :class:`KnownUsers` of the running node
 ``GET /copies``    the :class:`Copy` of the given cluster's data in each directory that has one
 ``GET /backup``    a backup of everything in the given directory's log, committed or not
 ``PUT /staged``    write the snapshot in the body next to the current data
@@ -15,7 +16,7 @@ cannot start can be restored too. It changes nothing in a directory that another
 ``POST /failure``  close the request, and keep the reason for those that wait for it
 =================  =============================================================================
 
-The port is open while the :mod:`.chart_files` have a configured request or a Job's template.
+The port is open while the :mod:`.chart_files` have a Job's template.
 """
 
 import json
@@ -27,6 +28,7 @@ import ssl
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from functools import partial
 from http import HTTPStatus
@@ -47,11 +49,12 @@ from kvorum.raft.types import ORIGIN
 from kvorum.restore.agent_protocol import WARNINGS_HEADER, authenticator_for
 from kvorum.restore.chart_files import ChartFiles, read_chart_files, restore_port
 from kvorum.restore.checks import survivor_warnings
-from kvorum.restore.load import Download, load_survivor, write_snapshot
+from kvorum.restore.load import Download, survivor_backup, write_snapshot
 from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.notices import Notices
 from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
 from kvorum.restore.request import RestoreRequest, directory_uid
+from kvorum.restore.users import KnownUsers
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
@@ -69,8 +72,9 @@ THREAD_NAME = "restore"
 
 _POLL_S = 0.5
 _CALLER_TIMEOUT_S = 30.0
+_USERS_TIMEOUT_S = 3.0
 _CHUNK_BYTES = 1 << 20
-_CALLS_WITHOUT_WRITES = ("/state", "/intent")
+_CALLS_WITHOUT_WRITES = ("/state", "/intent", "/users")
 
 
 class _Directory:
@@ -119,6 +123,7 @@ class RestoreAgent:
         self._configuration = ChartFiles()
         self._notices = Notices(settings.self_address, settings.members, "")
         self._reported: NodeState | None = None
+        self._users_wanted: Future[KnownUsers] | None = None
         self._is_stopped = False  # from a failure of the node until it runs or is restored
         self._cluster_id = ""  # of the directory whose history was last read
         self._why_unprepared = ""
@@ -136,14 +141,13 @@ class RestoreAgent:
         self._reported = state
         return unreplicated(self._participant.history, state)
 
+    def offer_users(self, read: Callable[[], KnownUsers]) -> None:
+        """Read the node's users if a call waits for them."""
+        if (wanted := self._users_wanted) is not None and not wanted.done():
+            wanted.set_result(read())
+
     def why_not_to_form(self) -> str:
         """Say why an empty node must not form a new cluster, or return ""."""
-        if (request := self._configuration.request) is not None:
-            return (
-                f"this node is empty, and waits for restore {request.name} or to join its cluster. "
-                "If the Job has ended, read its log. To start without data, remove the restore "
-                "values"
-            )
         return self._notices.awaiting_bootstrap() if self._configuration.awaits_bootstrap else ""
 
     def notice(self) -> str:
@@ -152,10 +156,7 @@ class RestoreAgent:
             return ""
         # A membership change drops the replicated records for a moment.
         node = replace(node, history=node.history | self._participant.history)
-        # An empty node cannot know that a configured request was carried out long ago.
-        requests = self._participant.open_requests()
-        waiting = [request for request in requests if request.is_command or not node.is_empty]
-        note = self._notices.status(node, waiting, time.time())
+        note = self._notices.status(node, self._participant.open_requests(), time.time())
         awaited = self.why_not_to_form() if node.is_empty and not node.has_leader else ""
         return "; ".join(filter(None, (note, awaited)))
 
@@ -166,9 +167,9 @@ class RestoreAgent:
         return bool(self._configuration.job_template)
 
     def is_pending(self) -> bool:
-        """Return whether a restore is requested that this node has not been part of."""
+        """Return whether a restore has started that this node has not completed."""
         with self._lock:
-            return self._participant.is_pending
+            return bool(self._participant.open_requests())
 
     def prepare_directory(self) -> None:
         """Finish a committed switch before the node starts. Raises DataDirectoryError.
@@ -208,7 +209,6 @@ class RestoreAgent:
             # Another volume is mounted, which must not get the records of the previous one.
             self._participant = self._new_participant()
             self._reported = self._stopped_state()
-            self._configure(self._configuration)
         self._cluster_id = cluster_id
         self._participant.recover(saved, cluster_id)
 
@@ -261,7 +261,6 @@ class RestoreAgent:
         if configuration != self._configuration:
             self._notices = replace(self._notices, job_prefix=configuration.job_prefix)
         self._configuration = configuration
-        self._participant.see(configuration.request, configuration.operation, time.monotonic())
 
     def _take_report(self) -> None:
         if self.committed.is_set():
@@ -283,18 +282,20 @@ class RestoreAgent:
                     logged = str(error)
 
     def _poll(self) -> bool:
-        """Read the files and record the request. Return whether the port must be open.
+        """Read the files, and close what has expired. Return whether the port must be open.
 
-        While it is, ``POST /claim`` reports a failure to record the request.
+        While it is, ``POST /claim`` reports a failure to store the history.
         """
         configuration = read_chart_files(self._settings)
-        error_handling = suppress(OSError) if configuration.opens_port else nullcontext()
+        opens_port = bool(configuration.job_template)
+        error_handling = suppress(OSError) if opens_port else nullcontext()
         with self._lock, error_handling:
             self._take_report()
             self._configure(configuration)
+            self._participant.expire(time.monotonic())
             if not (self.committed.is_set() or self._why_read_only):
                 self._participant.save()
-        return configuration.opens_port
+        return opens_port
 
     def _serve(self, stop: Event) -> None:
         host = split_address(self._settings.listen_address)[0]
@@ -342,12 +343,12 @@ class RestoreAgent:
     def _admit(self, call: "_Call") -> None:
         request = call.restore
         query = call.query
-        if request.is_command and not self.accepts_commands:
-            raise ParticipantUnavailable("it has no template of the restore Job")
-        if request.is_command and re.search(r"[\s+]", request.text + query["attempt"]):
+        if not request.is_command:
+            raise ParticipantUnavailable("the request is not from `kvorum rollout restore-job`")
+        if re.search(r"[\s+]", request.text + query["attempt"]):
             raise ValueError("the request or the attempt has a character that no record can hold")
         self._take_report()
-        self._participant.admit(request, query["operation"], query["attempt"], time.monotonic())
+        self._participant.admit(request, query["attempt"], time.monotonic())
         if self.committed.is_set():
             raise ParticipantUnavailable("it is starting")
         if (why := self._why_read_only) and urlsplit(call.path).path not in _CALLS_WITHOUT_WRITES:
@@ -365,6 +366,8 @@ class RestoreAgent:
                 participant.record_requested()
             case "POST", "/claim":
                 participant.claim(request, query["attempt"], time.monotonic())
+            case "GET", "/users":
+                response = msgspec.msgpack.encode(self._await_users())
             case "GET", "/copies":
                 with self._working_for(call):
                     response = msgspec.json.encode(self._copies(query["cluster"]))
@@ -393,6 +396,14 @@ class RestoreAgent:
         finally:
             self._participant.renew(call.restore, call.query["attempt"], time.monotonic())
 
+    def _await_users(self) -> KnownUsers:
+        """Have the event loop read the users now, so that no earlier revocation is missed."""
+        wanted = self._users_wanted = Future()
+        try:
+            return wanted.result(_USERS_TIMEOUT_S)
+        except TimeoutError:
+            raise ParticipantUnavailable("its node is not running") from None
+
     def _directories(self) -> dict[str, str]:
         """Return the cluster ID of each directory with data, by name. "" is the current data."""
         current = staging.cluster_of(self._fs, self._path)
@@ -407,10 +418,12 @@ class RestoreAgent:
         if directory not in self._directories():
             raise ValueError(f"it has no directory {directory}")
         path = self._path / directory
-        head, machine, damage = load_survivor(self._fs, path, self._settings.members)
-        warnings = [*survivor_warnings(self._fs, path), *damage]
+        backup = survivor_backup(self._fs, path, self._settings.members)
+        warnings = [*survivor_warnings(self._fs, path), *backup.warnings]
         with staging.scratch_in(self._fs, self._path) as scratch:
-            write_snapshot(self._fs, scratch / "backup", head, machine, with_past=False)
+            write_snapshot(
+                self._fs, scratch / "backup", backup.head, backup.machine, with_past=False
+            )
             call.send_file(scratch / "backup", warnings)
 
     def _stage(self, call: "_Call", level: int, inherited_uid: str) -> None:

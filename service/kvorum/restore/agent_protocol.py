@@ -24,7 +24,7 @@ def authenticator_for(
     Any caller can bring a command. So if the peer port is open but clients must log in, the caller
     proves that it can read the root password, as the pods of the release can.
     """
-    if not (request.is_command and peers.is_open and settings.auth_setup_dir):
+    if not (peers.is_open and settings.auth_setup_dir):
         return peers
     root = next(user for user in read_users(settings.auth_setup_dir) if user.name == ROOT)
     proof = hmac.new(root.password.encode(), request.text.encode(), hashlib.sha256)

@@ -61,8 +61,7 @@ def call_agent(
                 return
             why = response.read().decode(errors="replace")
     except httpx.TransportError as error:
-        other = "runs an older release" if request.is_command else "has not seen the request yet"
-        raise ParticipantUnavailable(f"it is down, or {other} ({error})") from error
+        raise ParticipantUnavailable(f"it is down or unreachable ({error})") from error
     if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
         raise ParticipantUnavailable(why)
     raise ToolError(f"{node}: {why}")

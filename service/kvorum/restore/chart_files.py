@@ -1,10 +1,8 @@
 """The files with which the Helm chart configures restores, and which change while a pod runs.
 
-They are RESTORE_REQUEST_FILE, and further files whose names add a suffix to it.
+The name of each is RESTORE_REQUEST_FILE with a suffix, and each is optional.
 
 ==============  ================================================================================
-no suffix       the configured request, if there is one
-``-operation``  the install or upgrade that delivered that request
 ``-job``        the template of a command's Job (:mod:`kvorum.restore.manifest`)
 ``-bootstrap``  not empty if a Job fills the cluster while it has no data
 ``-port``       replaces RESTORE_PORT, so that the port can change while no pod can be restarted
@@ -17,7 +15,6 @@ from msgspec import Struct
 
 from kvorum.errors import StartError
 from kvorum.restore.manifest import job_prefix
-from kvorum.restore.request import RestoreRequest
 from kvorum.settings import Settings
 from kvorum.util.reporting import ToolError
 
@@ -25,14 +22,8 @@ _PORTS = range(1, 65_536)
 
 
 class ChartFiles(Struct, frozen=True):
-    request: RestoreRequest | None = None
-    operation: str = ""
     job_template: str = ""
     awaits_bootstrap: bool = False
-
-    @property
-    def opens_port(self) -> bool:
-        return self.request is not None or bool(self.job_template)
 
     @property
     def job_prefix(self) -> str:
@@ -44,13 +35,10 @@ class ChartFiles(Struct, frozen=True):
 
 
 def read_chart_files(settings: Settings) -> ChartFiles:
-    """Read the files, which the kubelet may replace between two reads. Raises StartError."""
+    """Read the files. Raises StartError."""
     if (file := settings.restore_request_file) is None:
         return ChartFiles()
-    found = _read_once(file)
-    while (again := _read_once(file)) != found:
-        found = again
-    return found
+    return ChartFiles(_read(file, "-job"), awaits_bootstrap=bool(_read(file, "-bootstrap")))
 
 
 def restore_port(settings: Settings) -> int:
@@ -63,22 +51,12 @@ def restore_port(settings: Settings) -> int:
     return int(text)
 
 
-def _read_once(file: Path) -> ChartFiles:
-    text = _read(file, "")
-    return ChartFiles(
-        request=RestoreRequest.parse(text) if text else None,
-        operation=_read(file, "-operation"),
-        job_template=_read(file, "-job"),
-        awaits_bootstrap=bool(_read(file, "-bootstrap")),
-    )
-
-
 def _read(request_file: Path, suffix: str) -> str:
-    """Return the text of one file. Those with a suffix are optional."""
+    """Return the text of one file, or "" if it is missing."""
     file = Path(f"{request_file}{suffix}")
     try:
         return file.read_text("utf-8-sig", "replace").strip()
+    except FileNotFoundError:
+        return ""
     except OSError as error:
-        if suffix and isinstance(error, FileNotFoundError):
-            return ""
         raise StartError(f"RESTORE_REQUEST_FILE {file} cannot be read: {error.strerror}") from error

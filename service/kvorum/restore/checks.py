@@ -3,8 +3,6 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode
 from kvorum.restore.load import Backup, Restored, RestoreId
@@ -40,10 +38,17 @@ def check_data_dir(data_dir: Path) -> Path:
         raise ToolError(f"{data_dir}: {error.strerror}") from error
 
 
-def check_pin(restore_id: RestoreId, fingerprint: str, point: tuple[int, int] | None) -> RestoreId:
-    """Check that another node's restore ID is pinned to the loaded state, and return the ID."""
-    if not restore_id.fingerprint:  # from an earlier release, or written by hand
-        return replace(restore_id, highest_revision=point[1] if point else 0)
+def check_pin(restore_id: RestoreId, fingerprint: str) -> None:
+    """Check that another node's restore ID is pinned to the loaded state."""
+    if restore_id.fingerprint != fingerprint and restore_id.users_ms is not None:
+        raise ToolError(
+            f"restore ID {restore_id.text} is for the users of the data that the first node has "
+            "replaced. This node has other ones or none, or the backup or the options differ. "
+            "Nothing was restored",
+            hint="On the first node, run the `kvorum snapshot save` command that its restore has "
+            "printed. Copy that file here, and add --users-from FILE. But if this node has the "
+            "newest data, restore it first, without --restore-id.",
+        )
     if restore_id.fingerprint != fingerprint:
         its = "" if restore_id.revision is None else f" It restored revision {restore_id.revision}."
         raise ToolError(
@@ -51,7 +56,6 @@ def check_pin(restore_id: RestoreId, fingerprint: str, point: tuple[int, int] | 
             "options. Nothing was restored",
             hint=f"Run the command that the first node's restore printed.{its}",
         )
-    return restore_id
 
 
 def check_stopped(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
@@ -160,8 +164,8 @@ def access_warnings(restored: Backup, *, was_secured: bool) -> Iterator[str]:
         )
     if table.users:
         yield (
-            "authentication is not enforced, as it was not when the backup was taken. "
-            "All clients have full access until you run `kvorum auth enable`"
+            "authentication is not enforced, as it was not for the restored users. To enforce it, "
+            "run `kvorum auth enable`"
         )
 
 

@@ -1,12 +1,12 @@
 """Whether a restore command may replace the data that the nodes have.
 
-A token (:mod:`kvorum.schemas.replace_token`) names one cluster's data for a short time. Every
+A token (:mod:`kvorum.restore.replace_token`) names one cluster's data for a short time. Every
 restore changes the cluster ID, so a request that has run does not match again.
 """
 
+from kvorum.restore.replace_token import UNKNOWN_UID, VALID_S, ReplaceToken
 from kvorum.restore.request import EMPTY, RestoreRequest
 from kvorum.restore.survey import Survey
-from kvorum.schemas.replace_token import LIFETIME_S, UNKNOWN_UID, ReplaceToken
 from kvorum.util.addresses import short_name
 
 _CLOCK_SKEW_S = 900
@@ -19,16 +19,15 @@ def objection(request: RestoreRequest, survey: Survey, now_s: float) -> str:
         return "a node has data" if survey.has_data else ""
     if (token := request.token) is None:
         return "the manifest names no data to replace"
-    expiry = expiry_problem("the manifest", token, now_s)
-    return expiry or _other_data(token, survey) or _other_voters(survey)
+    return _expiry_problem(token, now_s) or _other_data(token, survey) or _other_voters(survey)
 
 
-def expiry_problem(subject: str, token: ReplaceToken, now_s: float) -> str:
+def _expiry_problem(token: ReplaceToken, now_s: float) -> str:
     expiry = f"{token.expiry:%Y-%m-%d %H:%M} UTC"
     if now_s > token.expires_s:
-        return f"{subject} expired at {expiry}"
-    if token.expires_s - now_s > LIFETIME_S + _CLOCK_SKEW_S:
-        return f"{subject} expires at {expiry}, more than two hours from now"
+        return f"the manifest expired at {expiry}"
+    if token.expires_s - now_s > VALID_S + _CLOCK_SKEW_S:
+        return f"the manifest expires at {expiry}, more than {VALID_S // 60} minutes from now"
     return ""
 
 

@@ -7,7 +7,6 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences, undo_advice
-from kvorum.restore.deprecated_values import warning
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.plan import next_step
@@ -19,7 +18,6 @@ from kvorum.restore.steps import (
     Load,
     Progress,
     Repeated,
-    Role,
     Stage,
     Step,
     Switch,
@@ -122,7 +120,7 @@ class Coordinator:
         if self._has_tried_switch or survey.holders - {self.attempt.name}:
             return False
         is_new = survey.has_most_voters and not (survey.holders or survey.restored(request))
-        return self._progress.is_untouched or (request.is_command and is_new)
+        return self._progress.is_untouched or is_new
 
     def _take_survey(self, absent: dict[str, str]) -> Survey:
         """Ask all nodes for their state, except those that are known to be ``absent``."""
@@ -146,8 +144,6 @@ class Coordinator:
             case Claim(node):
                 self.nodes.claim(node)
             case Load():
-                if text := warning(self.attempt.request, self._survey):
-                    self.report(f"warning: {text}")
                 self.report("loading the data")
                 loaded = self.nodes.load(self._survey)
                 self._progress = replace(self._progress, loaded=loaded)
@@ -167,8 +163,7 @@ class Coordinator:
         if now_s >= self.deadline_s:
             why = f"the restore did not finish in time: {why}"
             # A Job that only waits must not close the request of one that may still be working.
-            is_own = self.attempt.role is Role.START or self.attempt.name in self._survey.holders
-            raise self._close(why) if is_own else ToolError(why)
+            raise ToolError(why) if self.attempt.only_waits else self._close(why)
         if why != self._reported:
             self._reported = why
             self.report(f"waiting: {why}")
@@ -188,7 +183,7 @@ class Coordinator:
         except ToolError as error:
             survey = Survey(self.voters, {}, dict.fromkeys(self.voters, str(error)))
         # A node can learn that the request is closed before it learns why.
-        reason = (survey.failure if self.attempt.role.is_passive else "") or why
+        reason = (survey.failure if self.attempt.only_waits else "") or why
         is_untouched = self._is_untouched(survey)
         request = self.attempt.request
         hint = consequences(request, survey, self._switched, is_untouched=is_untouched)

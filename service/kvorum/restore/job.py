@@ -40,8 +40,13 @@ from kvorum.restore.plan import replaced_cluster, staged_directories
 from kvorum.restore.steps import Attempt, Finished, Wait
 from kvorum.restore.survey import Survey
 from kvorum.restore.undo import copy_to_bring_back
-from kvorum.restore.users import reset_initial_users
-from kvorum.schemas.peer_releases import explain_old_peers
+from kvorum.restore.users import (
+    KnownUsers,
+    check_stays_secured,
+    newer_users,
+    reset_initial_users,
+    with_users_of,
+)
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.settings import Settings
 from kvorum.settings.credentials import read_users
@@ -62,11 +67,11 @@ class RestoreOptions(Struct, frozen=True, kw_only=True):
     """What to restore. Nodes are given by their peer addresses."""
 
     attempt: Attempt
-    operation: str = ""  # the install or upgrade that the Job belongs to, if it is known
     voters: tuple[str, ...]
     read_replicas: tuple[str, ...] = ()
     source: str = ""  # what is restored, as a phrase for the status
     with_users: bool = True
+    keeps_newest_users: bool = True
     bump_revision: int
     timeout_s: float
 
@@ -114,7 +119,7 @@ def run_job(
     report: Callable[[str], None],
     termination: Termination,
 ) -> None:
-    """Do what the attempt's role permits. Raises ToolError if the restore fails.
+    """Run the attempt. Raises ToolError if the restore fails.
 
     ``settings`` are those of the nodes, with a scratch DATA_DIR. ``load`` is called only if this
     Job starts the restore, and its source is a backup.
@@ -196,8 +201,6 @@ class _Agents:
     def state(self, node: str) -> NodeState:
         with self._call(node, "GET /state", {}) as response:
             fields = msgspec.json.decode(response.read(), type=dict[str, object])
-        if "holder" not in fields:  # Such a node would let two Jobs restore at once.
-            raise ParticipantUnavailable(explain_old_peers(["it"], "this Job"))
         return NodeState.from_fields(fields)
 
     def claim(self, node: str) -> None:
@@ -225,10 +228,40 @@ class _Agents:
     def load(self, survey: Survey) -> str:
         try:
             with self._termination.interruptible():
-                self._snapshot = self._first_snapshot(*self._source(survey), survey)
+                keeps_users = self._options.keeps_newest_users
+                replaced = self._replaced_users(survey) if keeps_users else None
+                backup, highest_revision = self._source(survey)
+                if keeps_users:
+                    backup = self._with_newest_users(backup, replaced)
+                self._snapshot = self._first_snapshot(backup, highest_revision, survey)
         except (OSError, KvorumError, AuthChangeRejected) as error:
             raise ToolError(str(error)) from error
         return self._snapshot.cluster_id
+
+    def _replaced_users(self, survey: Survey) -> KnownUsers | None:
+        """Return the users of the most recent node that can read its data."""
+        nodes = [(state.revision, state.last_index, node) for node, state in survey.current.items()]
+        for _, _, node in sorted(nodes, reverse=True):
+            if survey.states[node].is_empty:
+                continue
+            with suppress(ParticipantUnavailable), self._call(node, "GET /users", {}) as response:
+                return msgspec.msgpack.decode(response.read(), type=KnownUsers)
+            if node in survey.voters:  # It runs no state machine, but can replay its log.
+                try:
+                    return KnownUsers.in_backup(self._download(node, ""))
+                except ToolError as error:
+                    self._report(f"warning: cannot read the users of {error}")
+        return None
+
+    def _with_newest_users(self, backup: Backup, replaced: KnownUsers | None) -> Backup:
+        directory = self._settings.auth_setup_dir
+        kept = newer_users(backup, replaced, has_setup_dir=directory is not None)
+        if directory is None:  # Otherwise the initial users turn authentication on.
+            check_stays_secured(backup, replaced, keeps=kept is not None)
+        if kept is None:
+            return backup
+        self._report("keeping the cluster's users, roles and tokens, and not the backup's")
+        return with_users_of(backup, kept)
 
     def _source(self, survey: Survey) -> tuple[Backup, int]:
         attempt = self._options.attempt
@@ -293,7 +326,7 @@ class _Agents:
             asyncio.run(reset_initial_users(machine, read_users(directory)))
         elif machine.users.mode is Mode.ON:
             raise ToolError(
-                "the backup requires authentication, so the chart's Jobs could not log in",
+                "the restored users require authentication, so the chart's Jobs could not log in",
                 hint="Set auth.enabled=true, or drop the users with --users none.",
             )
         last = EntryId(backup.head.last.term, Index(machine.applied_index))
@@ -316,5 +349,5 @@ class _Agents:
         self, node: str, route: str, query: dict[str, str], content: BinaryIO | None = None
     ) -> AbstractContextManager[httpx.Response]:
         attempt = self._options.attempt
-        query = {"operation": self._options.operation, "attempt": attempt.name, **query}
+        query = {"attempt": attempt.name, **query}
         return call_agent(self._settings, node, attempt.request, route, query, content=content)

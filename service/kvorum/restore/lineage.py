@@ -2,8 +2,7 @@
 
 ==========================  =====================================================================
 a cluster ID                a cluster that this one continues; its ID shows which request made it
-``open-H.O``                this node has seen the request with the hash H in the operation O
-``open-H.O+ATTEMPT``        that attempt holds the request on this node
+``open-H.R+ATTEMPT``        that attempt holds the request R, whose hash is H, on this node
 ``closed-H``                the request has ended
 ``requested-ID``            an operator has prepared or started a restore of the cluster ID
 ``failed-ID,…``             a restore of the cluster ID has failed, or was cancelled
@@ -15,7 +14,7 @@ a cluster ID                a cluster that this one continues; its ID shows whic
 
 A history only grows. Each node keeps it in a file, which needs no quorum, and copies it to and from
 the replicated state, which reaches new volumes and backups. A restore carries over all of them.
-``open`` records stay on their node, because nodes notice a new request at different times. Every
+``open`` records stay on their node, because nodes are claimed at different times. Every
 release passes on records that it does not know, as if they were cluster IDs.
 """
 
@@ -40,7 +39,10 @@ def minute_text(time_s: int) -> str:
 
 
 class Opening(Struct, frozen=True):
-    """A node has seen a request or, if there is an ``attempt``, has let that attempt claim it."""
+    """A node has let ``attempt`` claim a request.
+
+    Stored histories also have records without a command or an attempt, which open nothing.
+    """
 
     digest: str
     operation: str | RestoreRequest = ""  # A command is its own operation.
@@ -57,7 +59,7 @@ class Opening(Struct, frozen=True):
 
     @property
     def command(self) -> RestoreRequest | None:
-        """The command that the node has seen, or None if the request was configured."""
+        """The request that was claimed, or None if the record has no command."""
         return self.operation if isinstance(self.operation, RestoreRequest) else None
 
     def __str__(self) -> str:
@@ -67,7 +69,7 @@ class Opening(Struct, frozen=True):
 
 
 class Replacement(Struct, frozen=True):
-    """The restore that created a cluster. Releases up to 0.8.0 did not record it."""
+    """The restore that created a cluster. Old data may lack this record."""
 
     cluster_id: str
     former_cluster_id: str  # "" if no node had data
@@ -96,7 +98,7 @@ class Replacement(Struct, frozen=True):
 
 
 class NodeSwitch(Struct, frozen=True):
-    """One node's switch to restored data. Releases up to 0.9.0 did not record it."""
+    """One node's switch to restored data. Old data may lack this record."""
 
     cluster_id: str
     former_cluster_id: str
@@ -244,12 +246,9 @@ def _parse_revision(record: str) -> int | None:
 def first_history(
     request: RestoreRequest, earlier: RestoreHistory, replacement: Replacement
 ) -> RestoreHistory:
-    """Return the history of the cluster that ``request`` creates.
-
-    The request without ``replaces`` is closed, so removing an expired value restores nothing.
-    """
+    """Return the history of the cluster that ``request`` creates."""
     return replace(
         earlier.shared,
-        closed=(earlier.closed | {request.digest_without_replaces}) - {request.digest},
+        closed=earlier.closed - {request.digest},
         replacements=earlier.replacements | {replacement},
     )

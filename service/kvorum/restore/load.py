@@ -62,7 +62,7 @@ _TICKS_SINCE_US = 1_767_225_600_000_000  # 2026
 _TICK_US = 10
 """No cluster creates revisions faster than one per tick. Ticks fit in 14 digits until 2057."""
 _FORM = re.compile(r"(\d{8}T\d{6}\.\d{6})-[0-9a-f]{8}", re.ASCII)
-_PIN = re.compile(r"-([0-9a-f]{8})(?:(?:-r(\d{1,16}))?-h(\d{1,16}))?", re.ASCII)
+_PIN = re.compile(r"-([0-9a-f]{8})(?:(?:-r(\d{1,16}))?-h(\d{1,16}))?(?:-u(\d{1,16}))?", re.ASCII)
 _TIME = "%Y%m%dT%H%M%S.%f"
 _YEARS = range(1970, 2200)
 """The years in which a time in microseconds is below 2^53."""
@@ -73,8 +73,7 @@ class RestoreId(Struct, frozen=True):
 
     Its random part distinguishes clusters restored from the same backup. Its timestamp puts the
     revisions of a later restore above those of an earlier one. The first node pins the ID to the
-    state that it restored, so that no other node can restore another one. The IDs of earlier
-    releases have no pin.
+    state that it restored, so that no other node can restore another one.
     """
 
     text: str  # 20260131T235959.123456-1f2e3d4c: UTC and 32 random bits, followed by the pin
@@ -82,16 +81,22 @@ class RestoreId(Struct, frozen=True):
     fingerprint: str = ""
     revision: int | None = None  # the point in a continuous backup
     highest_revision: int = 0  # the highest one in that backup's target, or in the replaced data
+    users_ms: int | None = None  # the log time of the users, unless they are from the backup
 
     def pinned(
-        self, fingerprint: str, point: tuple[int, int] | None, replaced_revision: int = 0
+        self,
+        fingerprint: str,
+        point: tuple[int, int] | None,
+        replaced_revision: int = 0,
+        users_ms: int | None = None,
     ) -> "RestoreId":
         """Add a pin. ``point`` is the revision and the highest revision of a continuous backup."""
         if point is None:
             revisions = f"-h{replaced_revision}" if replaced_revision else ""
         else:
             revisions = f"-r{point[0]}-h{max(point[1], replaced_revision)}"
-        return parse_restore_id(f"{self.text}-{fingerprint}{revisions}")
+        users = "" if users_ms is None else f"-u{users_ms}"
+        return parse_restore_id(f"{self.text}-{fingerprint}{revisions}{users}")
 
 
 def fingerprint_of(backup: "Backup", *, bump_revision: int, with_users: bool) -> str:
@@ -103,28 +108,34 @@ def fingerprint_of(backup: "Backup", *, bump_revision: int, with_users: bool) ->
 def new_restore_id(now_us: int, random_bits: int) -> RestoreId:
     """Create an id from the time and 32 random bits. Raises ValueError if the clock is far off."""
     now = _EPOCH + timedelta(microseconds=now_us)
-    return parse_restore_id(f"{now.strftime(_TIME)}-{random_bits:08x}")
+    text = f"{now.strftime(_TIME)}-{random_bits:08x}"
+    return RestoreId(text, _time_us(text, now))
 
 
-def parse_restore_id(text: str) -> RestoreId:
-    """Parse the text form of a restore id. Raises ValueError."""
-    form = _FORM.match(text)
-    pin = _PIN.fullmatch(text, form.end()) if form else None
-    if form is None or not (pin or form.end() == len(text)):
-        example = "20260131T235959.123456-1f2e3d4c-9a8b7c6d"
-        raise ValueError(f"{text!r} is not a restore id such as {example}")
-    time = datetime.strptime(form[1], _TIME).replace(tzinfo=UTC)
+def _time_us(text: str, time: datetime) -> int:
+    """Return the time of the restore id ``text``. Raises ValueError if it is far off."""
     if time.year not in _YEARS:
         raise ValueError(
             f"{text!r} is dated {time.year}; correct the clock of the machine that created it"
         )
-    fingerprint, revision, highest = pin.groups("") if pin else ("", "", "")
+    return (time - _EPOCH) // _MICROSECOND
+
+
+def parse_restore_id(text: str) -> RestoreId:
+    """Parse the text form of a pinned restore id. Raises ValueError."""
+    form = _FORM.match(text)
+    pin = _PIN.fullmatch(text, form.end()) if form else None
+    if form is None or pin is None:
+        example = "20260131T235959.123456-1f2e3d4c-9a8b7c6d"
+        raise ValueError(f"{text!r} is not a restore id such as {example}")
+    fingerprint, revision, highest, users_ms = pin.groups("")
     return RestoreId(
         text,
-        time_us=(time - _EPOCH) // _MICROSECOND,
+        time_us=_time_us(text, datetime.strptime(form[1], _TIME).replace(tzinfo=UTC)),
         fingerprint=fingerprint,
         revision=int(revision) if revision else None,
         highest_revision=int(highest or 0),
+        users_ms=int(users_ms) if users_ms else None,
     )
 
 
@@ -158,6 +169,8 @@ class Backup(Struct, frozen=True):
     history: frozenset[str] = frozenset()  # see kvorum.restore.lineage
     log_end: LogEnd | None = None  # set for a data directory
     full_revision: int | None = None  # in a continuous backup, that of the state it was replayed on
+    users_at: tuple[int, int] = (0, 0)  # the revision and index at the end of a continuous backup
+    users_doubt: str = ""  # why its users must not be restored by default
 
     @property
     def is_from_etcd(self) -> bool:
@@ -496,13 +509,10 @@ def _membership_of(voters: Iterable[str]) -> Membership:
     return Membership(tuple(map(NodeId, sorted(voters))))
 
 
-def load_survivor(
-    fs: FileSystem, path: Path, members: Sequence[str]
-) -> tuple[Head, StateMachine, Sequence[str]]:
-    """Return the state that ``kvorum recover`` would keep, and warnings about the data's damage.
+def survivor_backup(fs: FileSystem, path: Path, members: Sequence[str]) -> Backup:
+    """Return the state that ``kvorum recover`` keeps. Its header lists ``members``.
 
-    The header lists ``members``. Raises as :func:`load_directory`, and also if damage hides the end
-    of the log.
+    Raises as :func:`load_directory`, and also if damage hides the end of the log.
     """
     backup = load_directory(fs, path, lambda _done, _total: None, is_last_copy=True)
     if backup.damage:
@@ -511,7 +521,7 @@ def load_survivor(
             f"{backup.damage}. Use another node's data. {export} reads the keys from before the "
             "damage."
         )
-    return replace(backup.head, membership=_membership_of(members)), backup.machine, backup.warnings
+    return replace(backup, head=replace(backup.head, membership=_membership_of(members)))
 
 
 def write_snapshot(
@@ -565,9 +575,8 @@ def restore_backup(
 
     All ``members`` start as voters. History and request outcomes are discarded, but declared
     prefixes start a new history. No revision that a client may have seen is reused.
-    Users, roles and service tokens are those of the backup,
-    so credentials that were revoked since are valid again. Without ``with_users``, authentication
-    is disabled. All members must be restored with the same options.
+    Users, roles and service tokens are those of ``backup.machine``. Without ``with_users``,
+    authentication is disabled. All members must be restored with the same options.
 
     This modifies ``backup.machine``. ``on_written`` receives the bytes written so far. Raises
     DataDirectoryError, after which no node can start from the directory.

@@ -12,12 +12,9 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.restore.node_state import NodeState
+from kvorum.restore.replace_token import ReplaceToken
 from kvorum.restore.request import RestoreRequest
-from kvorum.schemas.replace_token import ReplaceToken
 from kvorum.util.reporting import InvalidOption, ToolError
-
-VALID_S: Final = 30 * 60
-"""How long a manifest can start a restore. It covers a review and the pull of an image."""
 
 _BACKUPS: Final = PurePosixPath("/backups")
 _IDENTITIES: Final = "/etc/kvorum/identity"
@@ -37,8 +34,8 @@ class Source(Struct, frozen=True, kw_only=True):
 
 
 def new_request(name: str, node: NodeState, now_s: float) -> RestoreRequest:
-    """Return a command that may replace the data of this node's cluster for ``VALID_S``."""
-    return RestoreRequest.command(name, ReplaceToken.issue(*node.data_names[0], now_s, VALID_S))
+    """Return a request that may replace the data of this node's cluster, until it expires."""
+    return RestoreRequest.command(name, ReplaceToken.issue(*node.data_names[0], now_s))
 
 
 def template_arguments(template: str) -> list[str]:

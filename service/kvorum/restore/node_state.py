@@ -9,8 +9,8 @@ from msgspec.structs import asdict, replace
 
 from kvorum.raft.types import EntryId
 from kvorum.restore.lineage import Replacement, RestoreHistory, parse_history
+from kvorum.restore.replace_token import UNKNOWN_UID
 from kvorum.restore.request import EMPTY
-from kvorum.schemas.replace_token import UNKNOWN_UID
 
 
 class NodeState(Struct, frozen=True, kw_only=True):

@@ -53,13 +53,11 @@ class Notices(Struct, frozen=True):
     def _waiting(self, request: RestoreRequest) -> str:
         if request.is_bootstrap:
             return "the bootstrap Job has started, and fills the cluster once all pods are running"
-        cancel = "remove the restore values, and upgrade or sync"
-        if request.is_command:
-            job = self.job_prefix + request.name
-            cancel = f"run `{kubectl_for(self.address)} delete job {job} --cascade=foreground`"
+        job = self.job_prefix + request.name
+        cancel = f"{kubectl_for(self.address)} delete job {job} --cascade=foreground"
         return (
             f"restore {request.name} is waiting to REPLACE ALL DATA, and does so once every voter "
-            f"is running and has its copy. To cancel it, {cancel}"
+            f"is running and has its copy. To cancel it, run `{cancel}`"
         )
 
     def _failed(self, failure: Failure, *, has_leader: bool) -> str:
@@ -67,7 +65,7 @@ class Notices(Struct, frozen=True):
         request = failure.request
         if has_leader:  # Otherwise, a majority may have switched without this node.
             text += ", and the cluster kept its data"
-        if request.is_command and not (request.is_bootstrap or failure.is_cancelled):
+        if not (request.is_bootstrap or failure.is_cancelled):
             job = self.job_prefix + request.name
             text += f". For the reason, run `{kubectl_for(self.address)} logs job/{job}`"
         return text

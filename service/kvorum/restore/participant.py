@@ -5,7 +5,7 @@ one holder at a time. It closes the request permanently, and discards the staged
 the holder has not renewed it for ``LEASE_S``, or a coordinator reports a failure. So a Job that is
 killed leaves nothing open.
 
-A command is *open* from its claim. The :mod:`.deprecated_values` have further rules.
+A request is *open* from its claim until it is closed or carried out.
 """
 
 import logging
@@ -14,7 +14,6 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from kvorum.restore.deprecated_values import ClaimTimer, Configured
 from kvorum.restore.lineage import Failure, NodeSwitch, Opening, RestoreHistory, parse_history
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.request import RestoreRequest
@@ -46,9 +45,9 @@ class Volume(Protocol):
 class Participant:
     """What one node knows about restore requests, and the calls that it accepts.
 
-    It is not thread-safe. ``history`` and ``configured`` are immutable values, so another thread
-    may read them, and call ``open_requests``. Times are monotonic, except that of ``wall_clock``,
-    which only dates records.
+    It is not thread-safe. ``history`` is an immutable value, so another thread may read it, and
+    call ``open_requests``. Times are monotonic, except that of ``wall_clock``, which only dates
+    records.
     """
 
     def __init__(self, volume: Volume, wall_clock: Callable[[], float]) -> None:
@@ -56,41 +55,25 @@ class Participant:
         self._wall_clock = wall_clock
         self._cluster_id = ""
         self._saved = RestoreHistory()
-        self._claim_timer = ClaimTimer()
         self._failures: dict[RestoreRequest, str] = {}
         self._renewed_s: dict[RestoreRequest, float] = {}
         self.history = RestoreHistory()
-        self.configured = Configured()
         self.node: NodeState | None = None
         """What the node has reported, or None while it creates or replaces its directory."""
 
-    @property
-    def is_pending(self) -> bool:
-        """Whether a restore is requested that this node has not been part of."""
-        configured = self.configured.request
-        is_configured = configured is not None and not self._is_done(configured)
-        return is_configured or bool(self.open_requests())
-
     def _is_done(self, request: RestoreRequest) -> bool:
-        return any(map(request.has_id_of, self.history.clusters))
+        return any(map(request.created, self.history.clusters))
 
     def _is_open(self, request: RestoreRequest) -> bool:
         return request.digest not in self.history.closed and not self._is_done(request)
 
     def open_requests(self) -> list[RestoreRequest]:
         commands = (opening.command for opening in self.history.openings)
-        requests = (self.configured.request, *commands)
-        return [request for request in requests if request is not None and self._is_open(request)]
-
-    def _opening(self, request: RestoreRequest, attempt: str = "") -> Opening:
-        # A command is its own operation, so a node that restarts finds it in its history.
-        operation = request if request.is_command else self.configured.operation
-        return Opening(request.digest, operation, attempt)
+        return [request for request in commands if request is not None and self._is_open(request)]
 
     def _holder(self, request: RestoreRequest) -> str:
-        seen = self._opening(request)
-        claims = (opening for opening in self.history.openings if opening.attempt)
-        return next((claim.attempt for claim in claims if replace(claim, attempt="") == seen), "")
+        claims = (opening for opening in self.history.openings if opening.command == request)
+        return next((claim.attempt for claim in claims), "")
 
     def _record(self, opening: Opening) -> None:
         self.history |= RestoreHistory(openings=frozenset({opening}))
@@ -127,29 +110,14 @@ class Participant:
         self._cluster_id = state.cluster_id
         self.node = state
 
-    def see(self, request: RestoreRequest | None, operation: str, now_s: float) -> None:
-        """Take the configured request, and close what has ended. Call ``save`` afterwards."""
-        held = [held_request for held_request in self.open_requests() if self._holder(held_request)]
-        self.configured = Configured(request, operation)
-        self.history = self.configured.recorded_in(self.history)
-        for held_request in held:
-            if not self._is_open(held_request):
-                self._record_failure(held_request, is_cancelled=True)
-        self._expire(now_s)
-
-    def _expire(self, now_s: float) -> None:
-        has_leader = self.node is not None and self.node.has_leader
+    def expire(self, now_s: float) -> None:
+        """Close the requests that their holders have not renewed. Call ``save`` afterwards."""
         for request in self.open_requests():
-            if self._holder(request):
-                # A node that has restarted gives the holder a whole lease to find it again.
-                renewed_s = self._renewed_s.setdefault(request, now_s)
-                if now_s - renewed_s > LEASE_S:
-                    self._cancel(request, "its Job has stopped, or cannot reach this node")
-            elif why := self._claim_timer.why_expired(request, now_s, has_leader=has_leader):
-                self._cancel(request, why)
-
-    def _cancel(self, request: RestoreRequest, why: str) -> None:
-        self._close(request, request.cancellation(why))
+            # A node that has restarted gives the holder a whole lease to find it again.
+            renewed_s = self._renewed_s.setdefault(request, now_s)
+            if now_s - renewed_s > LEASE_S:
+                why = "its Job has stopped, or cannot reach this node"
+                self._close(request, request.cancellation(why))
 
     def _close(self, request: RestoreRequest, why: str) -> None:
         if request not in self._failures:
@@ -172,11 +140,9 @@ class Participant:
 
     # --- Calls of coordinators, which may raise ParticipantUnavailable ---------------------------
 
-    def admit(self, request: RestoreRequest, operation: str, attempt: str, now_s: float) -> None:
+    def admit(self, request: RestoreRequest, attempt: str, now_s: float) -> None:
         """Check the caller at the start of each call. A call of the holder renews the request."""
-        if why := self.configured.mismatch(request, operation):
-            raise ParticipantUnavailable(why)
-        self._expire(now_s)
+        self.expire(now_s)
         self.renew(request, attempt, now_s)
         if self.node is None:
             raise ParticipantUnavailable("it is starting")
@@ -201,13 +167,10 @@ class Participant:
         self._require_open(request)
         if self._holder(request) not in ("", attempt):
             raise ParticipantUnavailable("another Job is running this restore")
-        others = [other for other in self.open_requests() if other != request]
-        for other in others:
-            if self._holder(other):
+        for other in self.open_requests():
+            if other != request:
                 raise ParticipantUnavailable(f"it takes part in restore {other.name}")
-        for other in others:
-            self._cancel(other, f"restore {request.name} has started")
-        self._record(self._opening(request, attempt))
+        self._record(Opening(request.digest, request, attempt))
         self.record_requested()
         _log.warning("restore %s has started, and will replace this node's data", request.name)
         self._renewed_s[request] = now_s
@@ -217,9 +180,7 @@ class Participant:
         """Check that ``attempt`` may read this node's data, or stage new data."""
         self._require_open(request)
         if not attempt or attempt != self._holder(request):
-            raise ParticipantUnavailable(
-                "this Job does not hold the request, or runs an older release"
-            )
+            raise ParticipantUnavailable("this Job does not hold the request")
 
     def switch(self, request: RestoreRequest, cluster_id: str) -> None:
         """Restart with the staged data of ``cluster_id``, or empty if that is ""."""

@@ -23,7 +23,6 @@ Every node keeps the data that it sets aside. An :mod:`.undo` restores the newes
 
 from collections.abc import Collection, Mapping
 
-from kvorum.restore import deprecated_values
 from kvorum.restore.consent import objection
 from kvorum.restore.lineage import minute_text
 from kvorum.restore.node_state import NodeState
@@ -36,7 +35,6 @@ from kvorum.restore.steps import (
     Load,
     Progress,
     Repeated,
-    Role,
     Stage,
     Step,
     Switch,
@@ -52,14 +50,12 @@ def next_step(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
     request = attempt.request
     if survey.restored(request):
         step = _repetition(attempt, survey) or _after_commit(attempt, survey, progress)
-        return _IN_PROGRESS if attempt.role.is_passive and isinstance(step, Switch) else step
+        return _IN_PROGRESS if attempt.only_waits and isinstance(step, Switch) else step
     if request.is_bootstrap and survey.has_data and attempt.name not in survey.holders:
         return Finished("a node has data, so the cluster is not filled from the backup")
     if progress.is_stopping:
         return _cancellation(request, survey, progress)
-    return _reason_not_to_start(attempt, survey, progress) or _before_commit(
-        attempt, survey, progress.loaded
-    )
+    return _reason_not_to_start(attempt, survey) or _before_commit(attempt, survey, progress.loaded)
 
 
 # --- Before the commit point -----------------------------------------------------------------
@@ -72,16 +68,16 @@ def _cancellation(request: RestoreRequest, survey: Survey, progress: Progress) -
     return Abort(request.cancellation("its Job was deleted, or its pod evicted"))
 
 
-def _reason_not_to_start(attempt: Attempt, survey: Survey, progress: Progress) -> Step | None:
+def _reason_not_to_start(attempt: Attempt, survey: Survey) -> Step | None:
     """Return the step of a Job that must leave the request alone, or None if it may run it."""
     is_holder = attempt.name in survey.holders
     if why := _why_closed(attempt.request, survey):
-        return deprecated_values.harmless_closure(attempt, survey, why) or Abort(why)
+        return Abort(why)
     if survey.holders - {attempt.name}:
         return Abort("two Jobs have started the restore at once") if is_holder else _IN_PROGRESS
-    if attempt.role is Role.WAIT:
+    if attempt.only_waits:
         return wait_for_absent(survey, survey.voters) or Wait("no Job has restored the cluster yet")
-    return deprecated_values.reason_not_to_start(attempt, survey, progress)
+    return None
 
 
 def _why_closed(request: RestoreRequest, survey: Survey) -> str:
@@ -91,8 +87,8 @@ def _why_closed(request: RestoreRequest, survey: Survey) -> str:
     if not (survey.has_leader or survey.has_all_voters):
         return ""  # An absent voter may know that it was carried out.
     history = survey.history
-    if any(map(request.has_id_of, history.clusters)):
-        return f"a restore with the ID {request.name} was already done"
+    if any(map(request.created, history.clusters)):
+        return f"restore {request.name} was already done"
     if request.digest in history.closed:
         return f"restore {request.name} has ended earlier, and does not run again"
     return ""
@@ -103,11 +99,10 @@ def _before_commit(attempt: Attempt, survey: Survey, loaded: str) -> Step:
     states = survey.states
     needed = _needed_nodes(attempt, survey)
     absence = wait_for_absent(survey, needed)
-    check = objection if request.is_command else deprecated_values.objection
     # A Job that is on the wrong cluster claims nothing there, and does not wait for a voter.
     # After the claim, an absent voter may be restarting with the restored data.
-    is_evident = not absence or (request.is_command and survey.has_leader and not survey.holders)
-    if is_evident and (why := check(request, survey, attempt.started_s)):
+    is_evident = not absence or (survey.has_leader and not survey.holders)
+    if is_evident and (why := objection(request, survey, attempt.started_s)):
         return Abort(why)
     for node in needed:
         if node in states and not states[node].holder:
@@ -202,8 +197,6 @@ def _after_commit(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
 def _repetition(attempt: Attempt, survey: Survey) -> Repeated | None:
     """Reject a Job that was created from the saved manifest of a command that has run."""
     request = attempt.request
-    if not request.is_command:
-        return None
     for record in survey.history.replacements:
         if request.created(record.cluster_id) and record.attempt != attempt.name:
             when = minute_text(survey.history.switched_s(record))

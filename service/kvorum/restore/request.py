@@ -1,11 +1,9 @@
 """A request to restore a running cluster.
 
-A *command* is a request that its Job brings to the nodes. It exists only as long as that Job, so
+A request is a *command* that its Job brings to the nodes. It exists only as long as that Job, so
 no change of the release can start it. It names the data that it replaces, and expires
 (:mod:`.consent`). Nodes close it unless the Job keeps renewing it (:mod:`.participant`), and a
 closed request stays closed (:mod:`.lineage`).
-
-The chart's :mod:`.deprecated_values` *configure* a request in a file on each node instead.
 """
 
 import hashlib
@@ -14,7 +12,7 @@ from typing import Self
 
 from msgspec import Struct
 
-from kvorum.schemas.replace_token import ReplaceToken
+from kvorum.restore.replace_token import ReplaceToken
 
 EMPTY = "empty"
 """Stands for a cluster ID where a node has no data."""
@@ -26,25 +24,23 @@ def _hash(text: str) -> str:
 
 
 class RestoreRequest(Struct, frozen=True, order=True, kw_only=True):
-    """``NAME/SOURCE`` or ``NAME@REPLACES/SOURCE``.
+    """``NAME@REPLACES/command``. Stored histories also have requests with other endings.
 
-    The source is ``command``, or a hash of the values that select what is restored. The ID of the
-    restored cluster starts with hashes of the request. Every member therefore knows that it was
-    carried out, even one that joins later with an empty disk.
+    The ID of the restored cluster starts with hashes of the request. Every member therefore knows
+    that it was carried out, even one that joins later with an empty disk.
     """
 
     text: str
     name: str
-    replaces: str  # the data that may be replaced: a token, a cluster ID, EMPTY, or "" for any
+    replaces: str  # the data that may be replaced: a token, or EMPTY
     token: ReplaceToken | None  # set if ``replaces`` is one
     is_command: bool
     digest: str  # the hash by which a history refers to this request
-    digest_without_replaces: str  # of what remains if ``restore.replaces`` leaves the values
-    id_hash: str  # of the request's ID, which is the text before the source
+    id_hash: str  # of the request's ID, which is the text before the slash
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        request_id, slash, source = text.partition("/")
+        request_id = text.partition("/")[0]
         name, _, replaces = request_id.partition("@")
         return cls(
             text=text,
@@ -53,7 +49,6 @@ class RestoreRequest(Struct, frozen=True, order=True, kw_only=True):
             token=ReplaceToken.parse(replaces),
             is_command=text.endswith(_COMMAND),
             digest=_hash(text)[:16],
-            digest_without_replaces=_hash(name + slash + source)[:16],
             id_hash=_hash(request_id)[:6],
         )
 
@@ -82,10 +77,6 @@ class RestoreRequest(Struct, frozen=True, order=True, kw_only=True):
 
     def created(self, cluster_id: str) -> bool:
         return cluster_id.startswith(self._prefix)
-
-    def has_id_of(self, cluster_id: str) -> bool:
-        """Return whether a request with the same ID, and any source, created the cluster."""
-        return cluster_id.startswith(self.id_hash)
 
     @property
     def _prefix(self) -> str:

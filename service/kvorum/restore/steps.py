@@ -1,7 +1,6 @@
 """The inputs of a restore's :mod:`.plan`, and the steps that it returns."""
 
 from collections.abc import Collection
-from enum import Enum, auto
 
 from msgspec import Struct
 
@@ -9,34 +8,13 @@ from kvorum.restore.request import RestoreRequest
 from kvorum.restore.survey import Survey
 
 
-class Role(Enum):
-    """What a Job may do. All but ``START`` and ``WAIT`` are for the :mod:`.deprecated_values`."""
-
-    START = auto()
-    """Restore the cluster."""
-    START_WITHOUT_LEADER = auto()
-    """As ``FINISH``, but restore a cluster that stays without a leader. This is the ordinary Job,
-    if the hooks have shown that an install or upgrade created it."""
-    FINISH = auto()
-    """As ``FOLLOW``, but complete a restore that is past its commit point."""
-    FOLLOW = auto()
-    """As ``WAIT``, but succeed if the cluster has a leader and no restore is running."""
-    WAIT = auto()
-    """Change nothing, and succeed only when the restore is complete."""
-
-    @property
-    def is_passive(self) -> bool:
-        """Whether the Job never switches a node."""
-        return self in (Role.FOLLOW, Role.WAIT)
-
-
 class Attempt(Struct, frozen=True, kw_only=True):
     """One Job's attempt at a request. ``name`` identifies the Job, in all its pods, to nodes."""
 
     request: RestoreRequest
-    role: Role
     name: str
     started_s: float  # since 1970
+    only_waits: bool = False  # it changes nothing, and succeeds when the restore is complete
     survivor: str = ""  # the node whose data is restored in place of a backup
     undoes: str = ""  # the replaced cluster whose data is restored in place of a backup
 

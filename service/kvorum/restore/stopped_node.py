@@ -20,6 +20,7 @@ from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.types import Declaration
 from kvorum.restore.advice import NOTICE_S
 from kvorum.restore.load import RestoreId, load_directory
+from kvorum.restore.users import KnownUsers
 from kvorum.storage import staging
 from kvorum.storage.datadir import make_directories
 from kvorum.storage.fs import FileSystem, describe_error, is_damage
@@ -37,6 +38,11 @@ from kvorum.storage.ownership import ForeignPart, data_files, has_log
 from kvorum.util.reporting import Reporter, ToolError
 
 _log = logging.getLogger("kvorum.node")
+
+START_HERE = (
+    "To restore the cluster, run this command here without --restore-id. Then restore all other "
+    "nodes with the new ID, including those that you have just restored."
+)
 
 
 class OldData(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -78,12 +84,19 @@ class RestoreRecord(Struct, frozen=True, kw_only=True, rename="camel"):
 class StoppedNode:
     """The locked data directory of a node. ``current`` is its data, or None if it has none.
 
-    ``declarations`` are the prefixes that retain their history in that data.
+    ``declarations`` are the prefixes that retain their history in that data, and ``users`` are
+    None if it cannot be read.
     """
 
     def __init__(
-        self, fs: FileSystem, path: Path, current: OldData | None, declarations: list[Declaration]
+        self,
+        fs: FileSystem,
+        path: Path,
+        current: OldData | None,
+        declarations: list[Declaration],
+        users: KnownUsers | None,
     ) -> None:
+        self._users = users
         self.declarations = declarations
         self._fs = fs
         self._path = path
@@ -106,6 +119,15 @@ class StoppedNode:
         """The data that an undo should bring back. A restore may be repeated before it is used."""
         return self._record.replaced if self._is_unused else self.current
 
+    def last_users(self, reporter: Reporter) -> KnownUsers | None:
+        """Return the users of :attr:`last_served`, which the other nodes may still have."""
+        if not self._is_unused:
+            return self._users
+        old = self._record.replaced
+        if old is None or not old.index:
+            return None
+        return _read_current(self._fs, self._path / old.directory, reporter)[2] or self._users
+
     def check(self, restore_id: RestoreId, first_revision: int) -> None:
         """Raise ToolError if this restore would make the node repeat votes or revisions."""
         if restore_id.text == self._record.restore_id and not self._is_unused:
@@ -116,8 +138,7 @@ class StoppedNode:
             return
         raise ToolError(
             f"{self._path} {reason}. Its data is unchanged",
-            hint="To restore the cluster, run this command here without --restore-id. Then restore "
-            "all other nodes with the new ID, including those that you have just restored.",
+            hint=START_HERE,
         )
 
     @contextmanager
@@ -165,10 +186,10 @@ def _require_log(fs: FileSystem, path: Path) -> None:
 
 def _read_current(
     fs: FileSystem, path: Path, reporter: Reporter
-) -> tuple[OldData | None, list[Declaration]]:
+) -> tuple[OldData | None, list[Declaration], KnownUsers | None]:
     """Summarize a directory's data. Damage is no error, since it is a reason for a restore."""
     if not fs.exists(path / IDENTITY) and not any(data_files(fs, path / part) for part in PARTS):
-        return None, []
+        return None, [], None
     old = OldData(directory=staging.next_kept(fs, path), cluster_id=staging.cluster_of(fs, path))
     try:
         with reporter.progress("reading the current data", 100) as on_progress:
@@ -176,11 +197,11 @@ def _read_current(
     except ForeignPart:
         raise
     except (DataDirectoryError, SnapshotDamaged) as error:
-        return replace(old, damage=str(error)), []
+        return replace(old, damage=str(error)), [], None
     except OSError as error:
         if not is_damage(error):
             raise
-        return replace(old, damage=describe_error(error, path)), []
+        return replace(old, damage=describe_error(error, path)), [], None
     summary = replace(
         old,
         keys=data.machine.key_count,
@@ -189,7 +210,7 @@ def _read_current(
         term=data.head.last.term,
         damage=data.damage,
     )
-    return summary, data.machine.declarations
+    return summary, data.machine.declarations, KnownUsers.in_backup(data)
 
 
 def _read_record(fs: FileSystem, path: Path, cluster_id: str) -> RestoreRecord:

@@ -22,7 +22,7 @@ def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str])
     """
     if choice == "last":
         record = node.history.replacement_of(node.cluster_id)
-        if record is None:  # Releases up to 0.8.0 kept no record, so take the newest directory.
+        if record is None:  # Old data may have no record, so take the newest directory.
             cluster_id = next(reversed([*kept.values()]), "")
         else:
             cluster_id = record.former_cluster_id

@@ -18,7 +18,7 @@ from kvorum.rollout.plan import (
     next_replica_step,
 )
 from kvorum.util.addresses import pod_of, split_address
-from kvorum.util.reporting import ClusterUnavailable, ToolError
+from kvorum.util.reporting import ToolError
 
 NO_HOOKS = (
     "To upgrade anyway, without this check or any membership change, run `helm upgrade "
@@ -69,18 +69,11 @@ class Phases:
     pause: Callable[[float], object]
 
     def before(
-        self,
-        *,
-        may_move_lead: bool,
-        force: bool,
-        drain_s: float,
-        is_hook: bool = False,
-        restores: bool = False,
+        self, *, may_move_lead: bool, force: bool, drain_s: float, is_hook: bool = False
     ) -> None:
         """Prepare the cluster, and return when its pods can be changed.
 
-        ``is_hook`` means that the pods are about to get this release. An upgrade that ``restores``
-        the cluster does not need it to be available.
+        ``is_hook`` means that the pods are about to get this release.
         """
         limits = Limits(
             timeout_s=self.options.timeout_s or BEFORE_S,
@@ -92,12 +85,7 @@ class Phases:
             no_cluster=NO_CLUSTER,
         )
         plan = partial(next_before, may_move_lead=may_move_lead, force=force, is_hook=is_hook)
-        try:
-            self._run(plan, limits, removes=True)
-        except ClusterUnavailable:
-            if not restores:
-                raise
-            self.progress.report("done", "the cluster is unavailable, and this upgrade restores it")
+        self._run(plan, limits, removes=True)
 
     def add_missing_members(self) -> None:
         """Add the members that an unchanged StatefulSet lacks, for example after a restore.

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from kvorum.client.model import Member, Members
-from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.mvcc.format_level import NEWEST_LEVEL, RETENTION_LEVEL
 from kvorum.schemas.peer_releases import explain_old_peers
 from kvorum.util.addresses import canonical_address, is_wildcard, pod_of, short_name, split_address
 from kvorum.util.text import counted_voters
@@ -233,7 +233,7 @@ def next_before(view: View, *, may_move_lead: bool, force: bool, is_hook: bool =
     """Return the next step before pods change: check health, move leadership, remove, add."""
     return (
         _unreadable_format(view)
-        or (_skipped_release(view) if is_hook else None)
+        or (_unfit_for_rolling_upgrade(view) if is_hook else None)
         or _blocking_step(view)
         or _leaving_leader_cuts_off(view)
         or (None if force else _disconnected(view, may_wait=False))
@@ -303,14 +303,24 @@ def _unreadable_format(view: View) -> Abort | None:
     )
 
 
-def _skipped_release(view: View) -> Abort | None:
-    """Return an Abort step if the first pod with this release could not join the others."""
-    if not view.too_old or view.replicas == 1:
+def _unfit_for_rolling_upgrade(view: View) -> Abort | None:
+    """Return an Abort step if the first pod with this release could not work with the others."""
+    if view.replicas == 1:
         return None
-    return Abort(
-        f"{explain_old_peers(view.too_old, 'this release')}. Nothing was changed. To upgrade all "
-        "pods at once, run `helm upgrade --no-hooks` without `--wait`, and then delete the pods"
-    )
+    if view.too_old:
+        return Abort(
+            f"{explain_old_peers(view.too_old, 'this release')}. Nothing was changed. To upgrade "
+            "all pods at once, run `helm upgrade --no-hooks` without `--wait`, and then delete "
+            "the pods"
+        )
+    if view.format_level < RETENTION_LEVEL:
+        return Abort(
+            f"the cluster uses format level {view.format_level}, but this release writes only "
+            f"level {RETENTION_LEVEL}. Nothing was changed. The leader raises the level once all "
+            "members are running, so start or remove those that `kvorum status` lists as down, "
+            "and upgrade again"
+        )
+    return None
 
 
 def _blocking_step(view: View) -> Step | None:

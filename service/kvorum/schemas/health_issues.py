@@ -20,11 +20,9 @@ from kvorum.util.sizes import size_text
 LAG_MAX: Final = 64
 """A member that is more entries behind than this is lagging. /readyz uses the same limit."""
 _NEARLY_FULL = 0.8
-
-ANONYMOUS_ACCESS: Final = (
-    "TLS_CLIENT_CA_FILE is set, but clients without a certificate can read and write all keys; "
-    "set TLS_CLIENT_CERT_REQUIRED=true, or run kvorum auth enable"
-)
+DISK_LOW: Final = 0.15
+_DISK_FULL = 0.05
+"""The free shares of a disk at which the alert KvorumDiskSpaceLow warns, and becomes critical."""
 
 Severity = Literal["critical", "warning", "notice"]
 """An issue is critical if clients are affected, or would be by the next failure.
@@ -50,12 +48,13 @@ class Kind(StrEnum):
     CUT_OFF = "cut-off", "warning", "cut-off"
     BROKEN_LINK = "broken-link", "warning", "cut-off"
     DISK_STALLED = "disk-stalled", "warning", "slow-disk"
+    DISK_FULL = "disk-full", "critical", "disk-space"
+    DISK_NEARLY_FULL = "disk-nearly-full", "warning", "disk-space"
     LAGGING = "lagging", "warning", "lagging-follower"
     NO_MARGIN = "no-margin", "critical", "member-down"
     PLACEMENT = "placement", "warning", "placement"
     VERSIONS = "versions-differ", "warning", "version-skew"
     OPEN_PEERS = "open-peers", "warning", "open-peers"
-    ANONYMOUS_ACCESS = "anonymous-access", "warning", "anonymous-access"
     NEAR_LIMIT = "near-limit", "warning", "shared-limit"
     MEMORY_FULL = "memory-full", "critical", "memory"
     MEMORY_NEARLY_FULL = "memory-nearly-full", "warning", "memory"
@@ -210,13 +209,6 @@ def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:
         yield HealthIssue(Kind.OPEN_PEERS, text)
 
 
-def check_anonymous_access(members: Collection[str]) -> Iterator[HealthIssue]:
-    """Report members that have a client CA but also serve clients without a certificate."""
-    if members:
-        text = f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}"
-        yield HealthIssue(Kind.ANONYMOUS_ACCESS, text)
-
-
 def check_limits(member: str, issues: Iterable[LimitIssue]) -> Iterator[HealthIssue]:
     """Report a member's limits. A kind from a newer release counts as ``NEAR_LIMIT``."""
     for issue in issues:
@@ -234,8 +226,7 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
         return
     store = max(stores, key=lambda candidate: (candidate.is_full, _fill(candidate)))
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
-    # All members have the same budgets, but those of older releases do not report them.
-    reserved_bytes = max(candidate.reserved_bytes or 0 for candidate in stores)
+    reserved_bytes = store.reserved_bytes
     if store.is_full and _fill(store) <= FULL_MIN:
         text = (
             f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
@@ -254,7 +245,7 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
 
 def check_budgets(store: MemberStoreItem | None) -> Iterator[HealthIssue]:
     """Yield a notice if retention budgets reserve more than half of a store's quota."""
-    if store and (text := large_budgets_warning(store.reserved_bytes or 0, store.quota_bytes)):
+    if store and (text := large_budgets_warning(store.reserved_bytes, store.quota_bytes)):
         yield HealthIssue(Kind.LARGE_BUDGETS, text)
 
 
@@ -289,6 +280,11 @@ def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
                 yield HealthIssue(Kind.LAGGING, f"{name} is {member.lag} entries behind", name)
         if member.mismatches:
             yield HealthIssue(Kind.MISMATCH, f"{name} found that nodes hold different data", name)
+        free_bytes, size_bytes = member.disk_free_bytes, member.disk_size_bytes
+        if free_bytes is not None and size_bytes and free_bytes < DISK_LOW * size_bytes:
+            kind = Kind.DISK_FULL if free_bytes < _DISK_FULL * size_bytes else Kind.DISK_NEARLY_FULL
+            free = f"{size_text(free_bytes)} of {size_text(size_bytes)} free"
+            yield HealthIssue(kind, f"{name} is running out of disk space or inodes: {free}", name)
 
 
 def check_links(members: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:

@@ -68,9 +68,7 @@ class LoadMemberItem(Struct, frozen=True, rename="camel"):
 
     name: Annotated[str, doc("Its SELF_ID.", "Node-1")]
     window_seconds: Annotated[float, doc("The period that its rates cover.", 7.2)]
-    reports: Annotated[
-        bool, doc("False if its load is missing: it is down, stalled or runs an older release.")
-    ]
+    reports: Annotated[bool, doc("False if its load is missing: it is down or stalled.")]
 
 
 class ClusterLoad(Struct, frozen=True):

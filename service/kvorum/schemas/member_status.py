@@ -4,7 +4,7 @@ The node fills these structs, the REST API encodes them unchanged, and the CLI d
 ``RoleChangeItem`` and ``MemberStoreItem`` are also part of the reports that members exchange.
 
 Class names, docstrings and descriptions are published as OpenAPI schemas. A new field needs a
-default, so that responses and reports from older releases can still be decoded.
+default, so that responses and reports from the last release can still be decoded.
 """
 
 from typing import Annotated
@@ -63,9 +63,7 @@ class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
     size_bytes: StoreBytes
     quota_bytes: QuotaBytes
     is_full: IsFull
-    reserved_bytes: Annotated[
-        int | None, doc(f"{RESERVED_BYTES} Null for a member of release 0.11 or older.", 0)
-    ] = None
+    reserved_bytes: Annotated[int, doc(RESERVED_BYTES, 0)]
 
 
 class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=True):
@@ -118,11 +116,11 @@ class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     sync_ms: Annotated[float | None, doc("Recent duration of a log fsync.", 1.7)] = None
     memory_bytes: Annotated[int | None, doc("Memory used by the process.", 133000000)] = None
     disk_free_bytes: Annotated[
-        int | None, doc("Free space for DATA_DIR; 0 without free inodes.", 9000000000)
+        int | None,
+        doc("Free space on its fullest data disk; less if inodes are scarce.", 9000000000),
     ] = None
-    release: Annotated[
-        str | None, doc("Its kvorum version, unless too old to report it.", "0.3.0")
-    ] = None
+    disk_size_bytes: Annotated[int | None, doc("Size of that disk.", 20000000000)] = None
+    release: Annotated[str | None, doc("Its kvorum version.", "0.3.0")] = None
     up_ms: Annotated[int | None, doc("Milliseconds since it started.", 600000)] = None
     recent: Annotated[
         tuple[RoleChangeItem, ...], doc("Its last 32 changes of `state`, newest first.")

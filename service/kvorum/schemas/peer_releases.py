@@ -1,14 +1,14 @@
 """Which releases can be peers of this one, and the message that rejects older ones.
 
-Peers must run ``OLDEST_PEER`` or later. The data and the clients of all releases keep working.
+Peers must run ``OLDEST_PEER`` or later. The data of all releases opens.
 """
 
 import re
 from collections.abc import Iterable
 from typing import Final
 
-OLDEST_PEER: Final = "0.8.0"
-_OLDER: Final = re.compile(r"0\.[0-7]\.|0\.8\.0-dev")
+OLDEST_PEER: Final = "0.14.0"
+_OLDER: Final = re.compile(r"0\.(\d|1[0-3])\.|0\.14\.0-dev")
 
 
 def is_older_than_peers(release: str) -> bool:

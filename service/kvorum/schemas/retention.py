@@ -1,7 +1,7 @@
 """A prefix that retains its history, as the REST API describes it, and its health rule.
 
 Class names, docstrings and descriptions are published as OpenAPI schemas. A new field needs a
-default, so that responses from older releases can still be decoded.
+default, so that responses from the last release can still be decoded.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence

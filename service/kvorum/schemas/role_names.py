@@ -1,6 +1,6 @@
 """The prefixes of role names that have a meaning to nodes or to `kvorum auth apply`.
 
-Such roles are stored like any other, so backups, older releases and etcd clients handle them.
+Such roles are stored like any other, so backups and etcd clients handle them.
 """
 
 from typing import Final
@@ -12,10 +12,7 @@ SUBJECT_CHARACTERS_MAX: Final = 255
 
 
 def applied_role(file: str, user: str) -> str:
-    """Return the role with which the applications file named ``file``, or "", owns a user.
-
-    Releases up to 0.6.0 delete unlisted ``applied:`` roles, so named files use another prefix.
-    """
+    """Return the role with which the applications file named ``file``, or "", owns a user."""
     return f"applied/{file}:{user}" if file else f"applied:{user}"
 
 

@@ -1,13 +1,13 @@
 """An application's verdict on its settings, and the keys of the record that holds it.
 
-Each type of each release of an application has these keys, which lack ``@TYPE/`` in kvorum 0.10::
+Each type of each release of an application has these keys::
 
     _mirrors/PREFIX@APPLICATION/copy/RELEASE/@TYPE/…     its last valid settings
     _mirrors/PREFIX@APPLICATION/verdict/RELEASE/@TYPE/   its verdict on the newest settings
 
 They are outside the prefix, so deleting the settings leaves them alone, and one permission covers
-exactly one application and prefix. They have a lease and end in "/", so the exports and mirrors of
-earlier releases skip them too.
+exactly one application and prefix. They have a lease and end in "/", so exports and mirrors skip
+them. A stored record without ``@TYPE/`` belongs to all types of its release.
 """
 
 import re
@@ -47,11 +47,10 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
 
     The settings are unchanged since ``revision`` if none is newer and there are ``key_count``.
     ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
-    newest copy that was complete after this write. Release 0.10 wrote no field that has a default.
+    newest copy that was complete after this write.
 
     ``rejected_revisions`` are the first revisions after ``valid_revision`` that a worker has
     rejected, in order, except those that wrote only valid values. Any other may have been valid.
-    Releases up to 0.12 record none.
     """
 
     revision: int
@@ -99,21 +98,11 @@ class Verdict(Struct, frozen=True, rename="camel"):
     problems: Annotated[list[Remark], Meta(description="The invalid fields.")]
     warnings: Annotated[list[Remark], Meta(description="The keys that have no effect.")]
     type: Annotated[
-        str, Meta(description="The type's module and name. Empty for a client of kvorum 0.10.")
+        str, Meta(description="The type's module and name. Empty if the record has none.")
     ] = ""
     omitted_problems: Annotated[int, Meta(description="How many more problems there are.")] = 0
     omitted_warnings: Annotated[int, Meta(description="How many more warnings there are.")] = 0
-    rollback_keys: Annotated[
-        list[str],
-        Meta(
-            description="The rejected keys, if rolling back just those to `validRevision` makes "
-            "the settings valid for this type. Otherwise empty. That can change other settings, "
-            "so use `remedy`."
-        ),
-    ] = []
-    remedy: Annotated[
-        Remedy | None, Meta(description="How to end a rejection. Nodes up to 0.11 omit it.")
-    ] = None
+    remedy: Annotated[Remedy, Meta(description="How to end a rejection.")] = Remedy()
 
 
 class RecordName(NamedTuple):

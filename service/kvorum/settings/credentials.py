@@ -83,8 +83,13 @@ def read_users(directory: Path) -> tuple[NewUser, ...]:
             f"AUTH_SETUP_DIR {directory} must contain a file named {ROOT} with that user's password"
         )
     return tuple(
-        NewUser(name, password, _ROLES.get(name, ())) for name, password in passwords.items()
+        NewUser(name, password, initial_roles(name)) for name, password in passwords.items()
     )
+
+
+def initial_roles(user: str) -> tuple[str, ...]:
+    """Return the roles that a user of AUTH_SETUP_DIR gets."""
+    return _ROLES.get(user, ())
 
 
 def _password_in(file: Path) -> str:

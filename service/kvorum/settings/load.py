@@ -13,10 +13,10 @@ from pydantic import ValidationError
 
 from kvorum.errors import ConfigurationError
 from kvorum.settings.model import FIELDS, Settings
-from kvorum.settings.tracing import ENDPOINT, HEADERS, SWITCHES, take_tracing
+from kvorum.settings.tracing import ENDPOINT, HEADERS, SWITCHES, take_tracing, tls_conflicts
 from kvorum.util.addresses import collide, is_host, without_credentials
-from kvorum.util.env_files import assignments
-from kvorum.util.saved_text import decoded, expand_path
+from kvorum.util.env_files import InvalidLine, assignments
+from kvorum.util.saved_text import decoded, expand_path, read_at_most
 
 # --- Error reports ---------------------------------------------------------------------------
 
@@ -88,6 +88,10 @@ _ETCD_SERVER_VARIABLES = {
     "use TLS_CERT_FILE": "CERT_FILE AUTO_TLS",
     "use TLS_KEY_FILE": "KEY_FILE",
     "use TLS_CLIENT_CA_FILE": "TRUSTED_CA_FILE",
+    "use TLS_CLIENT_CA_FILE with a CA of its own, and delete a user to block its certificate": """
+    CLIENT_CERT_ALLOWED_HOSTNAME CLIENT_CRL_FILE""",
+    "use PEER_TLS_CA_FILE with a CA of its own": """PEER_CERT_ALLOWED_CN PEER_CERT_ALLOWED_HOSTNAME
+    PEER_CRL_FILE""",
     "use TLS_CLIENT_CERT_REQUIRED": "CLIENT_CERT_AUTH",
     "use PEER_TLS_CERT_FILE": "PEER_CERT_FILE PEER_CLIENT_CERT_FILE PEER_AUTO_TLS",
     "use PEER_TLS_KEY_FILE": "PEER_KEY_FILE PEER_CLIENT_KEY_FILE",
@@ -116,7 +120,7 @@ _ETCD_SERVER_VARIABLES = {
     "use `kvorum recover`": "FORCE_NEW_CLUSTER",
     "kvorum has no such setting": """BACKEND_BATCH_INTERVAL BACKEND_BATCH_LIMIT
     BACKEND_BBOLT_FREELIST_TYPE BCRYPT_COST BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES CIPHER_SUITES
-    CLIENT_CERT_ALLOWED_HOSTNAME CLIENT_CERT_FILE CLIENT_CRL_FILE CLIENT_KEY_FILE
+    CLIENT_CERT_FILE CLIENT_KEY_FILE
     COMPACTION_BATCH_LIMIT COMPACTION_SLEEP_INTERVAL DISCOVERY_CACERT DISCOVERY_CERT
     DISCOVERY_DIAL_TIMEOUT DISCOVERY_FALLBACK DISCOVERY_INSECURE_SKIP_TLS_VERIFY
     DISCOVERY_INSECURE_TRANSPORT DISCOVERY_KEEPALIVE_TIME DISCOVERY_KEEPALIVE_TIMEOUT DISCOVERY_KEY
@@ -125,7 +129,7 @@ _ETCD_SERVER_VARIABLES = {
     ENABLE_LOG_ROTATION ENABLE_PPROF ENABLE_V2 ENABLE_V2V3 FEATURE_GATES GRPC_KEEPALIVE_INTERVAL
     GRPC_KEEPALIVE_MIN_TIME GRPC_KEEPALIVE_TIMEOUT INITIAL_ELECTION_TICK_ADVANCE LOG_OUTPUTS
     LOG_ROTATION_CONFIG_JSON MAX_CONCURRENT_STREAMS MAX_LEARNERS MAX_SNAPSHOTS MAX_WALS
-    MEMORY_MLOCK PEER_CERT_ALLOWED_CN PEER_CERT_ALLOWED_HOSTNAME PEER_CRL_FILE
+    MEMORY_MLOCK
     PEER_SKIP_CLIENT_SAN_VERIFICATION PRE_VOTE PROXY PROXY_DIAL_TIMEOUT PROXY_FAILURE_WAIT
     PROXY_READ_TIMEOUT PROXY_REFRESH_INTERVAL PROXY_WRITE_TIMEOUT RAFT_READ_TIMEOUT
     RAFT_WRITE_TIMEOUT SELF_SIGNED_CERT_VALIDITY SOCKET_REUSE_ADDRESS SOCKET_REUSE_PORT
@@ -147,18 +151,32 @@ Kubernetes sets for a service named etcd.
 """
 
 
-def _etcd_warnings(variables: Mapping[str, str]) -> list[str]:
-    """Warn of each variable of an etcd server. Values are omitted, because some are secrets."""
-    return [
-        f"{name} is a setting of etcd and has no effect: {ETCD_VARIABLES[name]}"
-        for name in sorted(variables.keys() & ETCD_VARIABLES.keys())
-        if variables[name].strip()
-    ]
+_ETCD_SECURITY = re.compile(
+    r"ETCD_(EXPERIMENTAL_)?(ROOT_PASSWORD|HOST_WHITELIST|(PEER_)?(AUTO_TLS|CERT_FILE|KEY_FILE"
+    r"|TRUSTED_CA_FILE|CLIENT_CERT_AUTH)|.*_CRL_FILE|.*_ALLOWED_(CN|HOSTNAME))"
+)
+"""The variables that restrict access to an etcd server. Ignoring one would leave a node open."""
+
+
+def _etcd_warnings(variables: Mapping[str, str], problems: list[Problem]) -> Iterator[str]:
+    """Warn of each variable of an etcd server, but add a problem if it asks for protection.
+
+    Values are omitted, because some are secrets.
+    """
+    for name in sorted(variables.keys() & ETCD_VARIABLES.keys()):
+        value, advice = variables[name].strip().lower(), ETCD_VARIABLES[name]
+        if _ETCD_SECURITY.fullmatch(name) and value not in ("", "false", "f", "0", "*"):
+            what = "is a security setting of etcd, and would not protect this node"
+            problems.append(Problem(name, what, f"Remove it; {advice}."))
+        elif value:
+            yield f"{name} is a setting of etcd and has no effect: {advice}"
 
 
 # --- Env files -------------------------------------------------------------------------------
 
 _SYNTAX_HINT = "Each line must be NAME=value, or a comment that starts with #."
+_INNER_ASSIGNMENT = re.compile(r"\s([A-Z0-9_]+)[ \t]*=")
+ENV_FILE_BYTES_MAX = 1 << 20
 
 
 def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
@@ -169,17 +187,21 @@ def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
     """
     values: dict[str, str] = {}
     problems: list[Problem] = []
-    for found in assignments(_text(path)):
+    try:
+        lines = assignments(_text(path))
+    except InvalidLine as error:
+        problem = Problem("", f"line {error.line} cannot be read: {error.why}", _SYNTAX_HINT)
+        raise configuration_error(str(path), [problem]) from None
+    for found in lines:
         name, line = found.name, found.line
-        if found.value is None:
-            problems.append(Problem("", f"line {line} cannot be read: {found.shown}", _SYNTAX_HINT))
-        elif name in values:
+        swallowed = FIELDS.keys() & _INNER_ASSIGNMENT.findall(found.value)
+        if name in values:
             what = f"is set a second time in line {line}"
             problems.append(Problem(name, what, "Keep one of the two lines."))
         elif name not in FIELDS and name not in ETCD_VARIABLES and name not in SWITCHES:
             problems.append(Problem(name, f"in line {line} is unknown", _nearest(name)))
-        elif found.swallowed in FIELDS:
-            what = f"in line {line} includes {found.swallowed} in its value"
+        elif swallowed:
+            what = f"in line {line} includes {min(swallowed)} in its value"
             problems.append(Problem(name, what, "Add the missing quote or line break."))
         else:
             values[name] = found.value
@@ -195,7 +217,8 @@ def _nearest(name: str) -> str:
 
 def _text(path: Path) -> str:
     try:
-        return decoded(path.read_bytes())
+        with path.open("rb") as stream:
+            return decoded(read_at_most(stream, ENV_FILE_BYTES_MAX))
     except FileNotFoundError:
         what, hint = "the file does not exist", "Pass an existing file: --env-file 1.env"
     except UnicodeDecodeError as error:
@@ -247,7 +270,8 @@ def load_settings(
 
     Each override adds a warning, because a container image may set variables unknown to its user.
     Relative paths are resolved against the file's directory. Unknown variables are ignored in
-    ``environ``, but are errors in the file. Those of an etcd server add a warning in both places.
+    ``environ``, but are errors in the file. In both places, those of an etcd server add a warning,
+    or an error if they concern security.
 
     If SELF_ID is unset, ``name_in`` derives it from the data directory; without ``name_in`` it is
     required. A partial cluster configuration is an error, because the node would otherwise run
@@ -266,7 +290,7 @@ def load_settings(
         for name, value in given.items()
         if value.strip() != values.get(name, value).strip() and name != _SET_BY_DEV
     ]
-    notes += _etcd_warnings({**values, **environ})
+    notes += _etcd_warnings({**values, **environ}, problems)
     switches = {
         name: values[name] for name in SWITCHES & values.keys() if not environ.get(name, "").strip()
     }
@@ -274,6 +298,7 @@ def load_settings(
     base = env_file.parent if env_file else Path()
     notes += take_tracing(values, {**environ, **switches}, base, _faults_in)
     notes += _expand_paths(values, base, environ, problems)
+    problems += (Problem(*conflict) for conflict in tls_conflicts(values, environ))
     problems += _missing(values)
     if name_in is not None and "SELF_ID" not in values:
         values["SELF_ID"] = name_in(base / values.setdefault("DATA_DIR", DATA_DIR))
@@ -325,7 +350,7 @@ def _expand_paths(
     """Expand ``~`` and variables in the paths in ``values``, and yield any warnings.
 
     A path with quotes or a comment is a problem, because it would name a new, empty directory.
-    A path that exists as written is kept, because earlier releases stored their data there.
+    A path that exists as written is kept, because it may hold the data of a node.
     """
     for name in (*_PATHS, "AUDIT_LOG"):
         text = values.get(name, "")

@@ -144,10 +144,10 @@ class Settings(BaseSettings):
     initial_cluster_uid: str = Field("", pattern=r"^[A-Za-z0-9_-]{0,64}$", examples=["ci-cluster"])
     """UID that a new cluster takes, up to 64 letters, digits, dashes or underscores. Set it on
     all nodes if clients should accept the cluster after it was created again. Empty: random."""
-    wait_for_all_nodes: bool = Field(False, examples=["true"])
-    """Form a new cluster only when all of OTHER_NODES are running, not just a majority. Nodes that
-    are added to the list later then cannot form a second cluster, and an empty node does not vote
-    for a node that has data. Set it alike on all nodes."""
+    wait_for_all_nodes: bool = Field(True, examples=["false"])
+    """Form a new cluster only when all of OTHER_NODES are running. If false, a majority is enough,
+    but new nodes that list a stopped cluster can then form a second one. Set it alike on all
+    nodes."""
     read_replica: bool = Field(False, examples=["true"])
     """Join the running cluster of OTHER_NODES automatically, to serve reads and watches without
     voting. The other nodes must not list this one in OTHER_NODES."""
@@ -181,17 +181,21 @@ class Settings(BaseSettings):
     """Maximum size of an etcd put or transaction. VALUE_BYTES_MAX also applies to each value."""
     etcd_progress_interval_s: int = Field(5, ge=1, le=3600)
     """Interval in seconds between progress notifications, for etcd watches that request them."""
+    allow_anonymous: bool = Field(False, examples=["true"])
+    """Serve clients without credentials from other machines too, unless authentication is required,
+    and allow a peer port beyond loopback without a secret or TLS. Anyone who reaches such a port
+    can read and change all data."""
     tls_cert_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.crt"])
     """PEM file with the server certificate for clients, including any intermediate CAs. Reloaded
     when it changes."""
     tls_key_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.key"])
     """PEM file with the private key for TLS_CERT_FILE."""
     tls_client_ca_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/ca.crt"])
-    """PEM file with the CAs that sign client certificates. If unset, client certificates are not
-    requested."""
+    """PEM file with the CAs that sign client certificates. Clients then need a certificate or
+    other credentials, unless ALLOW_ANONYMOUS is set."""
     tls_client_cert_required: bool = Field(False, examples=["true"])
-    """Reject clients without a certificate signed by TLS_CLIENT_CA_FILE. Only /livez, /readyz and
-    /metrics at REST_ADDRESS are exempt."""
+    """Reject clients without a certificate signed by TLS_CLIENT_CA_FILE, even if they have other
+    credentials. Only /livez, /readyz and /metrics at REST_ADDRESS are exempt."""
     tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("tls_cert_file") else "off",
         examples=["optional"],
@@ -213,7 +217,8 @@ class Settings(BaseSettings):
     if PEER_TLS_CERT_FILE is set)."""
     cluster_secret_file: OptionalPath = Field(None, examples=["/etc/kvorum/peers/secret"])
     """File with shared secrets that authenticate peers without TLS. The first line is sent, and
-    every line is accepted. A line with only - also accepts peers without a secret."""
+    every line is accepted. A line with only - also accepts peers without a secret, and needs
+    ALLOW_ANONYMOUS."""
     data_dir: Annotated[Path, BeforeValidator(_not_blank)] = Field(
         default_factory=lambda data: Path("data") / data.get("self_id", ""),
         examples=["/var/lib/kvorum"],
@@ -222,12 +227,14 @@ class Settings(BaseSettings):
     Relative to the env file."""
     allowed_hosts: HostNames = Field((), examples=["kv.example"])
     """Host names accepted in HTTP requests, besides the node's own, localhost and IP addresses. *:
-    any. Empty: any, unless REST_ADDRESS is reachable only from this machine."""
+    any. If it is empty, requests with credentials may use any name, unless the port listens only on
+    loopback."""
     allowed_origins: Origins = Field((), examples=["https://console.example"])
     """Comma-separated origins whose web pages may use this node (CORS). Patterns never match."""
     auth_setup_dir: OptionalPath = Field(None, examples=["/etc/kvorum/users"])
-    """Directory with the initial users of a new cluster: one file per user, containing the
-    password. root is required; jobs may change members and take backups."""
+    """Directory with one file per user, containing the password. The node enables authentication
+    when it starts, and adds those users that are missing. root is required; jobs may change members
+    and take backups."""
     oidc_issuer: HttpsUrl = Field("", examples=["https://token.actions.githubusercontent.com"])
     """Issuer whose OIDC tokens are accepted, exactly as in their iss claim. Empty: the one that
     OIDC_DISCOVERY_URL names, or none."""
@@ -318,8 +325,8 @@ class Settings(BaseSettings):
     empty, once a majority confirms it. If false, an old copy waits for an operator, and a node with
     an unreadable log exits."""
     restore_request_file: OptionalPath = Field(None, examples=["/etc/kvorum/desired/restore"])
-    """File with which the Helm chart enables restores. While it contains a request, the node forms
-    no new cluster."""
+    """Start of the names of the files with which the Helm chart enables restores and the bootstrap
+    from a backup."""
     restore_port: int = Field(8002, ge=1, le=65_535)
     """Port for `kvorum rollout restore`, the same on all nodes. It is open only under the Helm
     chart, at the host of LISTEN_ADDRESS, and is protected like the peer port. The chart's
@@ -349,8 +356,7 @@ class Settings(BaseSettings):
     otel_exporter_otlp_compression: Compression = "none"
     """Compression of the requests to the trace collector."""
     otel_exporter_otlp_timeout: float = Field(10_000, ge=0, le=86_400_000, allow_inf_nan=False)
-    """Milliseconds allowed for exporting a batch of spans, including retries. A value below 100
-    is read as seconds. 0: no limit."""
+    """Milliseconds allowed for exporting a batch of spans, including retries. 0: no limit."""
     otel_exporter_otlp_certificate: str = Field("", examples=["collector-ca.crt"])
     """PEM file with the CAs that verify an https:// trace collector. Empty: public CAs."""
     otel_exporter_otlp_client_certificate: str = Field("", examples=["collector-client.crt"])

@@ -1,9 +1,9 @@
 """The standard OpenTelemetry environment variables.
 
-They are often set for a whole machine or namespace, so they never prevent a node from starting.
-Empty ones count as unset. An unusable one causes a warning and, at worst, disables tracing. See
-"Environment Variable Specification" and "OpenTelemetry Protocol Exporter" in the OpenTelemetry
-specification.
+They are often set for a whole machine or namespace, so an unusable one causes a warning and, at
+worst, disables tracing. Only a conflict about TLS prevents a node from starting. Empty ones count
+as unset. See "Environment Variable Specification" and "OpenTelemetry Protocol Exporter" in the
+OpenTelemetry specification.
 """
 
 import re
@@ -34,29 +34,11 @@ _SDK_DISABLED = "OTEL_SDK_DISABLED"
 SWITCHES = frozenset({_EXPORTER, _SDK_DISABLED})
 """The variables that can disable tracing. They are not settings, but an env file may have them."""
 _ONLY_OTLP = "only otlp and none are supported"
-_LIMIT = re.compile(r"OTEL_((SPAN|EVENT|LINK)_)?(ATTRIBUTE|EVENT|LINK)_(COUNT|VALUE_LENGTH)_LIMIT")
-"""The limits on spans, which the encoder reads from the environment."""
-_FROM_KUBERNETES = re.compile(
-    r"OTEL_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_[0-9]+_\w+)?)"
-    r"|OTEL_(NODE_IP|POD_IP|RESOURCE_ATTRIBUTES_\w+)"
-)
-"""Variables that are not settings: the address of a Service such as otel-collector, and the parts
-from which the OpenTelemetry Operator composes other variables."""
-_WHY_NO_EFFECT = {
-    "OTEL_BSP_": "the size of the span queue and the export schedule are fixed",
-    "OTEL_PROPAGATORS": "nodes always use W3C Trace Context (traceparent), and no other format",
-    "OTEL_PYTHON_": "it is a setting of the Python SDK, whose tracer and exporter nodes do not use",
-    "OTEL_METRIC": "Prometheus scrapes the metrics at /metrics",
-    "OTEL_LOG_LEVEL": "use LOG_LEVEL",
-}
-"""Explanations, keyed by the start of a variable's name."""
 _GRPC_PORTS = {"http": 4317, "https": 443}
 """The default ports for gRPC: a collector's for http, and a TLS proxy's for https."""
 _ATTRIBUTE = re.compile(r"[A-Za-z0-9_.\-*/]{1,255}")
 _GRPC_HEADER = re.compile(r"[0-9a-z_.-]+=[\x20-\x7e]*")
 _HTTP_HEADER = re.compile(r"[0-9a-z_.!#$%&'*+^`|~-]+=[^\x00-\x1f\x7f\ud800-\udfff]*")
-TIMEOUT_MS_MIN = 100
-"""A smaller timeout is in seconds, the unit of the Python SDK and of kvorum up to 0.10."""
 
 
 FaultsIn = Callable[[Mapping[str, str]], Mapping[str, str]]
@@ -78,7 +60,6 @@ def take_tracing(
         for name, value in environ.items()
         if name.startswith("OTEL_") and value.strip()
     }
-    others = {name: value for name, value in given.items() if name not in values}
     sources = {name: name for name in given}
     for name, specific in _FOR_TRACES.items():
         source = specific if specific in given else name
@@ -97,8 +78,6 @@ def take_tracing(
         warnings += _select_exporter(values, given)
     if values.get(ENDPOINT) or values.get(_TRACES_ENDPOINT):
         warnings += _request_warnings(values, sources)
-        warnings += _apply_insecure(values, given)
-        warnings += _no_effect_warnings(others)
     return warnings
 
 
@@ -137,61 +116,32 @@ def _select_exporter(values: MutableMapping[str, str], given: Mapping[str, str])
 
 
 def _request_warnings(values: Mapping[str, str], sources: Mapping[str, str]) -> Iterator[str]:
-    """Warn of invalid headers, without showing their secrets, and of a timeout in seconds."""
+    """Warn of invalid headers, without showing their secrets."""
     protocol = _protocol(values)
     for number, header in enumerate(_split_headers(values.get(HEADERS, "")), 1):
         if not _is_valid_header(header, protocol):
             name = sources.get(HEADERS, HEADERS)
             yield f"{name}: entry {number} is not a valid name=value for {protocol}: it is ignored"
-    try:
-        timeout = float(values.get(_TIMEOUT, "0"))
-    except ValueError:
-        return  # The validation of the env file reports it.
-    if 0 < timeout < TIMEOUT_MS_MIN:
-        name = sources.get(_TIMEOUT, _TIMEOUT)
-        yield (
-            f"{name} is read as {timeout:g} seconds, but its unit is milliseconds: "
-            f"set it to {timeout * 1000:.0f}"
-        )
 
 
-def _no_effect_warnings(others: Mapping[str, str]) -> Iterator[str]:
-    """Warn of the variables that nothing reads, among those that are not settings.
+def tls_conflicts(
+    values: Mapping[str, str], environ: Mapping[str, str]
+) -> Iterator[tuple[str, str, str]]:
+    """Yield the name, problem and remedy of an INSECURE variable that contradicts the endpoint.
 
-    Values are omitted, because some are secrets.
+    By the specification, ``http://`` takes precedence over INSECURE=false. The headers would then
+    be sent in plain text, although the operator has asked for TLS.
     """
-    applied = {*SWITCHES, *_INSECURE, *_FOR_TRACES.values()}
-    for name in sorted(others.keys() - applied):
-        if _LIMIT.fullmatch(name) or _FROM_KUBERNETES.fullmatch(name):
-            continue
-        if name.endswith("_EXPORTER") and others[name].lower() == "none":
-            continue  # A node exports neither metrics nor logs, as requested.
-        why = "nodes export only traces, and `kvorum variables` lists the settings for them"
-        for start, explanation in _WHY_NO_EFFECT.items():
-            if name.startswith(start):
-                why = explanation
-        yield f"{name} has no effect: {why}"
-
-
-def _apply_insecure(values: MutableMapping[str, str], given: Mapping[str, str]) -> Iterator[str]:
-    """Handle INSECURE as the Python SDK's gRPC exporter does, which kvorum used up to 0.10.
-
-    By the specification, ``http://`` takes precedence over INSECURE=false. That exporter used TLS,
-    and so does this one, because the headers would otherwise be sent in plain text.
-    """
-    if _protocol(values) != "grpc":
-        return
-    name = next((name for name in _INSECURE if name in given), "")
-    if not name or given[name].lower() == "true":
+    name = next((name for name in _INSECURE if environ.get(name, "").strip()), "")
+    if not name or environ[name].strip().lower() == "true" or _protocol(values) != "grpc":
         return
     setting = _TRACES_ENDPOINT if values.get(_TRACES_ENDPOINT) else ENDPOINT
-    try:
-        url = urlsplit(otlp_endpoint(values[setting], "grpc"))
-    except ValueError:
-        return  # The validation of the env file reports it.
-    if url.scheme == "http":
-        values[setting] = f"https://{url.netloc}"
-        yield f"{name} is {given[name]!r}, so TLS is used: write {setting}={values[setting]}"
+    if values.get(setting, "").strip().lower().startswith("http://"):
+        yield (
+            name,
+            f"asks for TLS, but {setting} starts with http://",
+            "Use https://, or unset it",
+        )
 
 
 def _protocol(values: Mapping[str, str]) -> str:
@@ -252,11 +202,6 @@ def _split_headers(text: str) -> Iterator[str]:
 def _is_valid_header(header: str, protocol: str) -> bool:
     pattern = _GRPC_HEADER if protocol == "grpc" else _HTTP_HEADER
     return pattern.fullmatch(header) is not None
-
-
-def otlp_timeout_s(timeout: float) -> float:
-    """Convert OTEL_EXPORTER_OTLP_TIMEOUT to seconds."""
-    return timeout if timeout < TIMEOUT_MS_MIN else timeout / 1000
 
 
 def resource_attributes(value: object) -> object:

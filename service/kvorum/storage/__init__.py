@@ -27,8 +27,8 @@ that.
 
 ``identity.json`` is written after the first segment, so a directory with an identity always has a
 log. Format 1 has no ``member_id`` (it was the address) and no ``uid``; it is upgraded when it is
-opened. The field ``rescue`` is present while the directory is being turned into a new cluster
-(``kvorum.storage.recover_cluster``), ``restoring`` while a backup is being restored into it, and
+opened. The field ``rescue`` marks an interrupted ``kvorum recover``, which must be run again.
+``restoring`` is present while a backup is being restored into the directory, and
 ``putting_aside`` while a former member's data is being archived (``kvorum.storage.datadir``).
 
 Segments

@@ -42,6 +42,7 @@ from kvorum.storage.layout import (
     LOCK,
     MISMATCH,
     SNAPSHOTS,
+    UNFINISHED_RECOVERY,
     WAL,
     FormerIdentity,
     Identity,
@@ -55,7 +56,6 @@ from kvorum.storage.layout import (
 )
 from kvorum.storage.own_copy import OwnCopy
 from kvorum.storage.ownership import check_parts, data_files, mark_parts, remove_unused_marks
-from kvorum.storage.recover_cluster import finish_cluster_recovery
 from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
 from kvorum.storage.repair import OUTDATED, record_repair
 from kvorum.storage.scrub import StoredFiles
@@ -333,14 +333,9 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
     _check_address(path, (address_of(NodeId(recorded.member_id)),), given)
     if recorded.putting_aside is not None:
         return finish_reinitialize(fs, path, recorded, segment_bytes=segment_bytes)
-    if recorded.rescue is None:
-        return recorded
-    try:
-        return finish_cluster_recovery(fs, path, recorded, segment_bytes=segment_bytes)
-    except SnapshotDamaged as damage:
-        raise DataDirectoryError(
-            f"cannot finish an interrupted `kvorum recover`: {damage}"
-        ) from damage
+    if recorded.rescue is not None:
+        raise DataDirectoryError(f"{path}: {UNFINISHED_RECOVERY}")
+    return recorded
 
 
 def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:

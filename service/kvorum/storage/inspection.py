@@ -18,7 +18,14 @@ from msgspec.structs import replace
 from kvorum.errors import CorruptLog, SnapshotDamaged
 from kvorum.raft.types import ORIGIN, EntryId, Index
 from kvorum.storage.fs import DryRun, FileSystem, Reader
-from kvorum.storage.layout import SNAPSHOTS, WAL, FormerIdentity, Identity, read_diverged_index
+from kvorum.storage.layout import (
+    SNAPSHOTS,
+    UNFINISHED_RECOVERY,
+    WAL,
+    FormerIdentity,
+    Identity,
+    read_diverged_index,
+)
 from kvorum.storage.ownership import ForeignPart, check_parts
 from kvorum.storage.recovery import Recovered, end_of_nonzero, recover
 from kvorum.storage.repair import read_outdated
@@ -263,8 +270,9 @@ def _predict_once(
     ``damage`` caches each snapshot's defect and is updated in place.
     """
     log, directory = path / WAL, path / SNAPSHOTS
-    # A start would finish the recovery.
     rescue = identity.rescue if isinstance(identity, Identity) else None
+    if rescue is not None and not is_last_copy:
+        return StartPrediction(None, ORIGIN, UNFINISHED_RECOVERY)
     former = () if rescue is None else (rescue.former_cluster_id,)
     base = ORIGIN
     try:
@@ -277,7 +285,6 @@ def _predict_once(
                     damage[file] = _read_snapshot(fs, file).damage
                 if not damage[file]:
                     base = kept.last
-        is_last_copy = is_last_copy or rescue is not None
         return StartPrediction(recover(FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
     except FileNotFoundError as gone:
         return StartPrediction(None, base, f"{gone.filename} is missing")

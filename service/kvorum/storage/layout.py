@@ -53,8 +53,14 @@ FORMAT_VERSION = 2
 """The number that a directory records at the first format level. Later, it records the level."""
 
 
+UNFINISHED_RECOVERY = "`kvorum recover` was interrupted. Run it again."
+
+
 class PendingRecovery(Struct, frozen=True, gc=False):
-    """A ``kvorum recover`` in progress. Its membership entry will have ``index`` and ``term``."""
+    """The mark of a recovery in place, whose snapshots may still name the former cluster.
+
+    It is only read: ``kvorum recover`` stages its result beside the old data.
+    """
 
     former_cluster_id: str
     term: int
@@ -182,7 +188,7 @@ _Record = TypeVar("_Record", bound=Struct)
 class _Mismatch(Struct, frozen=True, gc=False, omit_defaults=True):
     member_id: str
     index: Index
-    damage: str = ""  # Older releases also marked damage, which a restart heals or finds again.
+    damage: str = ""  # Stored marks may name damage, which a restart heals or finds again.
 
 
 def write_diverged_index(fs: FileSystem, path: Path, member_id: str, index: Index | None) -> None:

@@ -7,9 +7,6 @@ The tie involves no path or inode, so it holds in a copy of the whole directory.
 ``has_marked_parts`` in the identity is set once both marks are durable. From then on, a log without
 a mark is rejected too, because it is from before that time. Snapshots without a mark are accepted:
 a running node re-creates their directory if it is removed, and each file names its cluster.
-
-Releases up to 0.9.0 ignore the marks, move them along with the other files, and drop the flag when
-they rewrite the identity. The marks therefore need no format level.
 """
 
 from pathlib import Path
@@ -119,8 +116,8 @@ def _is_owner(identity: Identity | FormerIdentity, owner: Identity) -> bool:
 def _was_recovered_from(identity: Identity, owner: Identity) -> bool:
     """Return whether ``kvorum recover`` has changed the identity, and left the marks as they were.
 
-    It gives the same files a new UID, cluster ID and member ID. The marks stay if it is
-    interrupted, or if it belongs to an older release.
+    A recovery in place gave the same files a new UID, cluster ID and member ID. Stored directories
+    can have their earlier marks.
     """
     return (
         not identity.has_marked_parts

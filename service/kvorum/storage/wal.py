@@ -386,7 +386,8 @@ class Wal:
         """Finish the queued writes and close the file."""
         if self._closing is None:
             self._closing = self._worker.submit(self._writer.close)
-        await asyncio.shield(self._closing)
+        await asyncio.wait([self._closing])  # A cancelled caller does not cancel it.
+        self._closing.result()
 
 
 def _done() -> "Future[None]":

@@ -54,7 +54,7 @@ class ThreadWorker:
         if not self._closed:
             self._closed = True
             self._jobs.put(None)
-        await asyncio.shield(self._stopped)
+        await asyncio.wait([self._stopped])
         self._thread.join()
 
     def _run(self) -> None:

@@ -24,6 +24,7 @@ from msgspec.structs import replace
 
 from kvorum.telemetry.metrics.process import AuditMetrics
 from kvorum.util.logs import Throttle
+from kvorum.util.text import printable_json
 
 # --- Events ----------------------------------------------------------------------------------
 
@@ -176,6 +177,7 @@ class AuditLog:
         encoded = _encode(event)
         if len(encoded) > TEXT_CHARACTERS_MAX:
             encoded = _encode(event.shortened())
+        encoded = printable_json(encoded.decode()).encode()
         line = b"%b%b%b,%b\n" % (head, self._node, lost, encoded[1:])
         buffer = self._frequent if event.kind in _FREQUENT else self._others
         share = 2 if event.kind is Kind.READS else 1

@@ -20,12 +20,14 @@ from typing import Final, Literal, TextIO
 import msgspec
 
 from kvorum.util.terminals import takes_escapes
+from kvorum.util.text import printable_json
 
 Level = Literal["debug", "info", "warning", "error"]
 Format = Literal["auto", "human", "json"]
 
 _LIBRARY_LEVELS = {
     **dict.fromkeys(("asyncio", "grpc", "litestar", "uvicorn", "uvicorn.access"), logging.WARNING),
+    "httpx": logging.WARNING,  # It logs every request, with the password in its URL.
     "uvicorn.error": logging.ERROR,  # It warns about every malformed request.
 }
 """The minimum log level of each third-party library."""
@@ -216,7 +218,7 @@ class JsonFormatter(logging.Formatter):
             line[f"{name}_" if name in _RESERVED else name] = value
         if record.exc_info:
             line["exception"] = self.formatException(record.exc_info)
-        return msgspec.json.encode(line, enc_hook=str).decode()
+        return printable_json(msgspec.json.encode(line, enc_hook=str).decode())
 
 
 def _shown(value: object) -> str:

@@ -11,32 +11,26 @@ name and reads the certificate files again.
 
 import gzip
 import os
-import select
-import socket
 import ssl
 import threading
-from base64 import b64encode
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from email.utils import mktime_tz, parsedate_tz
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from math import inf
 from pathlib import Path
 from random import uniform
 from time import monotonic, time
 from typing import Final, Protocol, cast
-from urllib.parse import SplitResult, quote, unquote, urljoin, urlsplit, urlunsplit
-from urllib.request import getproxies
+from urllib.parse import urlsplit
 
 import grpc
 import httpx
 from google.protobuf.message import DecodeError
 from google.rpc.error_details_pb2 import RetryInfo
 from google.rpc.status_pb2 import Status
-from msgspec.structs import replace
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceResponse
 
-from kvorum.net.proxies import is_exempt
+from kvorum.net.proxies import is_exempt, proxy_for
 from kvorum.telemetry.spans import CollectorOptions
 from kvorum.util.addresses import without_credentials
 from kvorum.version import VERSION
@@ -168,106 +162,63 @@ _TRANSIENT_STATUSES: Final = frozenset({429, 502, 503, 504})
 _REDIRECTS: Final = frozenset({307, 308})
 """The redirects that repeat a POST. The others would turn it into a GET, without the spans."""
 _REDIRECTS_MAX: Final = 5
-_URL_PUNCTUATION: Final = "%/?:@!$&'()*+,;="
 
 
 class _HttpConnection:
-    """A persistent HTTP/1.1 connection. With httpx, an export would cost a third more CPU time."""
-
-    def __init__(self, options: CollectorOptions, redirects: int = 0) -> None:
+    def __init__(self, options: CollectorOptions) -> None:
         self._options = options
-        self._redirects = redirects
-        url = urlsplit(options.url)
-        path = urlunsplit(("", "", url.path or "/", url.query, ""))
-        self._target = quote(path, safe=_URL_PUNCTUATION)
-        headers = {"user-agent": USER_AGENT, **_basic_auth("authorization", url), **options.headers}
-        headers["content-type"] = _PROTOBUF
+        headers = {"user-agent": USER_AGENT, **options.headers, "content-type": _PROTOBUF}
         if options.is_gzipped:
             headers["content-encoding"] = "gzip"
-        proxy = _proxy_for(url)
-        proxy_headers = _basic_auth("proxy-authorization", proxy) if proxy else {}
-        self._http: HTTPConnection
-        if url.scheme == "https":
-            self._http = HTTPSConnection(*_address(proxy or url), context=_tls_context(options))
-            if proxy:
-                self._http.set_tunnel(*_address(url), proxy_headers)
-        else:
-            self._http = HTTPConnection(*_address(proxy or url))
-            if proxy:
-                self._target = f"http://{url.netloc.rpartition('@')[2]}{self._target}"
-                headers |= proxy_headers
-        self._headers = {name: value.encode() for name, value in headers.items()}
+        self._http = httpx.Client(
+            headers={name.encode(): value.encode() for name, value in headers.items()},
+            verify=_tls_context(options),
+            proxy=proxy_for(options.url),
+            trust_env=False,
+        )
 
     def send(self, request: bytes, timeout_s: float | None) -> bytes:
         deadline_s = monotonic() + (timeout_s or inf)
         body = gzip.compress(request, compresslevel=1) if self._options.is_gzipped else request
         try:
-            self._prepare(timeout_s)
-            self._http.request("POST", self._target, body, self._headers)
-            with self._http.getresponse() as response:
-                content = _read_content(response, deadline_s)
-        except (OSError, HTTPException) as error:
+            post = self._http.build_request(
+                "POST", self._options.url, content=body, timeout=timeout_s
+            )
+            response, content = self._exchange(post, deadline_s, _REDIRECTS_MAX)
+        except (httpx.HTTPError, httpx.InvalidURL, RuntimeError) as error:  # RuntimeError: closed
             raise _AttemptFailed(f"{type(error).__name__}: {error}", is_transient=True) from None
         if not response.headers.get("content-type", "").startswith(_PROTOBUF):
             content = b""
-        if 200 <= response.status < 300:
+        if response.is_success:
             return content
-        if (moved := self._redirect(response)) is not None:
-            with closing(moved):
-                return moved.send(request, timeout_s and max(deadline_s - monotonic(), 0.001))
-        why = f"HTTP {response.status} {response.reason}"
+        why = f"HTTP {response.status_code} {response.reason_phrase}"
         if message := _status_message(content):
             why = f"{why}: {message}"
         raise _AttemptFailed(
             why,
-            is_transient=response.status in _TRANSIENT_STATUSES,
+            is_transient=response.status_code in _TRANSIENT_STATUSES,
             retry_after_s=_retry_after_s(response.headers.get("retry-after", "")),
         )
 
-    def _prepare(self, timeout_s: float | None) -> None:
-        """Set the timeout, and reconnect if the collector has closed the idle connection."""
-        self._http.timeout = timeout_s
-        if self._http.sock is not None:
-            self._http.sock.settimeout(timeout_s)
-            poll = select.poll()
-            poll.register(self._http.sock, select.POLLIN)
-            if poll.poll(0):
-                self._http.close()
-
-    def _redirect(self, response: HTTPResponse) -> "_HttpConnection | None":
-        """Connect to a redirect's target, unless that could disclose the credentials in headers."""
-        if response.status not in _REDIRECTS or self._redirects == _REDIRECTS_MAX:
-            return None
-        here = urlsplit(self._options.url)
-        there = urlsplit(urljoin(self._options.url, response.headers.get("location", "")))
-        if there.hostname != here.hostname or there.scheme not in (here.scheme, "https"):
-            return None
-        return _HttpConnection(replace(self._options, url=there.geturl()), self._redirects + 1)
+    def _exchange(
+        self, post: httpx.Request, deadline_s: float, redirects_left: int
+    ) -> tuple[httpx.Response, bytes]:
+        with closing(self._http.send(post, stream=True)) as response:
+            content = _read_content(response, deadline_s)
+        moved = response.next_request
+        if moved and redirects_left and _is_safe_redirect(response, moved.url):
+            return self._exchange(moved, deadline_s, redirects_left - 1)
+        return response, content
 
     def close(self) -> None:
-        if (connected := self._http.sock) is not None:
-            with suppress(OSError):  # It is already disconnected.
-                connected.shutdown(socket.SHUT_RDWR)  # This ends a read in the export thread.
         self._http.close()
 
 
-def _address(url: SplitResult) -> tuple[str, int]:
-    return url.hostname or "", url.port or (443 if url.scheme == "https" else 80)
-
-
-def _proxy_for(url: SplitResult) -> SplitResult | None:
-    """Return the proxy that HTTP_PROXY, HTTPS_PROXY and NO_PROXY select."""
-    proxy = getproxies().get(url.scheme)
-    if proxy is None or is_exempt(url.geturl()):
-        return None
-    return urlsplit(proxy if "://" in proxy else f"http://{proxy}")
-
-
-def _basic_auth(header: str, url: SplitResult) -> dict[str, str]:
-    if url.username is None:
-        return {}
-    credentials = unquote(f"{url.username}:{url.password or ''}")
-    return {header: f"Basic {b64encode(credentials.encode()).decode()}"}
+def _is_safe_redirect(response: httpx.Response, there: httpx.URL) -> bool:
+    """Return whether a redirect repeats the POST, and keeps the headers' credentials private."""
+    here = response.url
+    is_private = there.host == here.host and there.scheme in (here.scheme, "https")
+    return response.status_code in _REDIRECTS and is_private
 
 
 def _tls_context(options: CollectorOptions) -> ssl.SSLContext:
@@ -282,16 +233,16 @@ def _tls_context(options: CollectorOptions) -> ssl.SSLContext:
     return context
 
 
-def _read_content(response: HTTPResponse, deadline_s: float) -> bytes:
+def _read_content(response: httpx.Response, deadline_s: float) -> bytes:
     """Read a response within the size limit and the deadline. A socket's timeout is per read."""
     content = bytearray()
-    while chunk := response.read1(1 << 16):
+    for chunk in response.iter_bytes():
         content += chunk
         if len(content) > RESPONSE_BYTES_MAX:
             why = f"the response exceeds {RESPONSE_BYTES_MAX} bytes"
             raise _AttemptFailed(why, is_transient=False)
         if monotonic() > deadline_s:
-            raise TimeoutError("timed out")
+            raise httpx.ReadTimeout("timed out")
     return bytes(content)
 
 

@@ -43,13 +43,21 @@ class LocalCluster:
     Args:
         size: The number of nodes.
         settings: Node settings by variable name, such as ``{"QUOTA_BYTES": "1MiB"}``.
+        applications: A file for `kvorum auth apply`. The nodes then require authentication, and
+            have root and the file's users. See :meth:`token`.
 
     Attributes:
         endpoints: The REST URLs of all nodes. They stay the same after a restart.
         etcd_endpoints: The ``host:port`` addresses of their etcd API.
     """
 
-    def __init__(self, size: int = 1, *, settings: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self,
+        size: int = 1,
+        *,
+        settings: Mapping[str, str] | None = None,
+        applications: str | Path | None = None,
+    ) -> None:
         if size < 1:
             raise ValueError(f"a cluster needs at least one node, not {size}")
         self.endpoints: list[str] = []
@@ -60,13 +68,18 @@ class LocalCluster:
         self._common = {**uid, **(_SINGLE_NODE if size == 1 else {}), **(settings or {})}
         self._settings: dict[str, dict[str, str]] = {}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
+        self._applications = None if applications is None else Path(applications).absolute()
+        self._root_password = "" if applications is None else secrets.token_hex(16)
+        self._tokens: dict[str, str] = {}
         self._initial: object = None
         self._stack = ExitStack()
 
     def __enter__(self) -> Self:
         with ExitStack() as stack:
             directory = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
-            self._launch = launcher(directory)
+            self._launcher = launcher(directory)
+            if self._applications:
+                self._prepare_root(directory / "users")
             peers, rests, self.etcd_endpoints = (
                 [reserve_address(stack) for _ in range(self._size)] for _ in range(3)
             )
@@ -83,10 +96,9 @@ class LocalCluster:
                 }
                 for number, url in enumerate(self.endpoints)
             }
-            self._client = stack.enter_context(Client(self.endpoints))
+            self._client = stack.enter_context(self._connect(self.endpoints))
             stack.callback(self._kill_all)
-            self.restart()
-            self._initial = self._configuration()
+            self._create()
             self._stack = stack.pop_all()
         return self
 
@@ -102,7 +114,7 @@ class LocalCluster:
             raise RuntimeError("a majority of the nodes is down; call restart() first")
         deadline_s = time.monotonic() + _READY_TIMEOUT_S
         while time.monotonic() < deadline_s:
-            with Client(list(self._processes)) as client:
+            with self._connect(list(self._processes)) as client:
                 statuses = client.cluster.status(timeout_s=_POLL_S * 10)
             leaders = [status for status in statuses if status.is_leader]
             if leaders and all(status.leader_id == leaders[0].leader_id for status in statuses):
@@ -131,7 +143,7 @@ class LocalCluster:
         """Start all nodes that are down, and wait until they have joined the cluster."""
         for url, settings in self._settings.items():
             if url not in self._processes:
-                launch = self._launch(settings)
+                launch = self._launcher.node(settings)
                 with self._log_file(url).open("ab") as log:
                     self._processes[url] = subprocess.Popen(  # noqa: S603 - kvorum's own command
                         launch.command,
@@ -147,7 +159,8 @@ class LocalCluster:
     def reset(self) -> None:
         """Start all nodes that are down, and delete all keys, leases and history.
 
-        If users, roles or members were changed, the cluster is created again, which takes longer.
+        If users, roles, tokens, retention or members were changed, the cluster is created again.
+        That takes longer, and replaces the tokens.
         """
         if len(self._processes) < self._size:
             self.restart()
@@ -155,7 +168,7 @@ class LocalCluster:
             self._kill_all()
             for settings in self._settings.values():
                 rmtree(settings["DATA_DIR"])
-            self.restart()
+            self._create()
             return
         client = self._client
         for lease in list(client.leases.list()):
@@ -163,12 +176,64 @@ class LocalCluster:
                 client.leases.revoke(lease.id)
         while client.delete_range(everything=True, limit=10_000).more:
             pass
+        for kept in client.retention.list():  # Compaction would not empty these histories.
+            client.retention.remove(kept.prefix)
+            client.retention.set(kept.prefix, bytes_max=kept.bytes_max, age_s=kept.age_seconds_max)
         client.cluster.compact(keep_revisions=0)
 
     def logs(self) -> str:
         """Return the logs of all nodes."""
         texts = ((url, self._log_file(url).read_text(errors="replace")) for url in self.endpoints)
         return "\n".join(f"--- {url} ---\n{text}" for url, text in texts)
+
+    def token(self, user: str) -> str:
+        """Return an API token of root, or of a user of the applications file."""
+        if self._applications is None:
+            raise ValueError("this cluster has no users; create it with applications=FILE")
+        if user not in self._tokens:
+            users = ", ".join(self._tokens)
+            raise ValueError(f"{self._applications} has no user {user!r}; choose from: {users}")
+        return self._tokens[user]
+
+    def _connect(self, urls: list[str]) -> Client:
+        return Client(urls, user="root" if self._applications else "", password=self._root_password)
+
+    def _prepare_root(self, directory: Path) -> None:
+        directory.mkdir()
+        (directory / "root").write_text(self._root_password)
+        self._common["AUTH_SETUP_DIR"] = str(directory)
+
+    def _create(self) -> None:
+        """Start the nodes without data, and add the users."""
+        self.restart()
+        if self._applications:
+            self._apply(self._applications)
+            users = self._client.users
+            self._tokens = {
+                user.name: users.tokens.create("tests", user=user.name).text
+                for user in users.list()
+            }
+        self._initial = self._configuration()
+
+    def _apply(self, file: Path) -> None:
+        cli = self._launcher.cli
+        environ = {
+            name: cli.environ[name] for name in cli.environ if not name.startswith("KVORUM_")
+        }
+        environ["KVORUM_ENDPOINT"] = ",".join(self.endpoints)
+        environ["KVORUM_USER"] = "root"
+        environ["KVORUM_PASSWORD_FILE"] = str(Path(self._common["AUTH_SETUP_DIR"], "root"))
+        done = subprocess.run(  # noqa: S603 - kvorum's own command
+            [*cli.command, "auth", "apply", str(file)],
+            cwd=cli.directory,
+            env=environ,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            check=False,
+        )
+        if done.returncode != 0:
+            reason = done.stderr.decode(errors="replace").strip()
+            raise RuntimeError(f"`kvorum auth apply` failed for the test nodes: {reason}")
 
     def _log_file(self, url: str) -> Path:
         return Path(f"{self._settings[url]['DATA_DIR']}.log")
@@ -179,9 +244,15 @@ class LocalCluster:
 
     def _configuration(self) -> object:
         """Return the state that deleting keys does not reset, or None if it cannot be read."""
-        users = self._client.users
+        client, users = self._client, self._client.users
         try:
-            return users.list(), users.roles.list(), self._client.cluster.members().index
+            tokens = [token.id for token in users.tokens.list()]
+            retained = [
+                (kept.prefix, kept.bytes_max, kept.age_seconds_max)
+                for kept in client.retention.list()
+            ]
+            members = client.cluster.members().index
+            return users.list(), users.roles.list(), users.mode().mode, tokens, retained, members
         except ClientError:  # Usually because a test has enabled authentication.
             return None
 

@@ -35,21 +35,29 @@ It would take others for its settings, or import the application's packages thro
 
 
 class Launch(NamedTuple):
-    """The arguments with which to start one node's process."""
+    """The arguments with which to start a process."""
 
     command: list[str]
     environ: dict[str, str]
     directory: Path | None = None
 
 
-def launcher(directory: Path) -> Callable[[Mapping[str, str]], Launch]:
-    """Return a function from a node's settings to its launch. ``directory`` must be empty.
+class Launcher(NamedTuple):
+    """How to start a node with given settings, and the ``kvorum`` command of the same package."""
 
-    Raises ``RuntimeError`` if the server is not installed anywhere.
-    """
+    node: Callable[[Mapping[str, str]], Launch]
+    cli: Launch
+
+
+def launcher(directory: Path) -> Launcher:
+    """Find the server, or raise ``RuntimeError``. ``directory`` must be empty."""
     if find_spec("kvorum.app") and find_spec("litestar"):
-        return _with_this_python
-    return partial(_with_command, _find_command(directory), directory)
+        cli = [sys.executable, "-P", "-m", "kvorum.cli.main"]
+        return Launcher(_with_this_python, Launch(cli, _node_environ()))
+    command = _find_command(directory)
+    return Launcher(
+        partial(_with_command, command, directory), Launch([command], _command_environ(), directory)
+    )
 
 
 # --- A separate command ----------------------------------------------------------------------

@@ -3,28 +3,27 @@
 Pytest loads this module in every run, so it imports neither the client nor the server until they
 are needed. Each pytest process, including each xdist worker, starts its own nodes and reuses them.
 
-No test may reach the *real* cluster, which the environment names. The plugin therefore *takes over*
-before the first test: it points the ``KVORUM_…`` variables and all clients of the real cluster at a
-test node for the rest of the run. A client that is created earlier, on import, is redirected as it
-is created. The run's summary reports what was replaced. ``--kvorum-redirect`` has three modes:
+No test may reach the *real* cluster, which the environment names. Once the redirection is on, a
+test node takes its place in KVORUM_ENDPOINT and in every client, until the process exits. Before
+the first test, the plugin also *takes over* the other ``KVORUM_…`` variables. The mode is read
+once, when the plugin is loaded:
 
-- ``on`` also replaces a cluster in KVORUM_ENDPOINT as soon as the plugin is loaded, and keeps it
-  out until the process exits. The real values return only if a conftest or a later
-  ``pytest.main()`` chooses another mode. Only this mode is guaranteed.
-- ``off`` never takes over. A fixture replaces the variables only while it is in use.
-- ``auto`` takes over if a collected test requests a fixture, if ``fixture_search`` finds a use in
-  the project, or else when a fixture starts. Before that and after the run, the variables name the
-  real cluster, so a child process can reach it. **These rules are frozen.**
+- ``on`` turns the redirection on at once.
+- ``auto`` turns it on at the first mention of a fixture: in the project's files, in a plugin or in
+  a collected test.
+- ``off`` never does. A fixture replaces the variables only while it is in use.
 """
 
 # ruff: noqa: PLC0415
 import os
 import shlex
+from argparse import ArgumentParser
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
-from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from tempfile import NamedTemporaryFile
+from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakSet
 
 import pytest
@@ -35,17 +34,20 @@ from kvorum.util import client_hooks
 if TYPE_CHECKING:
     from kvorum.client import AsyncClient, Client
     from kvorum.testing.cluster import LocalCluster
-    from kvorum.testing.redirect import StandIn
 
 _MODES = ("auto", "on", "off")
 _REDIRECT_HELP = (
-    "whether test nodes replace the cluster in KVORUM_ENDPOINT for all tests: auto (if any test of "
-    "the project requests a kvorum fixture), on, or off (only for tests that request one)"
+    "whether test nodes replace the cluster in KVORUM_ENDPOINT for all tests: auto (if the "
+    "project's tests mention a kvorum fixture), on, or off (only for tests that request one)"
 )
-_IN_PROJECT = "a test of this project requests a kvorum fixture"
+_MARKER = "kvorum_user(name, applications=FILE)"
 
-_left_behind: list["StandIn"] = []
-"""The stand-in of the last finished run, which the next ``pytest.main()`` continues or undoes."""
+
+class _Target(NamedTuple):
+    """Where the application's clients send their requests, and as whom."""
+
+    endpoints: Sequence[str]
+    token: str = ""
 
 
 class _Nodes:
@@ -53,18 +55,16 @@ class _Nodes:
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
-        self.requester = ""
-        """The first collected test that requests a fixture."""
-        self.is_collecting = True
+        self._mode = _read_mode(config)
+        self._reason = ""  # Why the redirection is on; empty while it is not.
         self.report = ""
         """The text for the run's summary."""
         self._is_first_test = True
-        self._shell_environ = dict(os.environ)
-        self._clusters: dict[int, LocalCluster] = {}
-        self._active: list[LocalCluster] = []  # Of the fixtures in use; the last one counts.
+        self._clusters: dict[tuple[int, Path | None], LocalCluster] = {}
+        self._active: list[_Target] = []  # Of the fixtures in use; the last one counts.
         self._clients: WeakSet[Any] = WeakSet()
-        self._real_endpoints: set[str] = set()
-        self._stand_in = _left_behind.pop() if _left_behind else None
+        self._named: set[str] = set()  # The URLs that the environment has named.
+        self._environs: list[dict[str, str]] = []  # Not yet parsed, which would import the client.
         self._has_taken_over = False
         self._start_error: Exception | None = None
         self._unused_endpoints: tuple[str, ...] = ()  # In place of a node that has not started.
@@ -73,25 +73,74 @@ class _Nodes:
     def start(self) -> None:
         """Handle the clients that exist, and each one that is created from now on."""
         client_hooks.on_created.append(self._client_created)
-        existing = client_hooks.existing.copy()
-        self.follow_mode()
+        self._adopt_clients()
+        config = self._config
+        if self._mode == "on":
+            self._turn_on("kvorum_redirect is on")
+        self.check_fixtures("the option usefixtures", config.getini("usefixtures"))
+        if self._is_searching:
+            root, patterns = config.rootpath, config.getini("python_files")
+            self._turn_on(fixture_search.search_project(root, patterns))
+        for _, plugin in config.pluginmanager.list_name_plugin():
+            self.check_plugin(plugin)
+
+    @property
+    def _is_searching(self) -> bool:
+        return self._mode == "auto" and not self._reason
+
+    def check_plugin(self, plugin: object) -> None:
+        if self._is_searching and (file := getattr(plugin, "__file__", None)):
+            self._turn_on(fixture_search.search_file(Path(file), is_test=True))
+
+    def check_fixtures(self, requester: str, names: Sequence[str]) -> None:
+        if self._is_searching and any(map(fixture_search.NAME.fullmatch, names)):
+            self._turn_on(f"{requester} requests a kvorum fixture")
+
+    def _turn_on(self, reason: str) -> None:
+        """Turn the redirection on, unless ``reason`` is empty."""
+        if reason:
+            self._reason = reason
+            self._adopt_clients()
+
+    def _adopt_clients(self) -> None:
+        existing = client_hooks.existing.copy()  # Starting a node creates more.
+        self.guard_environment()
         for client, is_from_env in existing.items():
             self._client_created(client, is_from_env)
 
-    def follow_mode(self) -> None:
-        """Keep the real cluster out of the environment if the mode is "on", or else put it back.
+    def guard_environment(self) -> None:
+        """Replace the real cluster in the environment, if the redirection is on.
 
-        Several hooks call this, because the project can change the mode or load a .env file.
+        Several hooks call this, because the project's code can load a .env file.
         """
-        if self._has_taken_over:
-            return
-        if _is_on(self._config):
-            from kvorum.testing.redirect import StandIn
+        if self._config.getoption("kvorum_redirect", None) not in (None, self._mode):
+            raise pytest.UsageError(
+                f"kvorum_redirect is {self._mode}, and a conftest or plugin cannot change it. Set "
+                "it in pytest's configuration file, or pass --kvorum-redirect"
+            )
+        self._note_environment()
+        self._replace_cluster()
 
-            self._stand_in = self._stand_in or StandIn()
-            self._stand_in.apply(lambda: self._stand_in_url)
-        elif self._stand_in:
-            self._stand_in.restore()
+    def _replace_cluster(self) -> None:
+        if self._reason and not self._has_taken_over:
+            from kvorum.testing.redirect import replace_cluster
+
+            replace_cluster(lambda: self._stand_in_url)
+
+    def _note_environment(self) -> None:
+        """Record the variables of the shell and the project. Those that a test sets are its own."""
+        if not (self._has_taken_over or self._active):
+            environ = {name: os.environ[name] for name in os.environ if name.startswith("KVORUM_")}
+            if environ not in self._environs:
+                self._environs.append(environ)
+
+    def _real_endpoints(self) -> set[str]:
+        from kvorum.testing.redirect import endpoints_in_environment, replacements
+
+        self._named.update(replacements(), *replacements().values())
+        while self._environs:
+            self._named |= endpoints_in_environment(self._environs.pop())
+        return self._named.difference(*(cluster.endpoints for cluster in self._clusters.values()))
 
     @cached_property
     def _stand_in_url(self) -> str:
@@ -108,258 +157,222 @@ class _Nodes:
     def _client_created(self, client: Any, is_from_env: bool) -> None:
         """Take charge of a client that the environment has configured."""
         from kvorum.client.environment import DEFAULT_ENDPOINT
-        from kvorum.testing.redirect import redirect
 
-        if self._stand_in and not (self._has_taken_over or _is_on(self._config)):
-            self._stand_in.restore()
-            self._stand_in.correct(client)
-        if not (self._has_taken_over or self._active):
-            self._note_real_endpoints()
+        self._note_environment()
         endpoints = client.router.endpoints
         # from_env() finds the default if a test has cleared the environment.
         is_unintended = is_from_env and endpoints in ((DEFAULT_ENDPOINT,), self._unused_endpoints)
-        is_real = is_unintended or not self._real_endpoints.isdisjoint(endpoints)
+        is_real = is_unintended or not self._real_endpoints().isdisjoint(endpoints)
         if is_real or is_from_env:
             self._clients.add(client)
             client.is_for_tests = True
-        if is_real and (self._has_taken_over or self._active or self._is_wanted_on_import()):
-            redirect(client, self._current().endpoints)
+        if is_real and (self._reason or self._active):
+            self._report_replacement()
+            client.redirect(*self._current())
 
-    def _is_wanted_on_import(self) -> bool:
-        if reason := self.is_collecting and self.reason():
-            self._report_replacement(reason)
-        return bool(reason)
+    def _report_replacement(self) -> None:
+        from kvorum.testing.redirect import replacements
 
-    @property
-    def _mode(self) -> str:
-        if _is_on(self._config):
-            return "on"
-        config = self._config  # Its options are not yet complete while a conftest is imported.
-        early = getattr(config.known_args_namespace, "kvorum_redirect", None)
-        mode: str = (
-            early or config.getoption("kvorum_redirect", None) or config.getini("kvorum_redirect")
-        )
-        if mode not in _MODES:
-            raise pytest.UsageError(f"kvorum_redirect must be auto, on or off, not {mode!r}")
-        return mode
-
-    def reason(self) -> str:
-        """Return why all tests must use the test nodes, or "" if they need not."""
-        if self._mode != "auto":
-            return "kvorum_redirect is on" if self._mode == "on" else ""
-        if self.requester:
-            return f"{self.requester} requests a kvorum fixture"
-        return self._use_in_project
-
-    @cached_property
-    def _use_in_project(self) -> str:
-        return fixture_search.Project(self._config).find_use()
-
-    def _single_node(self) -> tuple[str, ...]:
-        """Return the endpoint of the single node, or an unused port if that cannot start."""
-        from kvorum.testing.cluster import reserve_address
-
-        try:
-            return tuple(self._cluster(1).endpoints)
-        except (OSError, RuntimeError) as error:
-            self._start_error = self._start_error or error
-            self._unused_endpoints = (f"http://{reserve_address(self._stack)}",)
-            return self._unused_endpoints
-
-    def _report_replacement(self, reason: str) -> None:
-        stand_ins = self._stand_in.urls if self._stand_in else set()
-        real = ", ".join(sorted(self._real_endpoints - stand_ins))
+        real = ", ".join(sorted(self._real_endpoints().difference(replacements())))
         self.report = (
-            f"kvorum: test nodes replaced {real} (KVORUM_ENDPOINT), because {reason}.\n"
+            f"kvorum: test nodes replaced {real} (KVORUM_ENDPOINT), because "
+            f"{self._reason or 'a test requests a kvorum fixture'}.\n"
             "kvorum: to turn that off, run the tests that need this cluster on their own, with "
             "--kvorum-redirect=off or -p no:kvorum."
         )
 
-    def take_over(self, reason: str) -> None:
-        """Point the environment and the clients at the single node for the rest of the run.
+    def take_over(self) -> None:
+        """Point all variables and clients at the single node, if the redirection is on.
 
         If it cannot start, they get an unused port, and only the tests that need a node fail.
         """
-        from kvorum.testing.redirect import paused
+        self.guard_environment()
+        if self._has_taken_over or not self._reason:
+            return
+        from kvorum.testing.cluster import reserve_address
 
-        if self._has_taken_over:
-            return
-        self.follow_mode()
-        self._note_real_endpoints()
-        self._report_replacement(reason)
-        if self._mode == "off":
-            return
-        self._has_taken_over, endpoints = True, self._single_node()
-        self._stack.enter_context(_environment_for(endpoints))
-        with paused(self._clients):
-            self._redirect_all(endpoints)
+        self._report_replacement()
+        self._has_taken_over = True
+        try:
+            target = self._current()
+        except (OSError, RuntimeError) as error:
+            self._start_error = error
+            self._unused_endpoints = (f"http://{reserve_address(self._stack)}",)
+            target = _Target(self._unused_endpoints)
+        self._stack.enter_context(_environment_for(target))
+        self._move_clients(target)
 
     @contextmanager
-    def use(self, size: int, *, is_for_session: bool = False) -> Iterator["LocalCluster"]:
+    def use(self, size: int, request: pytest.FixtureRequest) -> Iterator["LocalCluster"]:
         """Provide an empty cluster, and point the environment and the clients at it."""
         from kvorum.testing.redirect import paused, reset_mirrors
 
-        self.take_over(_IN_PROJECT)
-        if not self._active:
-            self._note_real_endpoints()
+        self.check_fixtures("a test", [request.fixturename or ""])
+        self.take_over()
+        self._report_replacement()
+        user, applications = _user_of(request)
+        is_used = (size, applications) in self._clusters
+        cluster = self._cluster(size, applications)
         with paused(self._clients):
-            if not is_for_session:
+            if request.scope == "function":
                 reset_mirrors(self._clients, is_first_test=self._is_first_test)
                 self._is_first_test = False
-            is_used = size in self._clusters
-            cluster = self._cluster(size)
             if is_used:
                 cluster.reset()
-            self._redirect_all(cluster.endpoints)
-        self._active.append(cluster)
+            target = _Target(cluster.endpoints, cluster.token(user) if applications else "")
+            for client in tuple(self._clients):
+                client.redirect(*target)
+        self._active.append(target)
         try:
-            with _environment_for(cluster.endpoints):
+            with _environment_for(target):
                 yield cluster
         finally:
             self._active.pop()
-            if self._current() is not cluster:
-                with paused(self._clients):
-                    self._redirect_all(self._current().endpoints)
+            if self._current() != target:
+                self._move_clients(self._current())
 
     def close(self) -> None:
         client_hooks.on_created.remove(self._client_created)
-        self.follow_mode()
-        if self._stand_in:
-            _left_behind[:] = [self._stand_in]
+        self._replace_cluster()
         with self._stack:
             if self._clusters:
                 from kvorum.testing.redirect import stop_recipes
 
                 stop_recipes(self._clients)
 
-    def _note_real_endpoints(self) -> None:
-        """Record the endpoints of the shell, and those that the project has configured since."""
-        from kvorum.testing.redirect import endpoints_in_environment
+    def _current(self) -> _Target:
+        return self._active[-1] if self._active else _Target(self._cluster(1).endpoints)
 
-        named = endpoints_in_environment(self._shell_environ) | endpoints_in_environment()
-        if self._stand_in:
-            named |= self._stand_in.replaced | self._stand_in.urls
-        own = (cluster.endpoints for cluster in self._clusters.values())
-        self._real_endpoints |= named.difference(*own)
+    def token(self, request: pytest.FixtureRequest, user: str = "") -> str:
+        """Return a token for the single node of a marked test, by default that of its user."""
+        marked, applications = _user_of(request)
+        return self._cluster(1, applications).token(user or marked) if applications else ""
 
-    def _current(self) -> "LocalCluster":
-        return self._active[-1] if self._active else self._cluster(1)
-
-    def _cluster(self, size: int) -> "LocalCluster":
+    def _cluster(self, size: int, applications: Path | None = None) -> "LocalCluster":
         from kvorum.testing.cluster import LocalCluster
 
         if self._start_error is not None:
             raise RuntimeError(f"the test node has not started: {self._start_error}")
-        if size not in self._clusters:
-            self._clusters[size] = self._stack.enter_context(LocalCluster(size))
-        return self._clusters[size]
+        if (size, applications) not in self._clusters:
+            cluster = LocalCluster(size, applications=applications)
+            self._clusters[size, applications] = self._stack.enter_context(cluster)
+        return self._clusters[size, applications]
 
-    def _redirect_all(self, endpoints: Sequence[str]) -> None:
-        from kvorum.testing.redirect import redirect
+    def _move_clients(self, target: _Target) -> None:
+        from kvorum.testing.redirect import paused
 
-        for client in tuple(self._clients):
-            redirect(client, endpoints)
+        with paused(self._clients):
+            for client in tuple(self._clients):
+                client.redirect(*target)
 
 
 @contextmanager
-def _environment_for(endpoints: Sequence[str]) -> Iterator[None]:
-    """Replace all ``KVORUM_…`` variables with these endpoints. Child processes inherit them."""
-    with pytest.MonkeyPatch.context() as patch:
+def _environment_for(target: _Target) -> Iterator[None]:
+    """Replace all ``KVORUM_…`` variables with those of a target. Child processes inherit them."""
+    with pytest.MonkeyPatch.context() as patch, ExitStack() as stack:
         for name in [name for name in os.environ if name.startswith("KVORUM_")]:
             patch.delenv(name)
-        patch.setenv("KVORUM_ENDPOINT", ",".join(endpoints))
+        patch.setenv("KVORUM_ENDPOINT", ",".join(target.endpoints))
+        if target.token:
+            file = stack.enter_context(NamedTemporaryFile(buffering=0, prefix="kvorum-token-"))
+            file.write(target.token.encode())
+            patch.setenv("KVORUM_TOKEN_FILE", file.name)
         yield
+
+
+def _read_mode(config: pytest.Config) -> str:
+    """Return the mode. Pytest parses the option only after it has imported all other plugins."""
+    parser = ArgumentParser(add_help=False, allow_abbrev=False, fromfile_prefix_chars="@")
+    parser.add_argument("--kvorum-redirect", nargs="?")
+    from_variable = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
+    words = [*config.getini("addopts"), *from_variable, *map(str, config.invocation_params.args)]
+    mode: str = parser.parse_known_args(words)[0].kvorum_redirect or config.getini(
+        "kvorum_redirect"
+    )
+    if mode not in _MODES:
+        raise pytest.UsageError(f"kvorum_redirect must be auto, on or off, not {mode!r}")
+    return mode
+
+
+def _user_of(request: pytest.FixtureRequest) -> tuple[str, Path | None]:
+    """Return the user and the applications file that a test's marker names, if it has one."""
+    marker = request.node.get_closest_marker("kvorum_user")
+    if marker is None:
+        return "", None
+    match marker.args, marker.kwargs:
+        case [str(user)], {"applications": str() | Path() as file, **others} if not others:
+            return user, request.config.rootpath / file
+    raise TypeError(f"write the marker as @pytest.mark.{_MARKER}")
 
 
 _NODES = pytest.StashKey[_Nodes]()
 
 
+def _nodes(config: pytest.Config) -> _Nodes:
+    if _NODES not in config.stash:
+        nodes = config.stash[_NODES] = _Nodes(config)
+        config.add_cleanup(nodes.close)
+        nodes.start()
+    return config.stash[_NODES]
+
+
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
-    """Add the option. In the mode "on", start before any further plugin or conftest is imported."""
+    """Add the option, and start before any further plugin or conftest is imported."""
     parser.getgroup("kvorum").addoption("--kvorum-redirect", choices=_MODES, help=_REDIRECT_HELP)
     parser.addini("kvorum_redirect", "the default of --kvorum-redirect", default="auto")
     config = pluginmanager.get_plugin("pytestconfig")
     # pytest.main(plugins=...) registers a plugin before the configuration is read.
-    if config is None or not hasattr(config, "known_args_namespace"):
-        return
-    if _is_on(config):
+    if config is not None and hasattr(config, "known_args_namespace"):
         _nodes(config)
-    elif _left_behind:
-        _left_behind[0].restore()
 
 
-def _is_on(config: pytest.Config) -> bool:
-    """Return whether the mode is "on", even if pytest has not yet parsed this plugin's option."""
-    mode = config.getini("kvorum_redirect")
-    # The command line takes precedence over a conftest that assigns to config.option.
-    early = getattr(config.known_args_namespace, "kvorum_redirect", None)
-    if config.args:  # They are set once all options are parsed.
-        return bool((early or config.getoption("kvorum_redirect", None) or mode) == "on")
-    if hasattr(config.known_args_namespace, "kvorum_redirect"):
-        return bool((early or mode) == "on")
-    from_variable = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
-    words = [*config.getini("addopts"), *from_variable, *map(str, config.invocation_params.args)]
-    if any(word.startswith("@") for word in words):
-        return False  # Only pytest reads a file of arguments. A later hook asks again.
-    for word, following in pairwise([*words, ""]):
-        name, _, value = word.partition("=")
-        if name == "--kvorum-redirect":
-            mode = value or following
-    return bool(mode == "on")
+@pytest.hookimpl(tryfirst=True, specname="pytest_load_initial_conftests")
+def pytest_before_other_plugins(early_config: pytest.Config) -> None:
+    """Start at the latest before a conftest or another plugin's hook imports the application."""
+    _nodes(early_config).guard_environment()
 
 
-@pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Start listening before a conftest or another plugin imports the application."""
-    _nodes(early_config)
+    """Run after the plugins that set variables, such as pytest-env."""
+    _nodes(early_config).guard_environment()
 
 
-@pytest.hookimpl(specname="pytest_load_initial_conftests")
-def pytest_before_initial_conftests(early_config: pytest.Config) -> None:
-    """Run again after the plugins that set variables, such as pytest-env."""
-    _nodes(early_config).follow_mode()
-
-
-def pytest_plugin_registered(manager: pytest.PytestPluginManager) -> None:
+def pytest_plugin_registered(plugin: object, manager: pytest.PytestPluginManager) -> None:
     """Run after each conftest is imported, and before its hooks."""
     config = manager.get_plugin("pytestconfig")
     if config is not None and _NODES in config.stash:
-        _nodes(config).follow_mode()
+        _nodes(config).check_plugin(plugin)
+        _nodes(config).guard_environment()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    # The earlier hooks are not called if a conftest loads this plugin.
-    _nodes(config).follow_mode()
+    purpose = "run the test as this user of an applications file, on nodes that enforce it"
+    config.addinivalue_line("markers", f"{_MARKER}: {purpose}")
+    _nodes(config).guard_environment()
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionstart(session: pytest.Session) -> None:
     """Run after every ``pytest_configure``, and before xdist starts its workers."""
-    _nodes(session.config).follow_mode()
+    _nodes(session.config).guard_environment()
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collectstart(collector: pytest.Collector) -> None:
     """Run before each test module is imported."""
-    _nodes(collector.config).follow_mode()
+    _nodes(collector.config).guard_environment()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    nodes = _nodes(item.config)
-    if not nodes.requester and fixture_search.requests_fixture(item):
-        nodes.requester = item.nodeid
+    names = [*getattr(item, "fixturenames", ()), *(mark.name for mark in item.iter_markers())]
+    _nodes(item.config).check_fixtures(item.nodeid, names)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Take over if tests will run. Under xdist, only the workers get here."""
-    if not session.items or session.config.getoption("collectonly"):
-        return
-    nodes = _nodes(session.config)
-    nodes.is_collecting = False
-    nodes.follow_mode()
-    if reason := nodes.reason():
-        nodes.take_over(reason)
+    if session.items and not session.config.getoption("collectonly"):
+        _nodes(session.config).take_over()
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
@@ -378,52 +391,61 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
         terminalreporter.write_line(line)
 
 
-def _nodes(config: pytest.Config) -> _Nodes:
-    if _NODES not in config.stash:
-        nodes = config.stash[_NODES] = _Nodes(config)
-        config.add_cleanup(nodes.close)
-        nodes.start()
-    return config.stash[_NODES]
+@pytest.fixture(autouse=True)
+def _kvorum_marker(request: pytest.FixtureRequest) -> None:
+    """Give a marked test its nodes before the project's fixtures run, even if it requests none."""
+    if request.node.get_closest_marker("kvorum_user"):
+        has_cluster = "kvorum_cluster" in request.fixturenames
+        request.getfixturevalue("kvorum_cluster" if has_cluster else "kvorum_url")
 
 
 @pytest.fixture
-def kvorum_url(pytestconfig: pytest.Config) -> Iterator[str]:
+def kvorum_url(request: pytest.FixtureRequest) -> Iterator[str]:
     """Provide the URL of a node with an empty store, and point ``Client.from_env()`` at it."""
-    with _nodes(pytestconfig).use(1) as cluster:
+    with _nodes(request.config).use(1, request) as cluster:
         yield cluster.endpoints[0]
 
 
 @pytest.fixture
-def kvorum_client(kvorum_url: str) -> Iterator["Client"]:
-    """Provide a ``Client`` for ``kvorum_url``."""
+def kvorum_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator["Client"]:
+    """Provide a ``Client`` for ``kvorum_url``, as the user of the marker ``kvorum_user``."""
     from kvorum.client import Client
 
-    with Client(kvorum_url) as client:
+    with Client(kvorum_url, token=_nodes(request.config).token(request)) as client:
         yield client
 
 
 @pytest.fixture
-def kvorum_async_client(kvorum_url: str) -> "AsyncClient":
-    """Return an ``AsyncClient`` for ``kvorum_url``, for use with any asyncio test plugin.
+def kvorum_async_client(kvorum_url: str, request: pytest.FixtureRequest) -> "AsyncClient":
+    """Return an ``AsyncClient`` like ``kvorum_client``, for use with any asyncio test plugin.
 
     Its connections close when the test's event loop shuts down.
     """
     from kvorum.client import AsyncClient
 
-    return AsyncClient(kvorum_url)
+    return AsyncClient(kvorum_url, token=_nodes(request.config).token(request))
 
 
 @pytest.fixture
-def kvorum_cluster(pytestconfig: pytest.Config) -> Iterator["LocalCluster"]:
+def kvorum_root_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator["Client"]:
+    """Provide a ``Client`` for ``kvorum_url`` that has all permissions."""
+    from kvorum.client import Client
+
+    with Client(kvorum_url, token=_nodes(request.config).token(request, "root")) as client:
+        yield client
+
+
+@pytest.fixture
+def kvorum_cluster(request: pytest.FixtureRequest) -> Iterator["LocalCluster"]:
     """Provide three running nodes with an empty store, and point ``Client.from_env()`` at them."""
-    with _nodes(pytestconfig).use(3) as cluster:
+    with _nodes(request.config).use(3, request) as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="session")
-def kvorum_session_url(pytestconfig: pytest.Config) -> Iterator[str]:
+def kvorum_session_url(request: pytest.FixtureRequest) -> Iterator[str]:
     """Provide the node of ``kvorum_url`` for the whole session. It is emptied only once."""
-    with _nodes(pytestconfig).use(1, is_for_session=True) as cluster:
+    with _nodes(request.config).use(1, request) as cluster:
         yield cluster.endpoints[0]
 
 
@@ -437,7 +459,7 @@ def kvorum_session_client(kvorum_session_url: str) -> Iterator["Client"]:
 
 
 @pytest.fixture(scope="session")
-def kvorum_session_cluster(pytestconfig: pytest.Config) -> Iterator["LocalCluster"]:
+def kvorum_session_cluster(request: pytest.FixtureRequest) -> Iterator["LocalCluster"]:
     """Provide the nodes of ``kvorum_cluster`` for the whole session."""
-    with _nodes(pytestconfig).use(3, is_for_session=True) as cluster:
+    with _nodes(request.config).use(3, request) as cluster:
         yield cluster

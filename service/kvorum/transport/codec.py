@@ -244,7 +244,7 @@ def _add_rare(batch: pb.Batch, message: Message) -> None:
             add(transferLeadership=pb.TransferLeadership(term=term, target=message.target))
         case StateHash():
             add(stateHash=pb.StateHash(term=term, index=message.index, hash=message.hash))
-        case _:  # It has a list of its own, because older releases reject unknown message kinds.
+        case _:  # It has a list of its own in the batch.
             assert isinstance(message, StatusNote), f"unknown message {message!r}"
             batch.statusNotes.add(term=term, report=message.report)
 

@@ -16,7 +16,8 @@ log, and the ``uid`` of its data directory. Each stream starts with one round tr
    accept. Otherwise it retries later.
 
 A peer of a release that is too old is rejected in both directions, before its statements can change
-this node or the membership. The node only notes that the peer may have data.
+this node or the membership. The node only notes whether the peer has data. A ``Hello`` names no
+release, so a caller with a recent format level is recognized once it has replied to this node.
 
 A node that is behind may not know a new member or leader yet. It accepts such a caller as a
 *guest*, since it could not catch up otherwise. Open streams are checked again as the log advances
@@ -39,7 +40,7 @@ from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
-from kvorum.schemas.peer_releases import explain_old_peers
+from kvorum.schemas.peer_releases import explain_old_peers, is_older_than_peers
 from kvorum.transport.codec import shown
 from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
 from kvorum.transport.members import (
@@ -70,6 +71,10 @@ from kvorum.util.addresses import split_address
 
 _MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.NOT_A_MEMBER, RejectionKind.REMOVED)
 """Rejections that stop once the caller has been added to the cluster."""
+_NEEDS_SECRET = (
+    "cannot add itself without a secret, because clients of this cluster need credentials; give "
+    "all nodes the same CLUSTER_SECRET_FILE, or peer TLS"
+)
 _BOTH_HAVE_DATA = (
     "either may hold acknowledged writes that the other lacks, so keep both data directories, and "
     f"check that all volumes are mounted; then follow `kvorum status` and {RUNBOOK}. If the nodes "
@@ -94,6 +99,7 @@ class Handshake:
         self._disks = disks = KnownDisks(known, own_node)
         self._rules = MemberRules(options, known, own_node, disks)
         self._processes = ProcessRules(options, known, own_node)
+        self._old_processes: dict[str, int] = {}  # the incarnation, by a dialled address
 
     @property
     def _asks_to_join(self) -> bool:
@@ -160,28 +166,36 @@ class Handshake:
         )
         if hello is None:
             return reply
-        if hello.is_too_old:  # An old leader would replace a member that reports an empty log.
+        if self._is_too_old(hello):  # An old leader would replace a member with an empty log.
             return replace(reply, has_empty_log=False)
         history, theirs = self.own_node.own_history(hello.member), hello.committed_entry
         comparable = committed_entry(history.log, None if theirs is None else theirs.index)
         return replace(reply, caller_progress=history.records, committed_entry=comparable)
 
     def check_caller(
-        self, hello: Hello, *, streaming_as: str | None, linked_to: int = 0
+        self,
+        hello: Hello,
+        *,
+        streaming_as: str | None,
+        linked_to: int = 0,
+        is_anonymous: bool = False,
     ) -> Rejection | None:
         """Check a calling peer's handshake. Return why it is rejected, or None to accept it.
 
         ``streaming_as`` is the SELF_ID of the stream that is already open from the caller's
         address, if there is one. ``linked_to`` is the incarnation that this node's own link to the
-        caller's member has reached, or 0.
+        caller's member has reached, or 0. ``is_anonymous`` means that the caller has proved neither
+        the cluster secret nor a node's certificate.
         """
         if (rejection := self._check_hello(hello)) is not None:
             return rejection
-        if hello.is_too_old:
+        if self._is_too_old(hello):
             self._processes.note_old_peer(hello.member, hello)
             return self._too_old(name(hello))
         rejection = self._processes.check_self(hello, linked_to)
-        return rejection or self._check_as_member(hello, streaming_as, linked_to)
+        return rejection or self._check_as_member(
+            hello, streaming_as, linked_to, is_anonymous=is_anonymous
+        )
 
     def _check_hello(self, hello: Hello) -> Rejection | None:
         """Reject a hello that is not well-formed, or that is not meant for this node."""
@@ -192,7 +206,7 @@ class Handshake:
         )
 
     def _check_as_member(
-        self, hello: Hello, streaming_as: str | None, linked_to: int
+        self, hello: Hello, streaming_as: str | None, linked_to: int, *, is_anonymous: bool = False
     ) -> Rejection | None:
         rules = self._rules
         rejection = (
@@ -209,8 +223,11 @@ class Handshake:
         if rejection is None:
             return None
         self._apply(effects_of_call(self._own_state(), hello, rejection))
-        if hello.asks_to_join and rejection.kind in _MAY_JOIN and rules.request_join(hello):
-            return replace(rejection, is_joining=True)
+        if hello.asks_to_join and rejection.kind in _MAY_JOIN:
+            if is_anonymous and self.own_node.restricts_clients():
+                return Rejection(RejectionKind.BAD_SECRET, f"{name(hello)} {_NEEDS_SECRET}")
+            if rules.request_join(hello):
+                return replace(rejection, is_joining=True)
         # The caller's cluster has added this node, which has not learned of that yet.
         is_host = rejection.kind is RejectionKind.OTHER_CLUSTER and not hello.has_empty_log
         if is_host and self._asks_to_join and self.own_node.has_empty_log():
@@ -227,7 +244,7 @@ class Handshake:
         restricted = replace(hello, receiver_vacant=False, asks_to_join=False, quarantine="")
         rejection = (
             self._check_hello(hello)
-            or (self._too_old(name(hello)) if hello.is_too_old else None)
+            or (self._too_old(name(hello)) if self._is_too_old(hello) else None)
             or self._processes.check_quarantine()
             or self._check_as_member(restricted, streaming_as, linked_to=0)
         )
@@ -270,6 +287,8 @@ class Handshake:
 
         Its log is no longer assumed to be empty. Return the rejection, or None.
         """
+        if self._is_too_old(hello):
+            return self._too_old(name(hello))
         return (
             self._check_level(name(hello), hello.level_max)
             or self._rules.check_member(replace(hello, has_empty_log=False))
@@ -278,7 +297,8 @@ class Handshake:
 
     def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check and act on a peer's handshake reply. Return None if both sides accept."""
-        if reply.is_too_old and reply.protocol_version == PROTOCOL_VERSION:
+        is_old = is_older_than_peers(reply.release) or reply.level_max < self.options.level_min
+        if is_old and reply.protocol_version == PROTOCOL_VERSION:
             return self._reject_old_receiver(peer, reply)
         if (rejection := self._processes.check_self_by_reply(peer, reply)) is not None:
             return rejection
@@ -295,6 +315,7 @@ class Handshake:
     def _reject_old_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection:
         address = address_of(reply.member)
         if address == address_of(peer):  # A stale DNS record can lead to another node.
+            self._old_processes[address] = reply.incarnation
             self._processes.note_old_peer(peer, reply)
         rejection = self._too_old(f"{shown(reply.node_id)} ({shown(address)})")
         self.own_node.on_refused(rejection.text)
@@ -371,6 +392,10 @@ class Handshake:
             "nodes",
         )
 
+    def _is_too_old(self, hello: Hello) -> bool:
+        has_old_release = self._old_processes.get(hello.sender_address) == hello.incarnation
+        return has_old_release or hello.level_max < self.options.level_min
+
     def _too_old(self, who: str) -> Rejection:
         """Reject an old release. Each of them recognises this kind, and reports the reason."""
         text = explain_old_peers([who], self.options.node_id)
@@ -397,10 +422,14 @@ class Handshake:
             text = f"{name(hello)} has data from before a restore, and must set it aside to rejoin"
             return Rejection(RejectionKind.OTHER_CLUSTER, text, assigned=hello.member)
         theirs = shown(", ".join(hello.members))
-        if not hello.has_empty_log:
-            advice = _BOTH_HAVE_DATA
-        elif self.own_node.has_empty_log():
-            advice = _NEVER_FORMED
+        is_empty = self.own_node.has_empty_log()
+        if hello.has_empty_log == is_empty:
+            advice = _NEVER_FORMED if is_empty else _BOTH_HAVE_DATA
+        elif is_empty:
+            advice = (
+                f"{ours.node_id} is empty: check that its volume is mounted, or, to let it join, "
+                f"{how_to_join(ours.self_address, hello.members)}"
+            )
         else:
             advice = f"to let it join, {how_to_join(hello.sender_address, self.known.members)}"
         return Rejection(

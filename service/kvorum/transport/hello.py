@@ -47,15 +47,6 @@ class Identification(Struct, frozen=True, kw_only=True, rename="camel"):
     has_other_directory: bool = False
     backup_end: EntryId | None = None
 
-    @property
-    def is_too_old(self) -> bool:
-        """Whether its release is older than 0.8.0, and so is not supported as a peer.
-
-        A hello names no release. But from 0.8.0 on, a node states either the end of its log or why
-        it does not serve. Earlier ones state no causes, and the end only in a quarantine.
-        """
-        return not self.causes and (self.last_entry is None or bool(self.quarantine_cause))
-
 
 class Hello(Identification, frozen=True, kw_only=True):
     """The first frame of a peer stream: who is calling, and which member it expects to reach."""
@@ -265,6 +256,15 @@ class PeerAuthenticator:
         also issue certificates to other services. It must be valid for this node's host too.
         """
         return self.is_open or certificate is None or _is_for(certificate, own_address)
+
+    def is_anonymous(
+        self, certificate: PeerCertificate | None, metadata: Mapping[str, str], own_address: str
+    ) -> bool:
+        """Return whether a caller passed :meth:`check` only because the port is open."""
+        if not self.is_open or (certificate is not None and _is_for(certificate, own_address)):
+            return False
+        secret = metadata.get(SECRET_METADATA, WITHOUT_SECRET)
+        return secret == WITHOUT_SECRET or not self._accepts(secret)
 
     def _accepts(self, secret: str) -> bool:
         """Compare ``secret`` with every accepted secret in constant time."""

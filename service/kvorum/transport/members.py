@@ -45,16 +45,13 @@ def how_to_join(address: str, members: Collection[str]) -> str:
     """Return instructions for adding a node with an empty data directory to a cluster.
 
     If its address is already an initial member, as in a cluster that was restored without this
-    node, it must be removed before it can be added.
+    node, it must be removed before it can be added. Restoring the backup on it instead is unsafe:
+    it may have run since the restore, and would forget what it has acknowledged (§3.8).
     """
     add = member_command("add", address)
     if address not in members:
         return f"run {add}"
-    return (
-        f"run {member_command('remove', address)}, then {add}; or, if the "
-        "others were restored from a backup, restore it too, with the same `--restore-id`, into an "
-        "empty DATA_DIR"
-    )
+    return f"run {member_command('remove', address)}, then {add}"
 
 
 _REPORTED_MAX: Final = 64
@@ -472,7 +469,8 @@ class MemberRules:
 
     def _check_leadership(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Keep a leader that may have been deposed from sending to an empty data directory."""
-        if not reply.has_empty_log or self._own_node.admit_empty_directory(peer, reply.uid):
+        node = self._own_node
+        if not reply.has_empty_log or node.admit_empty_process(peer, reply.incarnation):
             return None
         return Rejection(
             RejectionKind.NOT_READY,

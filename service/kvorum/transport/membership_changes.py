@@ -130,10 +130,7 @@ def effects_of_reply(
 
 
 def _shows_missed_restore(reply: HelloReply) -> bool:
-    """Return whether a working cluster has replaced this node's cluster.
-
-    Release 0.8.0 also claims that just after its start, without a leader.
-    """
+    """Return whether a working cluster has replaced this node's cluster."""
     is_claimed = reply.refusal == RejectionKind.OTHER_CLUSTER and bool(reply.assigned)
     return is_claimed and bool(reply.confirmed_round) and not reply.has_empty_log
 

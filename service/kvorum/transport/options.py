@@ -4,7 +4,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.mvcc.format_level import COMMON_LEVEL, NEWEST_LEVEL
 from kvorum.net.http2.calls import KeepaliveConfig, Limits
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.types import NodeId
@@ -23,6 +23,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
         members: The initial members, including this node. Empty if it joins an existing cluster.
             ``Transport.set_members`` reports later changes.
         other_nodes: Addresses whose nodes are trusted even before this node knows any member.
+        level_min: The format level that every peer must support.
         level_max: The newest format level that this release supports.
         etcd_address: Where this node serves etcd's API.
         asks_to_join: Whether this node is a read replica that asks to be added.
@@ -52,6 +53,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
     members: tuple[NodeId, ...]
     executed_commands_key: str
     other_nodes: tuple[str, ...] = ()
+    level_min: int = COMMON_LEVEL
     level_max: int = NEWEST_LEVEL
     etcd_address: str = ""
     release: str = ""

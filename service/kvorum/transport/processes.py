@@ -32,7 +32,7 @@ from kvorum.node.integrity.quarantine_rules import REPAIRABLE, RESCUE
 from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
-from kvorum.raft.types import ORIGIN, NodeId
+from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, shown
 from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
 from kvorum.transport.members import KnownMembers, is_successor, name
@@ -56,21 +56,6 @@ def condition_of(peer: Identification, quarantine: str) -> Condition:
         has_quorum=bool(peer.confirmed_round),
         has_other_directory=peer.has_other_directory,
         backup_end=peer.backup_end,
-    )
-
-
-def condition_of_old_peer(peer: Hello | HelloReply) -> Condition:
-    """Return what is believed of a peer whose release is too old: only whether it is empty."""
-    is_quarantined = (
-        bool(peer.quarantine)
-        if isinstance(peer, Hello)
-        else peer.refusal == RejectionKind.QUARANTINED
-    )
-    return Condition(
-        name=shown(peer.node_id),
-        member=shown(peer.member),
-        last_entry=ORIGIN if peer.has_empty_log and not is_quarantined else None,
-        is_too_old=True,
     )
 
 
@@ -308,9 +293,12 @@ class ProcessRules:
         text = f"{name(hello)} started from an old or cloned copy of its data directory"
         return Rejection(RejectionKind.CALLER_QUARANTINED, text)
 
-    def note_old_peer(self, member: NodeId, peer: Hello | HelloReply) -> None:
+    def note_old_peer(self, member: NodeId, peer: Identification) -> None:
         """Report a peer whose release is too old, so that no new cluster forms beside its data."""
-        self._note_condition(member, peer, condition_of_old_peer(peer))
+        stated = Condition(
+            name=shown(peer.node_id), member=shown(peer.member), last_entry=peer.last_entry
+        )
+        self._note_condition(member, peer, stated)
 
     def _note_condition(self, member: NodeId, peer: Identification, stated: Condition) -> None:
         """Report a peer's condition, unless it is a node of an unrelated cluster.

@@ -207,7 +207,7 @@ class IncomingStreams:
         hello = decode_hello(raw)
         rejection = self._authenticator.check(call.certificate, call.metadata, hello.sender_address)
         authenticated = hello if rejection is None else None
-        rejection = rejection or self._check(hello, call.certificate)
+        rejection = rejection or self._check(hello, call)
         reply = self._handshake.reply(rejection, authenticated)
         if rejection is None:
             self._handshake.names.learn(hello.member, hello.node_id)
@@ -221,15 +221,19 @@ class IncomingStreams:
                 self._handshake.take_id(hello, rejection)
         return hello if rejection is None else None
 
-    def _check(self, hello: Hello, certificate: PeerCertificate | None) -> Rejection | None:
+    def _check(self, hello: Hello, call: PeerCall) -> Rejection | None:
+        authenticator, own = self._authenticator, self._options.self_address
         there = self._callers.get(hello.sender_address)
         streaming_as = there.hello.node_id if there else None
-        is_proven = self._authenticator.verifies_node(certificate, self._options.self_address)
+        is_proven = authenticator.verifies_node(call.certificate, own)
         if not is_proven and not self._is_listed(hello.sender_address):
             self._refresh_member_lists()
             return self._handshake.check_unverified_caller(hello, streaming_as=streaming_as)
         rejection = self._handshake.check_caller(
-            hello, streaming_as=streaming_as, linked_to=self._linked_to(hello.member)
+            hello,
+            streaming_as=streaming_as,
+            linked_to=self._linked_to(hello.member),
+            is_anonymous=authenticator.is_anonymous(call.certificate, call.metadata, own),
         )
         if rejection is not None or self._known.knows(hello.member):
             return rejection

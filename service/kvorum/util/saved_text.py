@@ -3,36 +3,28 @@
 Notepad and PowerShell on Windows write UTF-16, or UTF-8 with a byte order mark (BOM).
 """
 
+import errno
+import json
 import os
 import re
 from collections.abc import Mapping
 from contextlib import suppress
-
-_MARKS = (
-    (b"\xff\xfe\x00\x00", "utf-32"),  # Must come first: it starts with the UTF-16 BOM.
-    (b"\x00\x00\xfe\xff", "utf-32"),
-    (b"\xff\xfe", "utf-16"),
-    (b"\xfe\xff", "utf-16"),
-)
-
-
-def encoding_of(start: bytes) -> str:
-    """Return the codec for a text, given at least its first four bytes.
-
-    Without a BOM, UTF-16 is recognised by a zero byte in the first character. That works because
-    JSON, env files and transactions start with ASCII.
-    """
-    for mark, encoding in _MARKS:
-        if start.startswith(mark):
-            return encoding
-    if len(start) > 1 and (start[0] == 0) != (start[1] == 0):
-        return "utf-16-be" if start[0] == 0 else "utf-16-le"
-    return "utf-8-sig"
+from typing import BinaryIO
 
 
 def decoded(raw: bytes) -> str:
     """Decode a text and remove its BOM. Raise ``UnicodeDecodeError`` if it is invalid."""
-    return raw.decode(encoding_of(raw))
+    return raw.decode(json.detect_encoding(raw))
+
+
+def read_at_most(stream: BinaryIO, bytes_max: int) -> bytes:
+    """Read a stream to its end. Raise ``OSError`` as soon as it is longer than ``bytes_max``."""
+    raw = stream.read(bytes_max + 1)
+    if len(raw) > bytes_max:
+        from kvorum.util.sizes import size_text  # noqa: PLC0415  # `fractions` slows each start
+
+        raise OSError(errno.EFBIG, f"it is larger than the limit of {size_text(bytes_max)}")
+    return raw
 
 
 # --- Paths -----------------------------------------------------------------------------------

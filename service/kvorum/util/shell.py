@@ -4,28 +4,44 @@ An argument ends at a NUL, so a caller must not offer a command for a name that 
 """
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+
+_PRINTF_SPECIAL = frozenset("%\\'`!")
+"""What printf, the quotes around its format, or an interactive shell would interpret."""
 
 
 def shell_line(words: Sequence[str]) -> str:
-    """Quote words for a shell. Unprintable characters become escapes in ``$'…'``."""
-    return " ".join(shlex.quote(word) if word.isprintable() else _escaped(word) for word in words)
+    """Quote words for any POSIX shell. Unprintable characters become escapes for printf."""
+    return _line(words, str.isprintable)
 
 
 def in_backticks(*words: str) -> str:
     """Quote a command for use within a sentence. A backtick in a word does not seem to end it."""
-    quoted = []
-    for word in words:
-        if "`" in word:
-            quoted.append(_escaped(word).replace("`", r"\x60"))
-        else:
-            quoted.append(shell_line([word]))
-    return f"`{' '.join(quoted)}`"
+    return f"`{_line(words, lambda word: word.isprintable() and '`' not in word)}`"
 
 
-def _escaped(word: str) -> str:
-    raw = word.encode(errors="surrogateescape")
-    return "$'" + raw.decode("latin-1").encode("unicode_escape").decode().replace("'", r"\'") + "'"
+def _line(words: Sequence[str], is_plain: Callable[[str], bool]) -> str:
+    if words and words[0] == "kvorum" and any(word.endswith("\n") for word in words):
+        # A substitution drops its final line breaks, so it must yield them within quotes.
+        return f"eval {_printed(shlex.join(words))}"
+    return " ".join(shlex.quote(word) if is_plain(word) else _printed(word) for word in words)
+
+
+def _printed(text: str) -> str:
+    """Return a word that expands to ``text``. dash does not know ``$'…'``."""
+    start = text.rstrip("\n")
+    escaped = "".join(
+        char if char.isprintable() and char not in _PRINTF_SPECIAL else _octal(char)
+        for char in start
+    )
+    if escaped.startswith("-"):  # printf would take it for an option.
+        escaped = _octal("-") + escaped[1:]
+    line_breaks = text.removeprefix(start)
+    return f"\"$(printf '{escaped}'){line_breaks}\""
+
+
+def _octal(char: str) -> str:
+    return "".join(f"\\{byte:03o}" for byte in char.encode(errors="surrogateescape"))
 
 
 def option(name: str, value: str) -> list[str]:

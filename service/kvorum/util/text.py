@@ -1,5 +1,6 @@
 """Helpers for text in messages and files: escaping, truncation, counts and JSON."""
 
+import json
 import re
 from collections.abc import Collection
 from itertools import accumulate, takewhile
@@ -11,6 +12,7 @@ _check = msgspec.json.Decoder(msgspec.Raw).decode
 ELLIPSIS = "…"
 _HIDDEN_SPACES = re.compile(r"^\s+|\s+\Z|[^\S \u3000]")
 """Spaces at either end of a text, and others that look like U+0020. U+3000 is twice as wide."""
+_BEYOND_ASCII = re.compile(r"[^\x00-\x7e]+")
 
 
 def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
@@ -38,6 +40,15 @@ def prefix_end(prefix: str) -> str | None:
         return None
     following = ord(stem[-1]) + 1
     return stem[:-1] + chr(0xE000 if following == 0xD800 else following)
+
+
+def ends_in_separator(prefix: str) -> bool:
+    """Return whether a prefix ends between two names, unlike ``shop`` and ``shop/*``.
+
+    ``%2F`` is the slash in the name of a lock.
+    """
+    last = prefix[-1:]
+    return prefix.endswith("%2F") or not (last in ("", "*") or category(last)[0] in "LMN")
 
 
 def counted(count: int, noun: str, nouns: str = "") -> str:
@@ -68,6 +79,22 @@ def shortened(text: str, width: int) -> str:
         return text
     ends = accumulate(map(_cells, text))
     return text[: sum(1 for _ in takewhile(lambda end: end < width, ends))] + ELLIPSIS
+
+
+def printable_json(text: str) -> str:
+    """Escape what :func:`printable` does in JSON text, whose encoder escapes only U+0000 to U+001F.
+
+    The result decodes to the same value.
+    """
+    if text.isascii() and "\x7f" not in text:
+        return text
+    return _BEYOND_ASCII.sub(lambda found: _json_escaped(found[0]), text)
+
+
+def _json_escaped(text: str) -> str:
+    if text.isprintable():
+        return text
+    return "".join(char if printable(char) == char else json.dumps(char)[1:-1] for char in text)
 
 
 def json_line(value: object) -> str:

@@ -145,7 +145,7 @@ def _add_users(client: Client) -> None:
     users.roles.grant("app", "read", key="k")
     users.roles.grant("app", "write", start="x")
     users.roles.grant("taken", "read", start="a", end="b")
-    users.roles.grant("all", "read", prefix="")
+    users.roles.grant("all", "read", everything=True)
     users.add("root", ROOT_PASSWORD, roles=["root"])
     users.add("ann", "a long password", roles=["app", "kvorum:backup"])
     users.add("robot", roles=["all"])

@@ -95,7 +95,7 @@ def test_keys_that_are_not_utf8_move_only_to_etcd(tmp_path: Path) -> None:
             run = CommandLine(f"http://{old.environ['REST_ADDRESS']}")
             put_raw(source, b"1", *NAMELESS, b"move/a", "move/\u00e9".encode())
             put_raw(target, b"2", NAMELESS[0], b"move/\x91", b"move/b")
-            assert run(*to_etcd, "--once").out.endswith(" of kvorum is in etcd\n")
+            assert " is in etcd; deleted 2 keys " in run(*to_etcd, "--once").out
             assert raw_keys(target) == raw_keys(source)
 
             with run.started(*to_etcd) as process:

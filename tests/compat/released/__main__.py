@@ -1,4 +1,4 @@
-"""``make upgrade``: upgrade one cluster after another from each supported peer to this code."""
+"""``make upgrade``: upgrade one cluster after another from the last release to this code."""
 
 import argparse
 import asyncio
@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.compat.released.kept import PEERS, Released, unpack_program, with_bytecode
+from tests.compat.released.kept import Released, unpack_program
 from tests.compat.released.upgrade import NODES, go_back, upgrade, upgrade_at_random
 from tests.faults.chaos.arena import FAILURES, Row, Scenario, play
 from tests.faults.chaos.places import Loopback
@@ -24,10 +24,10 @@ def main() -> int:
     rows: list[Row] = []
     ends_s = time.monotonic() + arguments.time
     with tempfile.TemporaryDirectory() as directory:
-        peers = [with_bytecode(unpack_program(commit.name, Path(directory))) for commit in PEERS]
-        rounds = [(make(peer), peer) for make in (upgrade, upgrade_at_random) for peer in peers]
-        while time.monotonic() < ends_s or len(rows) < len(rounds):
-            scenario, released = rounds[len(rows) % len(rounds)]
+        released = unpack_program(Path(directory))
+        scenarios = (upgrade(released), upgrade_at_random(released))
+        while time.monotonic() < ends_s or len(rows) < len(scenarios):
+            scenario = scenarios[len(rows) % len(scenarios)]
             rows.append(_upgraded(scenario, released, seed=arguments.seed + len(rows)))
     print(f"\n{format_report(rows)}")
     return 1 if any(row.problems for row in rows) else 0

@@ -1,6 +1,6 @@
 """Run the commands on stdin, one per line, and print the exit code and JSON ``kind`` of each.
 
-It uses only ``kvorum.cli.main.main``, so ``PYTHONPATH`` can select any release. All commands share
+It uses only ``kvorum.cli.main.main``, so ``PYTHONPATH`` can select the release. All commands share
 one process, because starting Python takes longer than most of them.
 """
 

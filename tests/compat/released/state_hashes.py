@@ -1,29 +1,17 @@
-"""Apply logs and print the state hash after each entry. This script runs under any release.
+"""Apply a log to an empty state machine, and return the state hash after each entry."""
 
-The logs are JSON with hex-encoded entries. The first entry of each log raises the format level.
-"""
-
-import json
-import sys
-
+from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 
-FIRST_LEVEL = 3
-"""The format level of the first release, whose program does not define this constant."""
 
-
-def hashes_of(log: list[str]) -> list[int]:
+def hashes_of(level: int, entries: list[str]) -> list[int]:
+    """Raise the format level to ``level``, and apply the hex-encoded entries."""
     machine, hashes = StateMachine(), []
-    level = int(log[0], 16)
     if level == FIRST_LEVEL:
         machine.apply_noop(1)
     else:
         machine.apply_level(1, level)
-    for index, data in enumerate(log[1:], 2):
+    for index, data in enumerate(entries, 2):
         machine.apply(index, bytes.fromhex(data))
         hashes.append(machine.state_hash)
     return hashes
-
-
-if __name__ == "__main__":
-    json.dump([hashes_of(log) for log in json.load(sys.stdin)], sys.stdout)

@@ -11,27 +11,14 @@ from kvorum.cli.stdio import Exit
 from kvorum.client import Client
 from kvorum.mvcc.format_level import RETENTION_LEVEL
 from tests.compat.released.answers import all_keys, ask
-from tests.compat.released.kept import (
-    AFTER_0_5,
-    AFTER_0_7,
-    HERE,
-    V_0_6,
-    V_0_8,
-    V_0_9,
-    V_0_10,
-    V_0_11,
-    V_0_12,
-    V_0_13,
-    read,
-    unpack,
-)
+from tests.compat.released.kept import HERE, LAST_RELEASE, read, unpack
 from tests.support.backup.following import await_revision, exported, following, offline
 from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.processes.ports import shipped_ports
 from tests.support.sampling import sampled
 
-WITH_A_BACKUP = (AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10, V_0_11, V_0_12, V_0_13)
-IN_CI = (AFTER_0_5, V_0_13)
+WITH_A_BACKUP = sorted(file.parent for file in HERE.glob("*/continuous-data.tar.xz"))
+IN_CI = (HERE / "after-0.5.0", LAST_RELEASE)
 """One release for each format of the backup."""
 
 

@@ -16,7 +16,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.compat.released.answers import all_keys, ask, histories, level
-from tests.compat.released.kept import HERE, V_0_3, decompress, read, unpack
+from tests.compat.released.kept import HERE, decompress, read, unpack
 from tests.compat.released.tiers import marks_of
 from tests.compat.released.users_in_log import TOKEN_ID
 from tests.support.backup.following import offline
@@ -43,6 +43,8 @@ MEMBERS = {
     "0.11.0": 1,
     "0.12.0": 1,
     "0.13.0": 1,
+    "0.14.0": 1,
+    "level-11": 1,
 }
 """The number of data directories in each data set."""
 
@@ -160,10 +162,10 @@ def test_a_request_that_was_applied_is_not_applied_again(kept: Kept, node: NodeP
     then = kept.expected["command"]["info"]
     assert ask(node, "/command/release-1")["info"] | then == ask(node, "/command/release-1")["info"]
     again = node.request(
-        "PUT", "/key/idem", json={"value": "again"}, headers={"Idempotency-Key": "release-1"}
+        "PUT", "/key/idem", json={"value": 1}, headers={"Idempotency-Key": "release-1"}
     )
     assert (again.status_code, again.json()["revision"]) == (200, then["revision"])
-    assert ask(node, "/key/idem")["value"] == kept.keys["idem"]["value"]
+    assert ask(node, "/key/idem")["modRevision"] == kept.keys["idem"]["modRevision"]
 
 
 def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodeProcess) -> None:
@@ -192,6 +194,10 @@ def test_times_authors_and_retained_histories_are_kept(kept: Kept, node: NodePro
     found = histories(node)
     found["changes"][""] = [c for c in found["changes"][""] if c["revision"] <= kept.revision]
     if "histories" in kept.expected:
+        for changes in kept.expected["histories"]["changes"].values():
+            for change in changes:  # Below format level 11, each revision is a changeset.
+                change.setdefault("changeset", change["revision"])
+                change.setdefault("message", None)
         assert found == kept.expected["histories"]
     else:
         assert {(change["timeMs"], change["author"]) for change in found["changes"][""]} == {
@@ -267,7 +273,7 @@ def test_the_backup_can_be_restored(kept: Kept, tmp_path: Path) -> None:
 
 
 def test_users_roles_and_tokens_are_in_the_backup(tmp_path: Path) -> None:
-    backup = decompress(V_0_3 / "backup.snapshot.xz", tmp_path)
+    backup = decompress(HERE / "0.3.0" / "backup.snapshot.xz", tmp_path)
     table = load_backup(OsFileSystem(), backup, lambda _done, _total: None).machine.users
     assert table.mode is Mode.OPTIONAL
     assert {user.name: user.roles for user in table.users.values()} == {

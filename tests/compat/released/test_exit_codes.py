@@ -1,4 +1,4 @@
-"""A script gets the same exit codes and JSON kinds from every release of the CLI and of the node.
+"""A script gets the same exit codes and JSON kinds from the last release and from this one.
 
 The released commands run the same table as today's, so it cannot be edited to fit a change.
 """
@@ -13,28 +13,18 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.compat.released.kept import (
-    AFTER_0_5,
-    COMMITS,
-    HERE,
-    PACKAGES,
-    V_0_1,
-    V_0_3,
-    V_0_5,
-    V_0_8,
-    Released,
-)
+from tests.compat.released.breaks import BREAKS
+from tests.compat.released.kept import HERE, Released
 from tests.support.processes.nodes import SERVE, NodeProcess
 from tests.support.processes.ports import free_port
 
 
 class Step(NamedTuple):
-    """A command and its result. ``since`` is the first release that behaves this way."""
+    """A command and its result."""
 
     command: str
     code: int
     kind: str = ""
-    since: Path = V_0_1
 
 
 SCRIPT = (
@@ -49,7 +39,7 @@ SCRIPT = (
     Step(f"put {'k' * 5000} 1 -o json", 1, "too-large"),
     Step("cas colour blue red -o json", 4, "conflict"),
     Step("cas colour green red -o json", 0),
-    Step("increment colour -o json", 4, "conflict", since=AFTER_0_5),
+    Step("increment colour -o json", 4, "conflict"),
     Step("del nothing -o json", 3, "not-found"),
     Step("ls nothing/ -o json", 0),
     Step("compact 2 -o json", 0),
@@ -68,23 +58,19 @@ SCRIPT = (
     Step("snapshot save backup -o json", 0),
     Step("snapshot save ./backup -o json", 4, "conflict"),
     Step("snapshot status backup -o json", 0),
-    Step("snapshot status keys.json -o json", 1, "failed", since=V_0_3),
+    Step("snapshot status keys.json -o json", 1, "failed"),
     Step("get colour --endpoint $CLOSED --timeout 0.2 -o json", 5, "unavailable"),
     Step("status --once --endpoint $CLOSED --timeout 0.2 -o json", 5),
-    Step("role add reader -o json", 0, since=V_0_3),
-    Step("role add reader --output json", 4, "conflict", since=V_0_3),
-    # Releases 0.3 and 0.4 exited with 4 if a user, role or token did not exist.
-    Step("role delete nothing -o json", 3, "not-found", since=V_0_5),
-    Step("user delete nobody -o json", 3, "not-found", since=V_0_5),
-    Step("token create deploy --for nobody -o json", 3, "not-found", since=V_0_5),
-    Step("token rotate 0123456789abcdef -o json", 3, "not-found", since=V_0_5),
-    Step("certs --host node1", 0, since=V_0_3),
-    Step("certs --host node2", 0, since=V_0_3),
-    Step("certs --host node1:8081", 2, since=V_0_3),
+    Step("role add reader -o json", 0),
+    Step("role add reader --output json", 4, "conflict"),
+    Step("role delete nothing -o json", 3, "not-found"),
+    Step("user delete nobody -o json", 3, "not-found"),
+    Step("token create deploy --for nobody -o json", 3, "not-found"),
+    Step("token rotate 0123456789abcdef -o json", 3, "not-found"),
+    Step("certs --host node1", 0),
+    Step("certs --host node2", 0),
+    Step("certs --host node1:8081", 2),
 )
-
-KNOWN_BREAKS = {V_0_8.name: {"certs --host node2": [1, ""]}}
-"""Results by which a release broke the promise, and which a later one corrected."""
 
 
 @pytest.fixture
@@ -98,13 +84,8 @@ def node(tmp_path: Path) -> Iterator[NodeProcess]:
 
 def differences(node: NodeProcess, release: Released | None = None) -> dict[str, object]:
     """Run the script with a release's CLI, or else today's, and return the unexpected results."""
-    known = COMMITS[: COMMITS.index(HERE / release.path.name) + 1] if release else COMMITS
     closed = f"http://localhost:{free_port()}"
-    expected = {
-        step.command.replace("$CLOSED", closed): [step.code, step.kind]
-        for step in SCRIPT
-        if step.since in known
-    }
+    expected = {step.command.replace("$CLOSED", closed): [step.code, step.kind] for step in SCRIPT}
     environ = {"KVORUM_ENDPOINT": node.url, "XDG_CONFIG_HOME": str(node.directory)}
     if release:
         environ["PYTHONPATH"] = str(release.path)
@@ -120,8 +101,11 @@ def differences(node: NodeProcess, release: Released | None = None) -> dict[str,
     )
     assert ran.returncode == 0, ran.stderr
     results = json.loads(ran.stdout)
+    listed = () if release else tuple(start for each in BREAKS for start in each.examples)
     return {
-        command: results[command] for command in expected if results[command] != expected[command]
+        command: results[command]
+        for command in expected
+        if results[command] != expected[command] and not command.startswith(listed)
     }
 
 
@@ -143,13 +127,4 @@ def test_the_latest_releases_commands_with_todays_node(
     node: NodeProcess, latest_release: Released
 ) -> None:
     node.start()
-    assert differences(node, latest_release) == KNOWN_BREAKS.get(COMMITS[-1].name, {})
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "old_release", PACKAGES[:-1], ids=lambda commit: commit.name, indirect=True
-)
-def test_older_commands_with_todays_node(node: NodeProcess, old_release: Released) -> None:
-    node.start()
-    assert differences(node, old_release) == KNOWN_BREAKS.get(old_release.path.name, {})
+    assert not differences(node, latest_release)

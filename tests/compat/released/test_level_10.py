@@ -1,9 +1,7 @@
-"""Times, authors and retained histories keep their format, and 0.10's tools work beside them."""
+"""Times, authors and retained histories keep their format."""
 
 import re
 import shlex
-import subprocess
-import sys
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -14,9 +12,9 @@ from kvorum.mvcc.format_level import RETENTION_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import StartReason
 from tests.compat.released.answers import all_keys, ask, level
-from tests.compat.released.kept import HERE, V_0_10, Released, read
+from tests.compat.released.kept import HERE, read
 from tests.compat.released.lasting_log import describe, restored_from
-from tests.support.backup.following import Follower, await_revision, following, offline
+from tests.support.backup.following import await_revision, following, offline
 from tests.support.cli.command_line import CommandLine
 from tests.support.mvcc.dated_log import blocks_of, loaded
 from tests.support.processes.nodes import NodeProcess
@@ -65,37 +63,18 @@ def new_node(directory: Path) -> NodeProcess:
     return node
 
 
-@pytest.mark.long  # In CI, test_restore_origin.py runs the restore of 0.10.0.
-@pytest.mark.parametrize("old_release", [V_0_10], indirect=True)
-def test_the_tools_of_0_10_back_up_and_restore_a_cluster_with_retention(
-    old_release: Released, tmp_path: Path
-) -> None:
-    """The follower loads each full backup to verify it, and so does a restore."""
-    command = (sys.executable, "-m", "kvorum.cli.main")
-    environ = {"PYTHONPATH": str(old_release.path)}
-    target, log = tmp_path / "target", tmp_path / "follower.log"
+def test_a_restore_keeps_the_declarations_of_a_continuous_backup(tmp_path: Path) -> None:
+    target = tmp_path / "target"
     target.mkdir()
-    with closing(new_node(tmp_path / "source")) as source, log.open("wb") as out:
+    with closing(new_node(tmp_path / "source")) as source:
         source.start()
         declaration = {"bytesMax": 4096, "ageSecondsMax": 60}
         assert source.request("PUT", "/retention?prefix=s/", json=declaration).is_success
         first = source.put("s/a", 1).json()["revision"]
-        words = ("backup", str(target), "--follow", "--max-lag", "0.4", "--endpoint", source.url)
-        with subprocess.Popen((*command, *words), env=environ, stdout=out, stderr=out) as process:
-            try:
-                await_revision(target, first)
-                await_revision(target, source.put("s/a", 2).json()["revision"])
-                Follower(process, log).stop()
-            finally:
-                process.kill()
-
-    with closing(new_node(tmp_path / "downgraded")) as node:
-        subprocess.run((*command, *restore_words(target, node)), env=environ, check=True)
-        node.start(**environ)
-        assert (all_keys(node)["s/a"]["value"], node.request("GET", "/retention").status_code) == (
-            2,
-            404,
-        )
+        with following(tmp_path / "log", source.url, target) as follower:
+            await_revision(target, first)
+            await_revision(target, source.put("s/a", 2).json()["revision"])
+            follower.stop()
 
     with closing(new_node(tmp_path / "restored")) as node:
         assert (
@@ -105,7 +84,8 @@ def test_the_tools_of_0_10_back_up_and_restore_a_cluster_with_retention(
         node.start()
         [item] = ask(node, "/retention")["items"]
         assert item == item | declaration | {"prefix": "s/", "changes": 0, "startReason": "restore"}
-        assert (all_keys(node)["s/a"]["value"], level(node)) == (2, RETENTION_LEVEL)
+        assert all_keys(node)["s/a"]["value"] == 2
+        assert level(node) >= RETENTION_LEVEL
         assert ask(node, "/history/changes?prefix=s/")["items"] == []
 
 

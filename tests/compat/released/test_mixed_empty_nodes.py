@@ -1,24 +1,22 @@
-"""Empty nodes join a cluster that mixes this version with release 0.13.0.
+"""Empty nodes join a cluster that mixes this version with the last release.
 
-Only a leader of this version waits for a quorum's confirmation before it admits an empty node.
+A founder must run that release. Otherwise the cluster starts at a format level that it lacks.
 """
 
 import shutil
 
 import pytest
 
-from tests.compat.released.kept import V_0_13
 from tests.support.processes.nodes import ProcessCluster
 from tests.support.wait import eventually
 
 pytestmark = [
     pytest.mark.long,  # tests/faults/simulation/test_late_voters.py covers the rule.
     pytest.mark.timeout(300),
-    pytest.mark.parametrize("old_release", [V_0_13], indirect=True, ids=["0.13.0"]),
     pytest.mark.parametrize(
         "upgraded",
-        [{1, 2, 3}, {4, 5}, {2, 4}, {1, 3, 5}],
-        ids=["the-founders", "the-late-nodes", "even-nodes", "odd-nodes"],
+        [{1, 2}, {4, 5}, {2, 4}, {1, 3, 5}],
+        ids=["two-founders", "the-late-nodes", "even-nodes", "odd-nodes"],
     ),
 ]
 
@@ -33,11 +31,11 @@ def voters_of(node):
     }
 
 
-def test_empty_nodes_join_and_an_emptied_one_is_replaced(old_release, tmp_path, upgraded):
+def test_empty_nodes_join_and_an_emptied_one_is_replaced(latest_release, tmp_path, upgraded):
     with ProcessCluster(tmp_path, 5) as cluster:
 
         def launch(number):
-            old = {"PYTHONPATH": str(old_release.path)}
+            old = {"PYTHONPATH": str(latest_release.path)}
             cluster[number].launch(**({} if number in upgraded else old))
 
         for number in FOUNDERS:

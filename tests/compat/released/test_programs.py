@@ -1,99 +1,112 @@
-"""Programs written for a released commit still run.
+"""The programs of the last release's manual work unchanged, except for the listed breaks.
 
-They run with the current package, and also with their release's package against a current node.
+During a rolling upgrade, each release's client and CLI also meet the other release's nodes.
 """
 
+import json
 import os
+import re
 import subprocess
 import sys
-from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.compat.released.kept import ACCEPTED, COMMITS, HERE, V_0_1, V_0_3, Released
-from tests.support.processes.nodes import NodeProcess
+from tests.compat.released.breaks import BREAKS
+from tests.compat.released.kept import HERE, Released, unpack_manual
+from tests.support.processes.nodes import SERVE, NodeProcess
 from tests.support.processes.ports import free_port
-from tests.support.sampling import sampled
 
-PROGRAMS = [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))]
-LATEST_PROGRAMS = [file for file in PROGRAMS if file.parent == PROGRAMS[-1].parent]
-"""The programs of the last release that added features."""
-SLOW = ("command_line", "files_and_backups", "lost_writes", "change_review")
-"""Programs that start many commands. In CI, test_exit_codes.py runs most commands."""
-IN_CI = [file for file in PROGRAMS if file.stem not in SLOW]
-
-
-@pytest.fixture
-def node(tmp_path: Path) -> Iterator[NodeProcess]:
-    """Provide a fresh node for each test, because some programs compact the history."""
-    one = NodeProcess(tmp_path)
-    try:
-        yield one
-    finally:
-        one.close()
-
-
-def with_accepted_difference(program: Path, directory: Path) -> Path:
-    """Return the program, or a copy that asserts today's result if that differs on purpose."""
-    difference = ACCEPTED["asserted"].get(program.relative_to(HERE).as_posix())
-    if difference is None:
-        return program
-    source = program.read_text()
-    assert source.count(difference["before"]) == 1, "the recorded program is unchanged"
-    copy = directory / program.name
-    copy.write_text(source.replace(difference["before"], difference["now"]))
-    return copy
+ROOT = HERE.parents[2]
+WITH_CURL = pytest.mark.deploy
+WITH_USERS = "docs/how-to/change-settings.md"
+PAGES = (
+    "docs/reference/python.md",
+    "docs/reference/cli.md",
+    WITH_USERS,
+    "examples/recipes.md",
+    pytest.param("README.md", marks=WITH_CURL),
+    pytest.param("docs/getting-started/tutorial.md", marks=WITH_CURL),
+)
+MIXES = (
+    "upgraded",
+    "old-client",
+    pytest.param("old-node", marks=pytest.mark.long),  # Applications are upgraded after the nodes.
+)
 
 
-def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> None:
-    """Start the node and run the program, which must succeed without any warning."""
-    if not program.is_relative_to(V_0_1):
-        node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
-    node.start()
+@pytest.fixture(scope="module")
+def manual(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return unpack_manual(tmp_path_factory.mktemp("manual"))
+
+
+def run(*arguments: str | Path, directory: Path, **environ: str) -> str:
+    """Run Python with these arguments, which must succeed, and return its output."""
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     ran = subprocess.run(
-        [sys.executable, "-W", "error", with_accepted_difference(program, directory)],
-        env={
-            **os.environ,
-            "KVORUM_ENDPOINT": f"http://{node.environ['REST_ADDRESS']}",
-            "KVORUM_ETCD": f"http://{node.environ.get('ETCD_ADDRESS', '')}",
-            **environ,
-        },
+        [sys.executable, *arguments],
+        env=os.environ | {"PATH": path, "XDG_CONFIG_HOME": str(directory)} | environ,
         cwd=directory,
+        stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
         timeout=110,
         check=False,
     )
-    assert (ran.returncode, ran.stderr) == (0, ""), ran.stderr[-5000:]
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    return ran.stdout
 
 
-@pytest.mark.parametrize(
-    "program", sampled(PROGRAMS, IN_CI, others=pytest.mark.long), ids=lambda file: file.stem
-)
-def test_a_program_runs_with_todays_package(
-    program: Path, node: NodeProcess, tmp_path: Path
+def add_root(node: NodeProcess) -> dict[str, str]:
+    """Let the node start with authentication, and return the variables that log in as root."""
+    password = node.directory / "users" / "root"
+    password.parent.mkdir()
+    password.write_text("correct horse battery")
+    node.environ["AUTH_SETUP_DIR"] = str(password.parent)
+    return {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
+
+
+@pytest.mark.parametrize("mix", MIXES)
+@pytest.mark.parametrize("page", PAGES)
+def test_the_examples_of_a_page_work(
+    page: str, mix: str, manual: Path, latest_release: Released, tmp_path: Path
 ) -> None:
-    run(program, node, tmp_path)
+    search_path = [latest_release.path, ROOT] if mix == "old-client" else [ROOT]
+    with closing(NodeProcess(tmp_path)) as node:
+        if mix == "old-node":
+            node.command = SERVE
+            node.environ["PYTHONPATH"] = str(latest_release.path)
+        credentials = add_root(node) if page == WITH_USERS else {}
+        node.start(ETCD_ADDRESS=f"localhost:{free_port()}")  # as in `kvorum dev`
+        printed = run(
+            *("-P", HERE / "follow_page.py", manual / page),
+            directory=tmp_path,
+            KVORUM_ENDPOINT=node.url,
+            PYTHONPATH=os.pathsep.join(map(str, search_path)),
+            **credentials,
+        )
+    listed = tuple(start for each in BREAKS for start in each.examples)
+    unlisted = [text for text in json.loads(printed) if not text.startswith(listed)]
+    assert not unlisted, "\n".join(unlisted)
 
 
-@pytest.mark.parametrize("name", ["asyncio_program", "threads"])
-def test_a_program_that_was_not_upgraded_runs(
-    name: str, node: NodeProcess, tmp_path: Path, first_release: Released
-) -> None:
-    program = V_0_1 / "programs" / f"{name}.py"
-    run(program, node, tmp_path, PYTHONPATH=str(first_release.path))
+def test_the_tests_of_the_example_application_pass(manual: Path) -> None:
+    assert " passed" in run("-m", "pytest", "test_shop.py", directory=manual / "examples")
 
 
-def test_a_program_with_users_that_was_not_upgraded_runs(
-    node: NodeProcess, tmp_path: Path, release_with_users: Released
-) -> None:
-    program = V_0_3 / "programs" / "users.py"
-    run(program, node, tmp_path, PYTHONPATH=str(release_with_users.path))
+def test_a_changed_result_is_noticed(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    console = "$ true\n[4]\n$ echo other text\nsome text\n$ kvorum -o json version\n{}\n"
+    page.write_text(f"A\n\n```console\n{console}```\nB\n\n```python\nprint(1)  # → 2\n```\n")
+    environ = {"KVORUM_ENDPOINT": "http://localhost:1", "PYTHONPATH": str(ROOT)}
+    printed = run("-P", HERE / "follow_page.py", page, directory=tmp_path, **environ)
+    assert [text.split()[0] for text in json.loads(printed)] == ["true", "kvorum", "print(1)"]
 
 
-@pytest.mark.parametrize("program", LATEST_PROGRAMS, ids=lambda file: file.stem)
-def test_a_program_of_the_latest_release_runs_with_its_own_package(
-    program: Path, node: NodeProcess, tmp_path: Path, latest_release: Released
-) -> None:
-    run(program, node, tmp_path, PYTHONPATH=str(latest_release.path))
+def test_each_break_has_one_upgrade_step() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    newest = re.split(r"^## ", changelog, flags=re.MULTILINE)[1]
+    section = newest.partition("### Upgrade\n")[2].partition("\n### ")[0]
+    steps = [" ".join(step.split()) for step in section.split("\n- ")[1:]]
+    assert not [each.step for each in BREAKS if sum(each.step in step for step in steps) != 1]

@@ -1,4 +1,4 @@
-"""The record of a restore's origin stays readable, and does not disturb release 0.10.0."""
+"""The record of a restore's origin stays readable, and the last release restores alike."""
 
 import os
 import re
@@ -11,7 +11,7 @@ from kvorum.restore.load import load_backup, load_directory
 from kvorum.schemas.restore_origin import RestoreOrigin, find_origin
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import read_identity
-from tests.compat.released.kept import HERE, V_0_10, unpack, unpack_program
+from tests.compat.released.kept import HERE, unpack
 from tests.support.backup.directories import data_of, served
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import ProcessCluster
@@ -35,8 +35,10 @@ def test_the_recorded_origin_is_read(recorded):
 
 
 @pytest.mark.timeout(300)
-def test_each_release_runs_on_the_directory_that_the_other_has_restored(recorded, tmp_path):
-    released = {"PYTHONPATH": str(unpack_program(V_0_10.name, tmp_path).path)}
+def test_each_release_runs_on_the_directory_that_the_other_has_restored(
+    recorded, latest_release, tmp_path
+):
+    released = {"PYTHONPATH": str(latest_release.path)}
 
     def restore(environ, *options):
         command = [sys.executable, "-m", "kvorum.cli.main", "snapshot", "restore"]
@@ -49,10 +51,6 @@ def test_each_release_runs_on_the_directory_that_the_other_has_restored(recorded
         restore(rolled_back.environ, "--restore-id", restore_id)
         restore(upgraded.environ | released, "--restore-id", restore_id)
         rolled_back.environ |= released
-        # A restored cluster rejects an older release that connects after its first election.
-        for node in (rolled_back, new):
-            node.launch()
-        new.await_ready()
         cluster.start_all()
         record = read_identity(FS, data_of(new)).restore_origin
 

@@ -5,9 +5,7 @@ A test file passes ``pytest.mark.long`` itself, because its text decides which t
 
 import pytest
 
-from tests.compat.released.kept import AFTER_0_7, V_0_7, V_0_8, V_0_9, V_0_11, V_0_12
-
-OLDER = (V_0_7.name, AFTER_0_7.name, V_0_8.name, V_0_9.name, "level-10", V_0_11.name, V_0_12.name)
+OLDER = ("0.7.0", "after-0.7.0", "0.8.0", "0.9.0", "level-10", "0.11.0", "0.12.0", "0.13.0")
 """Records with the formats of a later one. Only ``make test-long`` runs their slow tests."""
 
 

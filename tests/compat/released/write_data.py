@@ -6,6 +6,7 @@ single-node cluster at the newest format level, and the node's last responses.
 
 import io
 import json
+import os
 import re
 import subprocess
 import sys
@@ -13,8 +14,10 @@ import tarfile
 from base64 import b64encode
 from contextlib import suppress
 from pathlib import Path
+from secrets import token_hex
 from signal import SIGKILL
 from tempfile import TemporaryDirectory
+from urllib.parse import quote
 
 import bcrypt
 import grpc
@@ -35,6 +38,7 @@ from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 ADDRESS = "localhost:8001"  # a member's address is part of its log
+ADMIN = ("admin", "secret")
 DAY_S = 86400
 SMALL = {"WAL_SEGMENT_BYTES": "65536", "SNAPSHOT_ENTRIES": "30", "SNAPSHOT_KEEP_ENTRIES": "10"}
 """Settings that produce snapshots and a log after them."""
@@ -99,17 +103,26 @@ def use_format_9(node: NodeProcess, name: str, leases: tuple[int, int]) -> None:
 
 def use_format_10(node: NodeProcess, name: str) -> None:
     """Store declarations, and retained changes by a user and by an anonymous client."""
-    admin = ("admin", "secret")
     for prefix, bytes_max in (("kept", 1 << 20), ("short", 1024), ("removed", 1024)):
         path, body = f"/retention?prefix={name}-{prefix}/", {"bytesMax": bytes_max}
-        node.request("PUT", path, json=body, auth=admin).raise_for_status()
+        node.request("PUT", path, json=body, auth=ADMIN).raise_for_status()
     for number in range(3):
         for key_ in (f"{name}-kept/a", f"{name}-short/a", f"{name}-short/b"):
-            auth = admin if number % 2 else None
+            auth = ADMIN if number % 2 else None
             node.request(
                 "PUT", f"/key/{key_}", json={"value": number}, auth=auth
             ).raise_for_status()
-    node.request("DELETE", f"/retention?prefix={name}-removed/", auth=admin).raise_for_status()
+    node.request("DELETE", f"/retention?prefix={name}-removed/", auth=ADMIN).raise_for_status()
+
+
+def use_format_11(node: NodeProcess, name: str) -> None:
+    """Store changesets with messages, inside a retained prefix and beyond it."""
+    for keys in (("-kept/b", "-kept/c"), ("-kept/d", "/outside")):
+        headers = {"X-Kvorum-Message": quote(f"ключ {keys[0]}")}
+        for key_ in keys:
+            response = node.request("PUT", f"/key/{name}{key_}", json={"value": 1}, headers=headers)
+            headers["X-Kvorum-Changeset"] = response.headers["Kvorum-Changeset"]
+            node.put("between", 1)
 
 
 def record_progress(node: NodeProcess, name: str) -> None:
@@ -117,10 +130,11 @@ def record_progress(node: NodeProcess, name: str) -> None:
     directory, address = node.directory / name, f"localhost:{free_port()}"
     directory.mkdir()
     own = {"SELF_ID": name, "SELF_ADDRESS": address, "REST_ADDRESS": f"localhost:{free_port()}"}
+    own["CLUSTER_SECRET_FILE"] = node.environ["CLUSTER_SECRET_FILE"]
     replica = NodeProcess(directory, own | {"OTHER_NODES": ADDRESS, "READ_REPLICA": "true"})
 
     def is_recorded() -> bool:
-        log = node.request("GET", "/cluster/log").text
+        log = node.request("GET", "/cluster/log", auth=ADMIN).text
         return re.search(rf'"{address}#\w+":\s*{{\s*"term"', log) is not None
 
     try:
@@ -128,7 +142,7 @@ def record_progress(node: NodeProcess, name: str) -> None:
         eventually("its progress is recorded", is_recorded)
     finally:
         replica.close()
-    with Client(node.url) as client:
+    with Client(node.url, user=ADMIN[0], password=ADMIN[1]) as client:
         client.cluster.remove(name)
 
 
@@ -140,25 +154,43 @@ def raise_alarm(address: str) -> None:
         assert response.json()["alarms"], response.text
 
 
-def move(node: NodeProcess, *addresses: str) -> None:
+def etcd_login(node: NodeProcess) -> dict[str, str]:
+    """Return the headers with which a request to the etcd gateway is the administrator's."""
+    login = node.request("POST", "/auth/login", json={"user": ADMIN[0], "password": ADMIN[1]})
+    return {"Authorization": login.raise_for_status().json()["token"]}
+
+
+def move(node: NodeProcess, *addresses: str, headers: dict[str, str] | None = None) -> None:
     """Change the member's peer address to each of ``addresses`` in turn."""
     url = f"http://{node.environ['ETCD_ADDRESS']}/v3/cluster/member"
     [member] = httpx.post(f"{url}/list", timeout=10).json()["members"]
     for address in addresses:
         update = {"ID": member["ID"], "peerURLs": [f"http://{address}"]}
-        httpx.post(f"{url}/update", json=update, timeout=10).raise_for_status()
+        httpx.post(f"{url}/update", json=update, headers=headers, timeout=10).raise_for_status()
 
 
 def rehash(node: NodeProcess) -> None:
     """Log in as a user with a bcrypt hash, which the node then replaces through the log."""
     node.request("GET", "/key/first", auth=("rehashed", "secret"))
     eventually(
-        "it is rehashed", lambda: "RehashPassword" in node.request("GET", "/cluster/log").text
+        "it is rehashed",
+        lambda: "RehashPassword" in node.request("GET", "/cluster/log", auth=ADMIN).text,
     )
 
 
 def is_advertised(node: NodeProcess) -> bool:
     return '"advertise"' in node.request("GET", "/cluster/log").text
+
+
+def save_backup_and_export(node: NodeProcess, endpoint: str, directory: Path) -> None:
+    password = node.directory / "password"
+    password.write_text(ADMIN[1])
+    environ = os.environ | {"KVORUM_USER": ADMIN[0], "KVORUM_PASSWORD_FILE": str(password)}
+    for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):
+        command = (sys.executable, "-m", "kvorum.cli.main", *words, "--endpoint", endpoint)
+        subprocess.run(command, cwd=node.directory, env=environ, check=True)
+        file = node.directory / words[-1]
+        compress(directory / f"{file.name}.xz", file.read_bytes())
 
 
 def write(node: NodeProcess, directory: Path) -> None:
@@ -181,6 +213,7 @@ def write(node: NodeProcess, directory: Path) -> None:
         use_format_8(node, "snapshot")
         use_format_9(node, "snapshot", (1, 2))
         use_format_10(node, "snapshot")
+        use_format_11(node, "snapshot")
         for number in range(30):  # Make a snapshot follow.
             client.put("filler", number)
         locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
@@ -196,13 +229,10 @@ def write(node: NodeProcess, directory: Path) -> None:
     use_format_8(node, "log")
     use_format_9(node, "log", (3, 4))
     use_format_10(node, "log")
+    use_format_11(node, "log")
     raise_alarm(node.environ["ETCD_ADDRESS"])
-    move(node, "localhost:8003", ADDRESS)
-    for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):
-        command = (sys.executable, "-m", "kvorum.cli.main", *words, "--endpoint", endpoint)
-        subprocess.run(command, cwd=node.directory, check=True)
-        file = node.directory / words[-1]
-        compress(directory / f"{file.name}.xz", file.read_bytes())
+    move(node, "localhost:8003", ADDRESS, headers=etcd_login(node))
+    save_backup_and_export(node, endpoint, directory)
     reported = json.dumps(answers(node), ensure_ascii=False, sort_keys=True)
     compress(directory / "expected.json.xz", reported.encode())
     node.stop(SIGKILL)
@@ -218,6 +248,9 @@ def main(directory: Path) -> None:
     with TemporaryDirectory() as place:
         node = NodeProcess(Path(place))
         node.environ["SELF_ADDRESS"] = ADDRESS
+        secret = Path(place, "secret")  # A replica needs it to join a cluster that has users.
+        secret.write_text(token_hex())
+        node.environ["CLUSTER_SECRET_FILE"] = str(secret)
         try:
             write(node, directory)
         finally:

@@ -22,6 +22,7 @@ KINDS = {
     "cert-manager.io/v1": {"Certificate": "certificates"},
     "batch/v1": {"CronJob": "cronjobs", "Job": "jobs"},
     "networking.k8s.io/v1": {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies"},
+    "rbac.authorization.k8s.io/v1": {"Role": "roles", "RoleBinding": "rolebindings"},
     "policy/v1": {"PodDisruptionBudget": "poddisruptionbudgets"},
 }
 

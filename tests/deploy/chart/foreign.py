@@ -39,6 +39,7 @@ _RELABELING = _object(
     modulus={"type": "integer"},
     replacement={"type": "string"},
 )
+_SECRET_KEY = _object("name key", name=_TEXT, key=_TEXT)
 _SERVICE_MONITOR = _object(
     "selector endpoints",
     jobLabel=_TEXT,
@@ -51,6 +52,7 @@ _SERVICE_MONITOR = _object(
             path=_TEXT,
             interval=_DURATION,
             scrapeTimeout=_DURATION,
+            basicAuth=_object("username password", username=_SECRET_KEY, password=_SECRET_KEY),
             honorLabels={"type": "boolean"},
             relabelings=_list(_RELABELING),
             metricRelabelings=_list(_RELABELING),

@@ -53,12 +53,12 @@ _helm_once = cache(helm)
 
 
 def options(values: Mapping[str, object] | None, files: Sequence[Path] = ()) -> list[str]:
-    """Return Helm's arguments for value files and overrides. Secrets may be generated offline.
+    """Return Helm's arguments for value files and overrides.
 
     Hooks get no suffix, so that renderings can be compared.
     """
     told = [f"--values={file}" for file in files]
-    values = {"allowOfflineSecrets": True, "hookSuffix": "", **(values or {})}
+    values = {"hookSuffix": "", **(values or {})}
     told += [f"--set-json={key}={json.dumps(value)}" for key, value in values.items()]
     return told
 
@@ -85,7 +85,7 @@ def manifests(text: str) -> list[Manifest]:
 def render(
     values: Mapping[str, object] | None = None, *, release: str = "prod", files: Sequence[Path] = ()
 ) -> list[Manifest]:
-    """Return the manifests. Helm runs once for the same values, so generated secrets repeat."""
+    """Return the manifests. Helm runs once for the same values."""
     where = (release, str(CHART), f"--namespace={NAMESPACE}")
     return manifests(_helm_once("template", *where, *options(values, files)))
 
@@ -122,22 +122,31 @@ def pod_templates(found: Sequence[Manifest]) -> Iterator[tuple[str, Manifest]]:
                 assert "template" not in spec, f"{name} may make pods"
 
 
+def connected_pods(found: Sequence[Manifest]) -> Iterator[tuple[str, Manifest]]:
+    """Yield the nodes' pods and those that connect to them, which is all but the Secrets' hook."""
+    return ((name, pod) for name, pod in pod_templates(found) if not name.endswith("-secrets"))
+
+
 def containers(pod: Manifest) -> list[Manifest]:
     return [*pod["spec"].get("initContainers", []), *pod["spec"]["containers"]]
 
 
 def node(found: Sequence[Manifest]) -> Manifest:
     """Return the container of the voters."""
-    return one(found, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
+    container: Manifest = one(found, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
+    return container
 
 
 def environment(container: Manifest) -> dict[str, Any]:
-    return {entry["name"]: entry.get("value", entry.get("valueFrom")) for entry in container["env"]}
+    entries = container.get("env", ())
+    return {entry["name"]: entry.get("value", entry.get("valueFrom")) for entry in entries}
 
 
 def settings(found: Sequence[Manifest]) -> dict[str, str]:
     """Return the settings that the nodes read from their ConfigMap."""
-    return one(found, "ConfigMap", node(found)["envFrom"][0]["configMapRef"]["name"])["data"]
+    name = node(found)["envFrom"][0]["configMapRef"]["name"]
+    data: dict[str, str] = one(found, "ConfigMap", name)["data"]
+    return data
 
 
 def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:

@@ -27,8 +27,10 @@ def live(
 
 
 def _installed(manifest: Manifest) -> Manifest:
-    """Return the manifest with Helm's ownership annotations added."""
+    """Return the manifest with Helm's ownership annotations added, unless a hook has created it."""
     metadata = manifest["metadata"]
+    if "app.kubernetes.io/instance" not in metadata["labels"]:
+        return manifest
     marks = {
         "meta.helm.sh/release-name": metadata["labels"]["app.kubernetes.io/instance"],
         "meta.helm.sh/release-namespace": metadata["namespace"],

@@ -19,6 +19,8 @@ class Case(NamedTuple):
 CASES = {
     "default": Case(),
     **{name: Case(file=name) for name in FILES},
+    "open": Case({"auth.enabled": False}),
+    "being-secured": Case({"auth.stage": "optional", "auth.peers": "optional"}),
     "named-like-the-chart": Case(release="kvorum"),
     "long-names": Case(
         {"backup.enabled": True, "backup.persistence.enabled": True},
@@ -53,24 +55,22 @@ CASES = {
     ),
     "applications": Case(
         {
-            "auth.enabled": True,
             "auth.applications": {
                 "shop": {"serviceAccount": "shop/web", "readWrite": ["shop/"], "locks": True},
-                "1": {"existingSecret": "billing", "read": ["", "on", "1:30", "é: #/"]},
+                "1": {"existingSecret": "billing", "read": ["*", "~", "1.", "é: #/"]},
             },
         }
     ),
     "restore-from-a-volume": Case(
         {
-            "restore": {"from": "/backups", "untilRevision": 3 * 10**12, "identitySecret": "key"},
+            "bootstrap": {"from": "/backups", "untilRevision": 3 * 10**12, "identitySecret": "key"},
             "tls.mode": "generated",
             "tls.peers": "required",
-            "auth.enabled": True,
         },
         file="volume-backup",
     ),
     "restore-from-a-bucket": Case(
-        {"restore": {"from": "s3://backups/old", "until": "2026-11-23T14:30:00Z"}}, file="full"
+        {"bootstrap": {"from": "s3://backups/old", "until": "2026-11-23T14:30:00Z"}}, file="full"
     ),
     "etcd": Case({"etcd.enabled": True}),
     "tls": Case({"tls.mode": "generated", "etcd.enabled": True}, file="volume-backup"),

@@ -36,7 +36,7 @@ def test_jobs_can_have_a_ttl_after_finishing(full: list[Manifest], default: list
     jobs = [each["spec"] for each in full if each["kind"] == "Job"]
     jobs.append(one(full, "CronJob")["spec"]["jobTemplate"]["spec"])
 
-    assert [job["ttlSecondsAfterFinished"] for job in jobs] == [86400] * 4
+    assert [job["ttlSecondsAfterFinished"] for job in jobs] == [86400] * 5
     hooks = [each["spec"] for each in default if each["kind"] == "Job"]
     assert {hook["ttlSecondsAfterFinished"] for hook in hooks} == {86400}, "they have unique names"
 

@@ -35,7 +35,7 @@ def settings(found: list[Manifest]) -> dict[str, str]:
 def test_the_job_applies_the_values_as_root(found: list[Manifest]) -> None:
     assert applications(found) == {
         "shop": Application(service_account="shop/web", read_write=("shop/",), locks=True),
-        "1": Application(password_file="passwords/1", read=("", "on", "1:30", "é: #/")),
+        "1": Application(password_file="passwords/1", read=("*", "~", "1.", "é: #/")),
     }
     (job,) = jobs(found)
     hooks = job["metadata"]["annotations"]["helm.sh/hook"].split(",")
@@ -53,7 +53,8 @@ def test_the_job_applies_the_values_as_root(found: list[Manifest]) -> None:
 
 def test_nodes_reach_the_api_server_without_a_role(found: list[Manifest]) -> None:
     assert settings(found)["OIDC_JWKS_URL"] == "https://kubernetes.default.svc/openid/v1/jwks"
-    assert not [each for each in found if "Role" in each["kind"]]
+    (subject,) = one(found, "RoleBinding")["subjects"]
+    assert subject["name"] == "prod-kvorum-secrets"
     rule = one(found, "NetworkPolicy", "prod-kvorum")["spec"]["egress"][-1]
     assert [port["port"] for port in rule["ports"]] == [443, 6443, 8443]
 

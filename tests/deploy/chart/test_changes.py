@@ -5,6 +5,7 @@ from base64 import b64decode, b64encode
 
 import pytest
 
+from tests.deploy.chart.generated import generated_secrets
 from tests.deploy.chart.helm import CHART, Manifest, Refused, helm, one, render
 from tests.deploy.chart.live_releases import live, stateful_set
 
@@ -25,7 +26,8 @@ def installed(values: dict[str, object]) -> list[Manifest]:
         for claim in each["spec"].get("volumeClaimTemplates", []):
             claim["status"] = {"phase": "Pending"}
             claim["spec"]["volumeMode"] = "Filesystem"
-    secrets = [each for each in found if each["kind"] == "Secret"]
+    # Only the certificate's Secret is looked up.
+    secrets = [each for each in generated_secrets(found) if each["type"] == "kubernetes.io/tls"]
     return [*sets, one(found, "ConfigMap", sets[0]["metadata"]["name"]), *secrets]
 
 
@@ -146,11 +148,10 @@ def test_switching_to_another_ca_requires_a_bundle_with_both() -> None:
     assert live(own | optional, *installed(BOTH), *secrets), "they speak without TLS, too"
 
 
-def test_switching_between_helm_and_cert_manager_is_treated_as_a_ca_change() -> None:
+def test_switching_between_the_hook_and_cert_manager_is_treated_as_a_ca_change() -> None:
     """Both use the same Secret name."""
     issued = TLS | {"tls.mode": "cert-manager", "certificates.issuerRef.name": "internal"}
     optional = {"tls.stage": "optional", "tls.peers": "optional"}
-    of_helm = one(installed(TLS), "Secret")
     of_cert_manager = secret_of("prod-kvorum-tls", "by C", "C")
     marks = {"cert-manager.io/certificate-name": "prod-kvorum"}
     of_cert_manager["metadata"]["annotations"] = marks
@@ -166,7 +167,6 @@ def test_switching_between_helm_and_cert_manager_is_treated_as_a_ca_change() -> 
     assert "kubectl -n data delete certificate/prod-kvorum secret/prod-kvorum-tls" in message
     assert live(BOTH, *installed(issued | optional))
     assert live(TLS, *installed(BOTH)), "with the CA generated meanwhile"
-    assert one(live(TLS, *installed(TLS), of_helm), "Secret")["data"] == of_helm["data"]
 
 
 def test_a_generated_certificate_gets_more_names() -> None:
@@ -174,9 +174,8 @@ def test_a_generated_certificate_gets_more_names() -> None:
     named = BOTH | {"certificates.extraDnsNames": ["kvorum.example"]}
     before = installed(BOTH)
     secret = one(before, "Secret")
-    assert one(live(named, *before), "Secret")["data"] == secret["data"]
     before.remove(secret)
-    made = one(live(named, *before), "Secret")
+    made = one(generated_secrets(live(named, *before)), "Secret", "prod-kvorum-tls")
     assert b"kvorum.example" in ssl.PEM_cert_to_DER_cert(
         b64decode(made["data"]["tls.crt"]).decode()
     )
@@ -188,49 +187,11 @@ def test_a_deleted_ca_secret_is_not_silently_regenerated() -> None:
     assert "tls.mode=generated creates a new CA" in message
 
 
-def test_a_secret_that_pods_still_use_is_not_deleted() -> None:
-    """Helm deletes objects that the chart no longer renders, unless they are annotated."""
-    before, name = installed(TLS), "prod-kvorum-tls"
-    own = TLS | {"tls.mode": "existing", "certificates.existingSecret": name}
-
-    assert live(own, *before)
-    del one(before, "Secret")["metadata"]["annotations"]
-    way = f"kubectl -n data annotate secret {name} helm.sh/resource-policy=keep"
-    assert way in why(own, *before), "as the chart of an earlier release made it"
-
-
-def test_clients_can_trust_a_cluster_that_is_installed_again() -> None:
-    """A reinstall over retained volumes reuses the Secret of the previous release."""
-    secret = one(installed(TLS), "Secret")
-    assert secret["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
-    assert one(live(TLS, secret), "Secret")["data"] == secret["data"]
-
-
 def test_production_can_be_upgraded() -> None:
     files = [CHART / "values-production.yaml"]
     found = render(files=files)
     settings = one(found, "ConfigMap", "prod-kvorum")
-    secrets = [each for each in found if each["kind"] == "Secret"]
-    assert live({}, stateful_set(found), settings, *secrets, files=files)
-
-
-DEFAULT_GUARD: dict[str, object] = {"allowOfflineSecrets": None}
-
-
-@pytest.mark.parametrize(
-    ("values", "secret"),
-    [({"tls.mode": "generated"}, "prod-kvorum-tls"), ({"auth.enabled": True}, "prod-kvorum-users")],
-)
-def test_secrets_are_only_generated_with_a_cluster(values: dict[str, object], secret: str) -> None:
-    with pytest.raises(Refused, match=f"creates the Secret {secret}.*allowOfflineSecrets=true"):
-        render(values | DEFAULT_GUARD)
-    assert one(live(values | DEFAULT_GUARD), "Secret", secret)
-
-
-def test_existing_secrets_need_no_cluster() -> None:
-    own = {"certificates.existingSecret": "tls", "auth.existingSecret": "users"}
-    files = [CHART / "values-production.yaml"]
-    assert render(DEFAULT_GUARD | own | {"tls.mode": "existing"}, files=files)
+    assert live({}, stateful_set(found), settings, *generated_secrets(found), files=files)
 
 
 def test_production_values_pass_lint_without_a_cluster() -> None:

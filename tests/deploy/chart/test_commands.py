@@ -69,16 +69,23 @@ def test_hooks_connect_to_the_pods_directly() -> None:
 @pytest.mark.parametrize(
     ("job", "run"),
     [
-        ("pre-upgrade", ["rollout", "before", "--timeout", "240s"]),
-        ("pre-rollback", ["rollout", "before", "--timeout", "240s", "--force"]),
+        ("pre-upgrade", ["rollout", "before", "--timeout", "240s", "--drain", "10s"]),
+        ("pre-rollback", ["rollout", "before", "--timeout", "240s", "--drain", "10s", "--force"]),
         ("post-upgrade", ["rollout", "after", "--timeout", "270s"]),
     ],
 )
 def test_hooks(default: list[Manifest], job: str, run: list[str]) -> None:
     pod = dict(pod_templates(default))[f"Job/prod-kvorum-{job}"]
     members = ["--replicas", "3", "--members", PATTERN]
+    readers = ["--read-replicas", "0", "--read-members", PATTERN.replace("kvorum", "kvorum-read")]
 
-    assert pod["spec"]["containers"][0]["args"] == [*run[:2], *members, *run[2:]]
+    assert pod["spec"]["containers"][0]["args"] == [
+        *run[:2],
+        *members,
+        *run[2:4],
+        *readers,
+        *run[4:],
+    ]
     assert understood(pod).replicas == 3
 
 
@@ -90,6 +97,7 @@ def test_when_hooks_run(default: list[Manifest]) -> None:
     }
 
     assert {name: reported["helm.sh/hook"] for name, reported in hooks.items()} == {
+        "prod-kvorum-secrets": "pre-install,pre-upgrade",
         "prod-kvorum-pre-upgrade": "pre-upgrade",
         "prod-kvorum-pre-rollback": "pre-rollback",
         "prod-kvorum-post-upgrade": "post-upgrade,post-rollback",
@@ -116,19 +124,20 @@ def test_hooks_end_before_helm_gives_up(default: list[Manifest]) -> None:
     """Helm waits five minutes per hook by default. The hook should fail first, with a reason."""
     for job in [each for each in default if each["kind"] == "Job"]:
         arguments = job["spec"]["template"]["spec"]["containers"][0]["args"]
-        own = int(arguments[arguments.index("--timeout") + 1].removesuffix("s"))
+        has_timeout = arguments[1] != "secrets"
+        own = int(arguments[arguments.index("--timeout") + 1][:-1]) if has_timeout else 0
         assert own < job["spec"]["activeDeadlineSeconds"] < 300
 
 
 def test_pre_upgrade_hooks_use_no_resource_of_the_release(
     full: list[Manifest],
 ) -> None:
-    """The hooks use no ServiceAccount, ConfigMap or Secret of this release."""
+    """The hooks need no ServiceAccount, ConfigMap or Secret that Helm applies after them."""
     for phase in ("pre-upgrade", "pre-rollback"):
         spec = dict(pod_templates(full))[f"Job/prod-kvorum-{phase}"]["spec"]
         assert "serviceAccountName" not in spec
-        assert "envFrom" not in spec["containers"][0]
-        assert [list(volume) for volume in spec["volumes"]] == [["name", "emptyDir"]]
+        assert all(each["configMapRef"]["optional"] for each in spec["containers"][0]["envFrom"])
+        assert [volume["name"] for volume in spec["volumes"]] == ["tmp", "users"]
 
 
 def backup(manifests: list[Manifest]) -> Namespace:

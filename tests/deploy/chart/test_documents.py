@@ -14,6 +14,8 @@ from tools.generate_chart_docs import documented
 
 VALUES: dict[str, Any] = yaml.safe_load((CHART / "values.yaml").read_text(encoding="utf-8"))
 SCHEMA: dict[str, Any] = json.loads((CHART / "values.schema.json").read_text(encoding="utf-8"))
+CARRIED_OVER = ("allowOfflineSecrets", "foundingReplicas", "restore")
+"""The last release's defaults that the schema accepts, because `--reuse-values` keeps them."""
 
 
 def _leaves(values: Mapping[str, Any], path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -55,7 +57,7 @@ def test_every_property_of_the_schema_is_a_value() -> None:
             )
 
     free = {"global", "enabled", "config", "resources", "affinity", "probes"}
-    free |= {"updateStrategy", "dnsConfig"}
+    free |= {"updateStrategy", "dnsConfig", *CARRIED_OVER}
     known = {leaf[:length] for leaf in _leaves(VALUES) for length in range(1, len(leaf) + 1)}
     assert [
         leaf for leaf in properties(SCHEMA, ()) if leaf[0] not in free and leaf not in known
@@ -70,7 +72,8 @@ def test_the_schema_is_strict_everywhere() -> None:
             if schema.get("properties") and schema.get("additionalProperties", True):
                 yield path
             for name, below in schema.items():
-                if name != "if":  # a condition, which says nothing of the other properties
+                # A condition says nothing of the other properties.
+                if name not in ("if", *CARRIED_OVER):
                     yield from loose(below, f"{path}/{name}")
 
     assert list(loose(SCHEMA, "")) == []
@@ -98,9 +101,9 @@ def test_prometheus_gets_the_rules_as_they_are(full: list[Manifest]) -> None:
 
 
 def test_backups_may_be_as_old_as_their_schedule_makes_them() -> None:
-    """No other rule changes. The values of earlier releases do not have this setting."""
+    """No other rule changes. Without the value, the default applies."""
     enabled: dict[str, object] = {"monitoring.rules.enabled": True}
-    plain, weekly, earlier = (
+    plain, weekly, unset = (
         one(render(enabled | {"monitoring.rules.backupMaxAgeHours": age}), "PrometheusRule")["spec"]
         for age in (26, 170, None)
     )
@@ -115,7 +118,7 @@ def test_backups_may_be_as_old_as_their_schedule_makes_them() -> None:
     assert new["expr"] == old["expr"].replace("26", "170") != old["expr"]
     assert recorded["expr"] == "vector(170)"
     assert "at most 170 hours old" in new["annotations"]["description"]
-    assert earlier == plain
+    assert unset == plain
 
 
 def test_grafana_gets_every_dashboard(full: list[Manifest]) -> None:

@@ -26,11 +26,12 @@ def _volumes(*names: str) -> list[dict[str, object]]:
 
 
 GUARDED = [
-    ({"restore": {"from": "s3://b", "fromPod": "prod-kvorum-0"}}, "restore has two sources"),
-    ({"restore.untilRevision": 0}, "Set restore.from, or remove them"),
-    ({"restore": {"from": "s3://b", "until": "15m ago"}}, "must be a time with a zone"),
-    ({"restore.from": "/backups"}, "Set restore.existingClaim"),
-    ({"restore.fromPod": "prod-kvorum-3"}, "but the pods are prod-kvorum-0, "),
+    ({"restore.from": "s3://b"}, "/restore/from"),
+    ({"restore.fromPod": "prod-kvorum-0"}, "/restore/fromPod"),
+    ({"allowOfflineSecrets": True}, "/allowOfflineSecrets"),
+    ({"auth.peers": "off"}, "/auth/peers"),
+    ({"foundingReplicas": 3}, "/foundingReplicas"),
+    ({"bootstrap": {"from": "s3://b", "until": "15m ago"}}, "must be a time with a zone"),
     (
         {"replicaCount": 4},
         "replicaCount is 4, but an even number of voters tolerates no more failures than 3",
@@ -280,8 +281,9 @@ def test_volumes_may_have_names_that_the_chart_does_not_use() -> None:
         "tls.publicAuthority": True,
         "certificates.existingSecret": "own",
     }
-    assert render({"extraVolumes": some, "backup.extraVolumes": some} | TO_S3)
-    assert render({"extraVolumes": some, "backup.extraVolumes": some} | TO_S3 | public)
+    values = {"extraVolumes": some, "backup.extraVolumes": some, "auth.enabled": False} | TO_S3
+    assert render(values)
+    assert render(values | public)
 
 
 def test_all_invalid_values_are_reported_at_once() -> None:

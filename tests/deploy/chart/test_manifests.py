@@ -281,7 +281,7 @@ def test_a_scrape_ends_before_the_next(interval: str, timeout: str) -> None:
 
 @pytest.mark.parametrize("shared", ["monitoring", "data"])
 def test_releases_of_one_name_can_share_a_namespace_for_monitoring(shared: str) -> None:
-    values: dict[str, object] = {}
+    values: dict[str, object] = {"auth.enabled": False}
     for part in ("serviceMonitor", "rules", "dashboards"):
         values |= {f"monitoring.{part}.enabled": True, f"monitoring.{part}.namespace": shared}
     names = [

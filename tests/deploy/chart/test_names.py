@@ -46,7 +46,7 @@ VARIANTS: dict[str, dict[str, object]] = {
         "tls.mode": "cert-manager",
         "backup.persistence.enabled": True,
         "backup.follow.enabled": True,
-        "restore.from": "/backups",
+        "bootstrap.from": "/backups",
     },
 }
 """Values that exclude each other, and together with ``EVERYTHING`` render each template."""
@@ -63,7 +63,6 @@ def declared_as(definition: str, schema: Mapping[str, Any] = SCHEMA) -> Iterator
 def named(word: str) -> dict[str, object]:
     """Return values in which every name, label and annotation is ``word``."""
     values: dict[str, object] = dict.fromkeys([*declared_as("name"), *OTHER_NAMES], word)
-    del values["restore.fromPod"]  # A pod's name always ends in its ordinal.
     for number, path in enumerate([*declared_as("labels"), *declared_as("stringMap")]):
         values[path] = {f"key-{number}": word}
     return values | {

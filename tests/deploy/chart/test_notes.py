@@ -11,19 +11,15 @@ from kvorum.cli.arguments import parse
 from tests.deploy.chart.helm import Manifest, notes
 from tests.deploy.chart.matrix import FILES
 
-COMMAND = re.compile(r"^  ((?:kubectl|helm|curl) .*)$", re.MULTILINE)
+COMMAND = re.compile(r"^  ((?:kubectl |helm |curl |password=)(?:.*\\\n)*.*)$", re.MULTILINE)
 
 WARNINGS = [
-    ({"networkPolicy.enabled": False}, "No NetworkPolicy"),
-    ({}, "List your clients in networkPolicy.http.from"),
+    ({"auth.enabled": False}, "auth.enabled=false: any client that can reach"),
+    ({"auth.stage": "optional"}, "auth.stage=optional: clients need no credentials yet"),
+    ({"auth.peers": "optional"}, "can bypass authentication"),
     ({"persistence.enabled": False}, "persistence.enabled=false: a node loses its data"),
     ({"replicaCount": 4, "allowEvenReplicas": True}, "4 nodes tolerate no more failures than 3"),
     ({"replicaCount": 1}, "With one node, the service is unavailable during restarts"),
-    ({"service.type": "NodePort"}, "service.type=NodePort exposes the API"),
-    (
-        {"ingress.enabled": True, "ingress.hosts": ["a.b"]},
-        "The Ingress or HTTPRoute exposes the API",
-    ),
     ({"podDisruptionBudget.maxUnavailable": 2}, "can cause quorum loss"),
     ({"podDisruptionBudget.maxUnavailable": 0}, "`kubectl drain` never finishes"),
     ({"rollout.before.enabled": False}, "Run `kvorum rollout` yourself"),
@@ -38,6 +34,7 @@ WARNINGS = [
     (
         {
             "tls.mode": "generated",
+            "auth.enabled": False,
             "monitoring.serviceMonitor.enabled": True,
             "monitoring.serviceMonitor.namespace": "monitoring",
         },
@@ -86,7 +83,7 @@ def test_default_values_warn_only_of_tls_and_backups(default_notes: str) -> None
     warnings = default_notes.partition("WARNINGS\n")[2]
     bullets = [line for line in warnings.splitlines() if line.startswith("- ")]
 
-    assert [bullet.split()[1] for bullet in bullets] == ["TLS", "Backups"], warnings
+    assert [bullet.split()[1] for bullet in bullets] == ["Passwords", "Backups"], warnings
 
 
 def test_references_that_are_expanded_cause_no_warning() -> None:

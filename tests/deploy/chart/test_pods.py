@@ -21,18 +21,21 @@ IDS = ("runAsUser", "runAsGroup", "fsGroup")
 
 
 def test_every_pod_is_restricted(manifests: list[Manifest]) -> None:
-    """Pods meet the restricted Pod Security Standard, with a read-only root and no API token."""
+    """Pods meet the restricted Pod Security Standard, with a read-only root.
+
+    Only the hook that creates the Secrets has an API token.
+    """
     for name, pod in pod_templates(manifests):
         spec = pod["spec"]
         security = spec["securityContext"]
         assert security["runAsNonRoot"] is True, name
         assert security["seccompProfile"] == {"type": "RuntimeDefault"}, name
-        assert spec["automountServiceAccountToken"] is False, name
+        assert spec["automountServiceAccountToken"] is name.endswith("-secrets"), name
         assert spec["enableServiceLinks"] is False, name
         assert not {"hostNetwork", "hostPID", "hostIPC"} & set(spec), name
         for container in containers(pod):
             _is_restricted(container)
-        kinds = {kind for volume in spec["volumes"] for kind in volume if kind != "name"}
+        kinds = {kind for volume in spec.get("volumes", ()) for kind in volume if kind != "name"}
         assert kinds <= {"emptyDir", "configMap", "secret", "projected", "persistentVolumeClaim"}, (
             name
         )
@@ -72,9 +75,9 @@ def test_openshift_assigns_the_ids_of_every_pod(values: dict[str, object]) -> No
 
 def test_only_tmp_and_the_data_can_be_written(manifests: list[Manifest]) -> None:
     for name, pod in pod_templates(manifests):
-        node = name.startswith("StatefulSet/") or "-restore" in name  # with a scratch volume
+        node = name.startswith("StatefulSet/") or "-bootstrap-" in name  # with a scratch volume
         writable = {"/tmp", "/var/lib/kvorum" if node else "/backups"}
-        for mount in pod["spec"]["containers"][0]["volumeMounts"]:
+        for mount in pod["spec"]["containers"][0].get("volumeMounts", ()):
             assert mount.get("readOnly") or mount["mountPath"] in writable, name
 
 

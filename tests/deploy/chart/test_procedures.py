@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import parse
+from tests.deploy.chart.generated import generated_secrets
 from tests.deploy.chart.helm import CHART, ROOT, one, render
 
 GUIDES = ROOT / "docs" / "how-to"
@@ -58,8 +59,8 @@ def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
     """The procedure covers every user that the chart generates, at the path where it is mounted."""
     (block,) = (block for block in blocks(PAGE) if "kvorum user passwd" in block)
     (words,) = kubectl_calls(block)
-    found = render({"auth.enabled": True}, release="kvorum")
-    users = one(found, "Secret")["data"]
+    found = render(release="kvorum")
+    users = one(generated_secrets(found), "Secret", "kvorum-users")["data"]
     directory = one(found, "ConfigMap", "kvorum")["data"]["AUTH_SETUP_DIR"]
     for user in users:
         (tmp_path / user).write_text(f"that of {user}")
@@ -112,20 +113,16 @@ def test_commands_name_the_namespace() -> None:
 def test_the_documented_cleanup_deletes_everything_but_backups() -> None:
     """The documented command deletes the objects that Helm keeps, except for the backup PVC."""
     (command,) = (block for block in blocks(PAGE) if "kubectl -n kvorum delete pvc," in block)
-    kinds = shlex.split(command)[4].split(",")
-    switches = ("auth.enabled", "backup.enabled", "backup.persistence.enabled")
-    values = {"tls.mode": "generated"} | dict.fromkeys(switches, True)
+    selected, named = kubectl_calls(command)
+    switches = ("backup.enabled", "backup.persistence.enabled")
+    found = render({"tls.mode": "generated"} | dict.fromkeys(switches, True), release="kvorum")
     kept = [
         (each["kind"].lower(), each["metadata"]["labels"]["app.kubernetes.io/component"])
-        for each in render(values)
+        for each in found
         if "helm.sh/resource-policy" in each["metadata"].get("annotations", {})
     ]
 
-    assert sorted(kept) == [
-        ("configmap", "node"),
-        ("persistentvolumeclaim", "backup"),
-        ("secret", "node"),
-        ("secret", "node"),
-    ]
-    assert {kind for kind, component in kept if component == "node"} <= set(kinds)
+    assert sorted(kept) == [("configmap", "node"), ("persistentvolumeclaim", "backup")]
+    assert "configmap" in selected[3].split(",")
     assert "component in (node, selftest)" in command
+    assert {each["metadata"]["name"] for each in generated_secrets(found)} <= set(named)

@@ -3,7 +3,7 @@
 from tests.deploy.chart import foreign
 from tests.deploy.chart.helm import Manifest, one, pod_templates, render
 from tests.deploy.chart.kubernetes import Kubernetes
-from tests.deploy.chart.live_releases import differences, live
+from tests.deploy.chart.live_releases import differences
 from tests.deploy.chart.matrix import FILES
 
 FULL = [FILES["full"]]
@@ -91,10 +91,3 @@ def test_hooks_get_the_number_of_read_replicas() -> None:
         arguments = _rollout(found, job)
         at = arguments.index("--read-replicas")
         assert arguments[at : at + 4] == ["--read-replicas", "2", "--read-members", ADDRESSES]
-    gone = live({}, *(one(found, "StatefulSet", name) for name in (VOTERS, NAME)))
-    assert _rollout(gone, "pre-upgrade")[-4:-2] == ["--read-replicas", "0"]
-
-
-def test_a_release_without_them_uses_no_new_argument() -> None:
-    """Images of earlier releases do not accept the argument."""
-    assert "--read-replicas" not in _rollout(render(), "pre-upgrade")

@@ -8,7 +8,7 @@ from kvorum.cli.arguments import parse
 from kvorum.restore.manifest import Source, build_job, new_request
 from kvorum.restore.node_state import NodeState
 from kvorum.util.reporting import InvalidOption
-from tests.deploy.chart.helm import NAMESPACE, Manifest, Refused, notes, one, render
+from tests.deploy.chart.helm import NAMESPACE, Manifest, Refused, one, render
 from tests.deploy.chart.kubernetes import Kubernetes
 from tests.deploy.chart.live_releases import differences
 
@@ -141,13 +141,21 @@ def test_the_bootstrap_values_can_stay(default: list[Manifest]) -> None:
     assert "ttlSecondsAfterFinished" not in job["spec"], "Argo CD would report it as missing"
     assert (desired(found)["restore"], desired(found)["restore-bootstrap"]) == ("", "true")
     assert "StatefulSet/prod-kvorum" not in differences(default, found)
-    assert "deprecated" not in notes(BOOTSTRAP)
+
+
+def test_the_bootstrap_job_starts_after_its_secrets_were_deleted() -> None:
+    found = render(BOOTSTRAP | {"backup.s3.existingSecret": "s3"})
+    (job,) = (x for x in found if x["kind"] == "Job" and "annotations" not in x["metadata"])
+    secrets = [each["secret"] for each in pod_of(job)["volumes"] if each["name"] == "identity"]
+    sources = (each.get("valueFrom", {}) for each in pod_of(job)["containers"][0]["env"])
+    secrets += [each["secretKeyRef"] for each in sources if "secretKeyRef" in each]
+
+    assert [each["optional"] for each in secrets] == [True] * 3
 
 
 @pytest.mark.parametrize(
     ("values", "problem"),
     [
-        (BOOTSTRAP | {"restore.from": "s3://other"}, "conflicts with the deprecated restore"),
         ({"bootstrap.from": "/backups"}, "Set bootstrap.existingClaim"),
         ({"bootstrap.untilRevision": 1}, "Set bootstrap.from"),
     ],

@@ -38,10 +38,6 @@ def test_scaling_restarts_no_pod_without_cluster_access(before: int, after: int)
     assert stateful_set(old)["spec"]["template"] == stateful_set(new)["spec"]["template"]
 
 
-def test_founding_replicas_is_accepted_and_changes_nothing(default: list[Manifest]) -> None:
-    assert render({"foundingReplicas": 1}) == default
-
-
 def claims(count: int) -> list[Manifest]:
     """Return the PVCs that a release of ``count`` nodes leaves behind."""
     labels = {"app.kubernetes.io/instance": "prod"}

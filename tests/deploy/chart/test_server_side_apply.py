@@ -59,13 +59,13 @@ def test_additions_may_overlap_with_each_other_and_with_the_chart(follows: bool)
         "imagePullSecrets": [{"name": "registry"}] * 2,
         "hostAliases": [{"ip": "10.0.0.1", "hostnames": [name]} for name in "ab"],
         "readReplicas": 1,
-        "restore.from": "s3://backups/prod",
+        "bootstrap.from": "s3://backups/prod",
     }
     for prefix in ("", "backup."):
         values |= {f"{prefix}extraVolumes": volume, f"{prefix}extraVolumeMounts": mount}
     found = render(values, files=[FILES["full"]])
 
     assert repeated_in(found) == []
-    pod = dict(pod_templates(found))["Job/prod-kvorum-await-restore"]
+    (pod,) = (pod for name, pod in pod_templates(found) if "-bootstrap-" in name)
     assert {environment(containers(pod)[0])[name] for name in shared} == {"backup"}
     assert pod["spec"]["hostAliases"] == [{"ip": "10.0.0.1", "hostnames": ["a", "b"]}]

@@ -96,6 +96,7 @@ def test_every_setting_can_be_given() -> None:
     """Each setting is given its default in the schema's form, and the node must read it back."""
     values: dict[str, Any] = {}
     depending = ("OTEL_RESOURCE_ATTRIBUTES", "TLS_MODE", "PEER_TLS_MODE")
+    depending += ("AUTH_SETUP_DIR", "CLUSTER_SECRET_FILE")
     for name, field in FIELDS.items():
         if name not in OWNED and name not in depending:
             values[name] = field.get_default(call_default_factory=False)

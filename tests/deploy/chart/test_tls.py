@@ -7,14 +7,15 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from tests.deploy.chart.generated import generated_secrets
 from tests.deploy.chart.helm import (
     CHART,
+    connected_pods,
     containers,
     environment,
     node,
     notes,
     one,
-    pod_templates,
     render,
 )
 
@@ -36,7 +37,7 @@ def test_required_tls_applies_to_probes_hooks_and_scraping() -> None:
     for probe in ("livenessProbe", "readinessProbe"):
         assert voter[probe]["httpGet"]["scheme"] == "HTTPS"
     assert environment(voter)["KVORUM_ENDPOINT"] == "https://localhost:8081"
-    jobs = [pod for name, pod in pod_templates(found) if "StatefulSet" not in name]
+    jobs = [pod for name, pod in connected_pods(found) if "StatefulSet" not in name]
     assert jobs
     names = one(found, "Certificate")["spec"]["dnsNames"]
     for pod in jobs:
@@ -88,7 +89,7 @@ def test_services_declare_the_app_protocol_of_the_tls_stage(
 
 
 def test_a_generated_certificate_fits(tmp_path: Path) -> None:
-    secret = one(render({"tls.mode": "generated"}), "Secret")
+    secret = one(generated_secrets(render({"tls.mode": "generated"})), "Secret", "prod-kvorum-tls")
     for name, content in secret["data"].items():
         (tmp_path / name).write_bytes(b64decode(content))
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -114,7 +115,7 @@ def test_a_public_ca_needs_no_cacert_variable(public: bool) -> None:
 
 def test_the_notes_show_tls_commands() -> None:
     message = notes({"tls.mode": "generated", "image.repository": "registry.example/kvorum"})
-    assert "curl --cacert ca.crt https://localhost:8081/key/greeting" in message
+    assert 'curl --cacert ca.crt -u "root:$password" https://localhost:8081/key/greeting' in message
     assert "get secret prod-kvorum-tls" in message
     assert "Plaintext" not in message
 
@@ -125,7 +126,7 @@ def test_jobs_present_a_client_certificate_and_nodes_get_only_its_ca() -> None:
     found = render(ISSUED | values | backup | {"readReplicas": 1})
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]
     assert settings["TLS_CLIENT_CERT_REQUIRED"] == "true"
-    pods = list(pod_templates(found))
+    pods = list(connected_pods(found))
     assert {name.partition("/")[0] for name, _ in pods} >= {"StatefulSet", "Job", "CronJob", "Pod"}
     for name, pod in pods:
         (secret,) = [v["secret"] for v in pod["spec"]["volumes"] if v["name"] == "client-tls"]

@@ -26,6 +26,8 @@ def test_the_compose_nodes_form_one_cluster_on_separate_volumes() -> None:
         settings = load_settings(None, service["environment"])
         assert not settings.warnings
         assert settings.wait_for_all_nodes
+        assert settings.allow_anonymous, "published ports do not connect from loopback"
+        assert set(NODES) <= set(settings.allowed_hosts), "Prometheus uses these names"
         assert (settings.self_id, settings.self_address) == (name, f"{name}:8001")
         assert sorted(settings.members) == [f"{node}:8001" for node in NODES]
         assert service["volumes"] == [f"{name}:/var/lib/kvorum"]
@@ -91,6 +93,8 @@ def test_the_unit_and_the_env_file_match() -> None:
     settings = load_settings(UNIT.with_name("node.env"), {})
     assert not settings.warnings
     assert settings.wait_for_all_nodes
+    assert (settings.peer_tls_mode, settings.allow_anonymous) == ("required", False)
+    assert settings.auth_setup_dir
     assert settings.etcd_address
     assert settings.data_dir == Path("/var/lib", service["StateDirectory"])
     assert Path(settings.audit_log).parent == Path("/var/log", service["LogsDirectory"])

@@ -25,6 +25,7 @@ _KINDS: Mapping[str, Mapping[str, str]] = {
     "apps/v1": {"statefulsets": "StatefulSet"},
     "batch/v1": {"cronjobs": "CronJob", "jobs": "Job"},
     "networking.k8s.io/v1": {"ingresses": "Ingress", "networkpolicies": "NetworkPolicy"},
+    "rbac.authorization.k8s.io/v1": {"roles": "Role", "rolebindings": "RoleBinding"},
     "policy/v1": {"poddisruptionbudgets": "PodDisruptionBudget"},
     "monitoring.coreos.com/v1": {"servicemonitors": "ServiceMonitor"},
 }

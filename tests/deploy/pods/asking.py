@@ -17,9 +17,11 @@ def access(cluster: FakeKubernetes, *, user: str = "root", name: str = "kvorum")
     """Return the CA and credentials of a user that the chart generates, if it generates any."""
     if not cluster.has("Secret", f"{name}-users"):
         return Access()
-    authority = cluster.content("Secret", f"{name}-tls")["ca.crt"]
     password = cluster.content("Secret", f"{name}-users")[user]
     pair = b64encode(f"{user}:{password}".encode()).decode()
+    if not cluster.has("Secret", f"{name}-tls"):
+        return Access(authorization=f"Basic {pair}")
+    authority = cluster.content("Secret", f"{name}-tls")["ca.crt"]
     service = f"{name}.{cluster.options.namespace}.svc"
     return Access(ssl.create_default_context(cadata=authority), service, f"Basic {pair}")
 

@@ -18,6 +18,7 @@ from typing import Self
 
 from msgspec import Struct
 
+from tests.deploy.chart.generated import generated_secrets, is_secrets_hook
 from tests.deploy.pods.api_server import ApiServer
 from tests.deploy.pods.environment import service_links, text_of
 from tests.deploy.pods.image import Image
@@ -289,8 +290,17 @@ class FakeKubernetes:
             await pod.kill()
             self._others.remove(pod)
 
+    def generate_secrets(self, manifests: list[Manifest]) -> None:
+        """Stand in for the hook's pod, which has no API server here. `make kind-test` runs it."""
+        for secret in generated_secrets(manifests):
+            secret["metadata"]["annotations"] = {_POLICY: "keep"}  # It belongs to no release.
+            self._tables["Secret"].setdefault(name_of(secret), secret)
+
     async def run_job(self, job: Manifest) -> str:
         """Retry a Job until a pod succeeds and return its output. Raises :class:`JobFailed`."""
+        if is_secrets_hook(job):
+            self.generate_secrets([job])
+            return ""
         spec = job["spec"]
         code, log = 1, ""
         async with asyncio.timeout(spec.get("activeDeadlineSeconds", 600)):
@@ -308,6 +318,8 @@ def _owned(manifest: Manifest, namespace: str) -> Manifest:
     """Return a copy with the ownership metadata without which Helm does not adopt an object."""
     owned = copy.deepcopy(manifest)
     metadata = owned["metadata"]
+    if "app.kubernetes.io/instance" not in metadata["labels"]:  # A hook has created it.
+        return owned
     metadata.setdefault("annotations", {}).update(
         {
             "meta.helm.sh/release-name": metadata["labels"]["app.kubernetes.io/instance"],

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from tests.deploy.pods.asking import REST_PORT, Nodes, access
+from tests.deploy.pods.asking import REST_PORT, Nodes
 from tests.deploy.pods.cluster import FakeKubernetes, KubernetesOptions
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
@@ -59,7 +59,6 @@ class Installation:
 
     async def install(self) -> None:
         await self.release.install(self.values)
-        self.cluster.access = access(self.cluster)
 
     async def upgrade(self, *, wait: bool = True, **values: object) -> None:
         """Upgrade the release with changed values, and remember them if the upgrade succeeds."""
@@ -123,7 +122,6 @@ class Installation:
     async def judge(self) -> None:
         """Stop the writers and check that every node has every acknowledged write."""
         await self.traffic.stop()
-        self.traffic.access = self.cluster.access  # A reinstall creates new credentials.
         problems: list[str] = []
         readers = self.cluster.readers
         for pod in [*self.pods(), *(readers.pods.values() if readers is not None else ())]:

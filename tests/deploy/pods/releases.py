@@ -13,6 +13,7 @@ from typing import Any
 
 import yaml
 
+from tests.deploy.pods.asking import access
 from tests.deploy.pods.cluster import FakeKubernetes, JobFailed
 from tests.deploy.pods.objects import Manifest, annotation, name_of, of_kind
 from tests.deploy.pods.sandbox import ROOT, VENV
@@ -81,6 +82,8 @@ class Release:
     async def apply(self, values: Values, *, within_s: float = 120.0) -> None:
         """Emulate `helm template | kubectl apply`, which starts all Jobs at once, and wait."""
         self.rendered = await self._render(values, upgrade=False)
+        self._cluster.generate_secrets(self.rendered)  # Pods wait for their Secrets.
+        self._cluster.access = access(self._cluster, name=self.name)
         self._cluster.apply(self.rendered)
         async with asyncio.TaskGroup() as jobs:
             for job in of_kind(self.rendered, "Job"):
@@ -88,8 +91,10 @@ class Release:
         await self._cluster.settled(within_s=within_s)
 
     async def manifests(self, values: Values) -> list[Manifest]:
-        """Render the manifests of an installation, without its hooks."""
+        """Render the manifests of an installation, without its hooks, and create its Secrets."""
         rendered = await self._render(values, upgrade=False)
+        self._cluster.generate_secrets(rendered)
+        self._cluster.access = access(self._cluster, name=self.name)
         return [each for each in rendered if not annotation(each, _HOOK)]
 
     async def _render(self, values: Values, *, upgrade: bool) -> list[Manifest]:
@@ -107,6 +112,7 @@ class Release:
     ) -> None:
         self.rendered = rendered
         await self._run_hooks(f"pre-{event}")
+        self._cluster.access = access(self._cluster, name=self.name)
         self._cluster.apply([each for each in rendered if not annotation(each, _HOOK)])
         if wait:
             await self._cluster.settled(within_s=within_s)

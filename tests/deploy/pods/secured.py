@@ -26,9 +26,9 @@ VALUES: Mapping[str, Any] = {
     "monitoring": {"serviceMonitor": {"enabled": True}},
 }
 """The production values with short delays and every listener enabled."""
-SECRETS = ("kvorum-tls", "kvorum-users")
+SECRETS = ("kvorum-tls", "kvorum-users", "kvorum-peers")
 """The Secrets that the chart generates once."""
-_COMMAND = re.compile(r"^  ((?:kubectl|helm|curl) .*)$", re.MULTILINE)
+_COMMAND = re.compile(r"^  ((?:kubectl |helm |curl |password=).*)$", re.MULTILINE)
 _PIECE = re.compile(r"go-template=\{\{(?:index )?\.data[ .]\"?([\w.]+)\"? \| base64decode\}\}")
 
 
@@ -38,9 +38,8 @@ def commands() -> list[str]:
     message = helm(
         *("install", "kvorum", str(CHART), "--namespace=shop", "--dry-run=client"),
         *(f"--values={path}", "--set=image.repository=registry.example/kvorum"),
-        "--set=allowOfflineSecrets=true",
     )
-    return _COMMAND.findall(message.partition("NOTES:\n")[2])
+    return _COMMAND.findall(message.partition("NOTES:\n")[2].replace("\\\n", ""))
 
 
 def piece_of_secret(cluster: FakeKubernetes, words: Sequence[str]) -> str:

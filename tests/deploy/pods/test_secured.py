@@ -128,7 +128,7 @@ async def test_the_notes_commands_work(installation: Installation, tmp_path: Pat
     cluster, output = installation.cluster, {}
     password = ""
     for command in secured.commands():
-        words = shlex.split(command)
+        words = shlex.split(command.removesuffix(")"))
         if "secret" in words:
             piece = secured.piece_of_secret(cluster, words)
             if ">" in words:
@@ -141,7 +141,7 @@ async def test_the_notes_commands_work(installation: Installation, tmp_path: Pat
             inside = words[words.index("--") + 1 :]
             output[inside[1]] = await container.told(inside)
         elif words[0] == "curl":
-            typed = command.replace("-u root", f"-u root:{password}")
+            typed = f"password={password}; {command}"
             output[words[0]] = await _forwarded(cluster.pod(0), typed, tmp_path)
     assert {code for code, _ in output.values()} == {0}, output
     assert '"value":"hello"' in output["curl"][1].replace(" ", "")

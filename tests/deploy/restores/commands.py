@@ -5,9 +5,10 @@ from enum import Enum
 
 from msgspec.structs import replace
 
-from kvorum.restore.manifest import VALID_S, Source, build_job, new_request
+from kvorum.restore.manifest import Source, build_job, new_request
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.notices import Notices
+from kvorum.restore.replace_token import VALID_S
 from kvorum.restore.request import INQUIRY
 from kvorum.restore.undo import cluster_to_bring_back
 from kvorum.util.addresses import short_name
@@ -61,7 +62,7 @@ def issue(release: Release, voter: str, options: str, *, is_foreign: bool = Fals
     request = new_request(f"command{len(release.manifests)}", node, now_s)
     job = build_job(job_template(), request, Source(arguments=[option, value]))
     args = tuple(job["spec"]["template"]["spec"]["containers"][0]["args"])
-    resource = Resource("Job", job["metadata"]["name"], (), False, args=args)
+    resource = Resource("Job", job["metadata"]["name"], (), args=args)
     identity = "another cluster" if is_foreign else world.identity(pod)
     release.manifests[request.text] = Manifest(resource, identity, now_s + VALID_S)
     return request.text

@@ -7,27 +7,26 @@ import argparse
 import logging
 import pickle
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import product
 from operator import methodcaller
 
 from kvorum.restore.lineage import parse_history
-from kvorum.restore.request import RestoreRequest
-from kvorum.schemas.replace_token import LIFETIME_S
 from kvorum.util.addresses import short_name
-from tests.deploy.chart.helm import CHART
 from tests.deploy.restores import commands
 from tests.deploy.restores.commands import BACKUP, STAGES, UNDO, Interruption
-from tests.deploy.restores.operations import FOREIGN, Form, Release, Setup, Tool, Trouble
-from tests.deploy.restores.renderings import BOOTSTRAP, SURVIVOR, Values
+from tests.deploy.restores.operations import Release, Tool
+from tests.deploy.restores.renderings import SURVIVOR
 from tests.deploy.restores.world import VOTERS, Pod, Program, World
 
 _PAUSE_S = 20.0
 """The time between two steps. It is shorter than any lease."""
+LONG_S = 2 * 3600.0
+"""Long enough for every manifest and every Job to expire."""
 
-_HARMLESS = ("deploy without", "deploy the bootstrap", "roll back", "all pods restart")
+_HARMLESS = ("deploy", "roll back", "all pods restart")
 """The steps that must not disturb a running command."""
 
 Step = tuple[str, Callable[[Release], object]]
@@ -35,57 +34,26 @@ Step = tuple[str, Callable[[Release], object]]
 
 def steps(release: Release, troubles_max: int) -> Iterator[Step]:
     """Yield everything that can happen next."""
-    yield "deploy without restore values", methodcaller("deploy", Values())
-    may_have_trouble = release.troubles < troubles_max
-    if release.setup.has_commands:
-        yield from _commands(release, may_have_trouble=may_have_trouble)
-    else:
-        yield from _restores(release, Trouble if may_have_trouble else [Trouble.NONE])
-        yield from _other_values(release)
+    yield "deploy", methodcaller("deploy")
+    yield "deploy the bootstrap values", methodcaller("deploy", True)
     if not release.revisions:
+        yield "bootstrap from an unreadable backup", _bootstrap_fails
         return
-    if release.setup.tool is not Tool.ARGO:  # It rolls back by syncing earlier values.
+    yield from _commands(release, may_have_trouble=release.troubles < troubles_max)
+    if release.tool is not Tool.ARGO:  # It rolls back by syncing earlier values.
         for target in dict.fromkeys(release.revisions):
             name = f"roll back to revision {release.revisions.index(target) + 1}"
-            yield name, methodcaller("roll_back", target, True)
-            if target.request:
-                yield f"{name} without hooks", methodcaller("roll_back", target, False)
-    yield "uninstall, and install the same values", methodcaller("reinstall", release.current)
+            yield name, methodcaller("roll_back", target)
+    yield "uninstall, and install the same values", methodcaller("reinstall")
     yield "a pod stops or returns", _stop_or_start
     yield "a volume is lost", lambda release: _lose(release, 1)
     yield "two volumes are lost", lambda release: _lose(release, 2)
     yield "all volumes are lost", lambda release: _lose(release, 3)
-    yield "two hours pass", methodcaller("pass_time", LIFETIME_S)
-
-
-def _other_values(release: Release) -> Iterator[Step]:
-    world = release.world
-    if not release.revisions:
-        return
-    if not world.serving and world.pods[VOTERS[SURVIVOR]].cluster_id:
-        yield "recover from the survivor", methodcaller("deploy", release.new_values("survivor"))
-    if all(values.id != FOREIGN for values in release.values):
-        yield "deploy another cluster's values", methodcaller("deploy", release.foreign_values())
-    for values in release.values:
-        if values.source:
-            yield f"deploy request {values.id} again", methodcaller("deploy", values)
-    if (current := release.current).replaces:
-        yield (
-            "deploy without restore.replaces",
-            methodcaller("deploy", current._replace(replaces="")),
-        )
+    yield "two hours pass", methodcaller("pass_time", LONG_S)
 
 
 def _commands(release: Release, *, may_have_trouble: bool) -> Iterator[Step]:
-    """Yield the commands, and the uses of values that they may meet."""
     world = release.world
-    yield "deploy the bootstrap values", methodcaller("deploy", Values(BOOTSTRAP))
-    values = release.new_values("backup")
-    yield "deploy restore values", methodcaller("deploy", values)
-    if not release.revisions:
-        yield "bootstrap from an unreadable backup", _bootstrap_fails
-        return
-    yield "restore values time out", methodcaller("deploy", values, Trouble.TIMEOUT_SEEN)
     sources = {BACKUP: VOTERS[0]}
     if any(pod.kept for pod in world.pods.values()):
         sources[UNDO] = VOTERS[0]
@@ -106,26 +74,14 @@ def _commands(release: Release, *, may_have_trouble: bool) -> Iterator[Step]:
 
 
 def _bootstrap_fails(release: Release) -> None:
-    release.deploy(Values(BOOTSTRAP), Trouble.BAD_BACKUP)
-    release.troubles -= 1  # It leaves room for an interrupted command on the empty cluster.
+    release.world.is_backup_readable = False
+    release.deploy(has_bootstrap=True)
 
 
 def _restart(release: Release) -> None:
     for voter, pod in release.world.pods.items():
         if pod.participant:
             release.world.start_pod(voter)
-
-
-def _restores(release: Release, troubles: Iterable[Trouble]) -> Iterator[Step]:
-    values, is_install = release.new_values("backup"), not release.revisions
-    can_clean_up = release.setup.tool is not Tool.ARGO and not is_install
-    for trouble in troubles:
-        if trouble is Trouble.HOOK_FAILS and is_install:
-            continue
-        name = f"deploy request {values.id} ({trouble.value})"
-        yield name, methodcaller("deploy", values, trouble)
-        if can_clean_up and trouble.name.startswith("TIMEOUT"):
-            yield f"{name} with --cleanup-on-fail", methodcaller("deploy", values, trouble, True)
 
 
 def _stop_or_start(release: Release) -> None:
@@ -145,13 +101,11 @@ def _take(release: Release, step: Step) -> None:
     action(release)
     for job in paused:
         job.is_paused = False
-    if Trouble.TIMEOUT_UNSEEN.value not in name:  # Then the next step comes before the kubelet.
-        release.pass_time(_PAUSE_S)
+    release.pass_time(_PAUSE_S)
     if any(job.request.text == must_succeed and not job.succeeded for job in paused):
         world.faults.append("an operation on the release disturbed a command")
     _check_writes(release)
     world.is_backup_readable = True
-    world.messages.clear()
 
 
 def _check_writes(release: Release) -> None:
@@ -172,7 +126,7 @@ def _check_the_end(release: Release) -> None:
         if not world.pods[voter].participant:
             world.start_pod(voter)
     release.pass_time(_PAUSE_S)
-    release.pass_time(LIFETIME_S)
+    release.pass_time(LONG_S)
     if world.is_ready:
         return
     if world.serving and any(not pod.cluster_id for pod in world.pods.values()):
@@ -193,37 +147,18 @@ def _follow_advice(release: Release) -> None:
     elif serving:  # The handshake says to replace the volumes of another cluster.
         for voter in [name for name, pod in world.pods.items() if pod.cluster_id != serving]:
             world.lose_volume(voter, is_advised=True)
-    elif release.current.source in ("", BOOTSTRAP):  # as in the guide
+    else:  # as in the guide
         voter = max(VOTERS, key=lambda voter: bool(world.pods[voter].cluster_id))
         commands.restore(release, voter, BACKUP)
-    else:
-        _restore_as_the_hook_advises(release)
-
-
-def _restore_as_the_hook_advises(release: Release) -> None:
-    world = release.world
-    world.messages.clear()
-    release.setup = release.setup._replace(tool=Tool.HELM)
-    release.deploy(release.current)
-    if advice := [text for text in world.messages if "restore-job" in text and "|" in text]:
-        commands.follow(release, advice[-1])
-    elif not world.serving:
-        world.faults.append("the cluster does not serve, and no message says what to do")
 
 
 def _state(release: Release) -> Hashable:
     """Return everything that can influence later steps. Times are rounded."""
     world = release.world
-    tokens = [RestoreRequest.parse(f"@{values.replaces}").token for values in release.values]
     return (
         frozenset(release.revisions),
         (release.revisions[-1], release.deployed),
-        tuple(
-            zip(
-                release.values, [one and one.expires_s < world.now_s for one in tokens], strict=True
-            )
-        ),
-        (frozenset(release.done), frozenset(world.seen), frozenset(world.forgotten), world.formed),
+        (frozenset(release.done), world.formed),
         frozenset((name, *data.values()) for name, data in world.config_maps.items()),
         tuple((each.job, each.expires_s < world.now_s) for each in release.manifests.values()),
         *_processes(release),
@@ -236,17 +171,14 @@ def _processes(release: Release) -> Iterator[Hashable]:
         cluster = world.clusters.get(pod.cluster_id)
         yield pod.cluster_id, _relevant(pod.saved), pod.staged, pod.is_restarting
         yield cluster and (_relevant(frozenset(cluster.history)), frozenset(cluster.registered))
-        if release.setup.has_commands:
-            yield pod.has_had_leader, *_copies(world, pod)
+        yield pod.has_had_leader, *_copies(world, pod)
         if (participant := pod.participant) is not None:
-            configured = participant.configured.request
-            yield configured, configured in participant._failures
-            since_s = participant._claim_timer._since_s | participant._renewed_s
+            since_s = participant._renewed_s
             for request in participant.open_requests():
                 yield request, (world.now_s - since_s.get(request, world.now_s)) // 60
     for name, job in world.jobs.items():
         if job.succeeded is None:
-            yield name, job.options.attempt.role, job.loaded, job.is_paused
+            yield name, job.options.attempt.only_waits, job.loaded, job.is_paused
         elif any(name == each.name for each in release.revisions[-1].ordinary):
             yield name, job.succeeded
 
@@ -259,7 +191,7 @@ def _copies(world: World, pod: Pod) -> Iterator[tuple[str, bool]]:
 
 
 def _relevant(records: frozenset[str]) -> Hashable:
-    """Leave out who has seen or held the requests that are closed, and who has run the others."""
+    """Leave out who has held the requests that are closed, and who has run the others."""
     history = parse_history(records)
     openings = frozenset(each for each in history.openings if each.digest not in history.closed)
     return history.clusters, history.closed, openings
@@ -272,24 +204,18 @@ class Result:
     sequences: int = 0
     states: int = 0
     faults: Counter[str] = field(default_factory=Counter)
-    limits: Counter[str] = field(default_factory=Counter)
     examples: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
     def note(self, release: Release, path: tuple[str, ...], count: int) -> None:
-        for counter, texts in ((self.faults, release.world.faults), (self.limits, release.limits)):
-            for text in {*texts}:
-                counter[text] += count
-                self.examples.setdefault(text, path)
-            texts.clear()
+        for text in {*release.world.faults}:
+            self.faults[text] += count
+            self.examples.setdefault(text, path)
+        release.world.faults.clear()
 
     def __str__(self) -> str:
         lines = [f"{self.sequences:,} sequences, {self.states:,} states"]
-        for kind, counter in (("FAULT", self.faults), ("limit", self.limits)):
-            for text, count in counter.items():
-                lines += [
-                    f"  {kind}: {text} ({count:,})",
-                    *(f"    {x}" for x in self.examples[text]),
-                ]
+        for text, count in self.faults.items():
+            lines += [f"  FAULT: {text} ({count:,})", *(f"    {x}" for x in self.examples[text])]
         return "\n".join(lines)
 
 
@@ -300,13 +226,13 @@ class _Reached:
     count: int = 0  # of the sequences of this length that end here
 
 
-def explore(setup: Setup, length: int, troubles_max: int) -> Result:
+def explore(tool: Tool, length: int, troubles_max: int) -> Result:
     """Run all sequences of up to ``length`` steps, of which the first is the install.
 
-    At most ``troubles_max`` of the steps get a :class:`Trouble`. Any number may fail by themselves.
+    At most ``troubles_max`` of the steps interrupt a Job. Any number may fail by themselves.
     """
     result, checked = Result(), set()
-    reached = [_Reached(pickle.dumps(Release(setup)), (), 1)]
+    reached = [_Reached(pickle.dumps(Release(tool, Program())), (), 1)]
     for remaining in reversed(range(length)):
         following: dict[Hashable, _Reached] = {}
         for start in reached:
@@ -332,19 +258,14 @@ def explore(setup: Setup, length: int, troubles_max: int) -> Result:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--length", type=int, default=5)
-    parser.add_argument("--troubles", type=int, default=5, help="the most in one sequence")
+    parser.add_argument("--length", type=int, default=4)
+    parser.add_argument("--troubles", type=int, default=1, help="the most in one sequence")
     parser.add_argument("--tool", choices=Tool.__members__, action="append")
-    parser.add_argument("--form", choices=Form.__members__, default=Form.TOKEN.name)
-    parser.add_argument("--commands", action="store_true", help="instead of the restore values")
     arguments = parser.parse_args()
     logging.disable()
     for tool in arguments.tool or Tool.__members__:
-        setup = Setup(CHART, Program(), Tool[tool], Form[arguments.form], arguments.commands)
-        print(
-            f"{setup.tool.value}: {explore(setup, arguments.length, arguments.troubles)}",
-            flush=True,
-        )
+        result = explore(Tool[tool], arguments.length, arguments.troubles)
+        print(f"{Tool[tool].value}: {result}", flush=True)
 
 
 if __name__ == "__main__":

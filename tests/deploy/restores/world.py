@@ -127,7 +127,6 @@ class Job:
 
     world: "World"
     options: RestoreOptions
-    number: int
     coordinator: Coordinator = field(init=False)
     loaded: str = ""
     has_switched: bool = False  # in any of its pods
@@ -146,8 +145,7 @@ class Job:
         participant = self.world.pods[node].participant
         if participant is None:
             raise ParticipantUnavailable("it is down")
-        name, operation = self.options.attempt.name, self.options.operation
-        participant.admit(self.request, operation, name, self.world.now_s)
+        participant.admit(self.request, self.options.attempt.name, self.world.now_s)
         return participant
 
     def state(self, node: str) -> NodeState:
@@ -199,9 +197,7 @@ class Job:
         world = self.world
         commit = Commit(
             self.request.text,
-            self.number,
             self.options.attempt.started_s,
-            bool(world.serving),
             world.has_data,
             frozenset(world.identities),
             self.is_stopping,
@@ -218,7 +214,6 @@ class Job:
 
     def report(self, text: str) -> None:
         self.log += (text,)
-        self.world.messages.append(text)
         self.world.faults += [f"a false message: {claim}" for claim in self._false_claims(text)]
 
     def _false_claims(self, text: str) -> Iterator[str]:
@@ -228,9 +223,7 @@ class Job:
         missing = VOTERS if not is_served else {*VOTERS} - world.clusters[world.serving].registered
         facts = {
             "No data was changed": not restored,
-            "has not run on this cluster": not restored,
             "a node has data": world.has_data,
-            "keeps its data": bool(world.serving) and not is_served,
             "The data was replaced, and": restored > 1,
             "is complete": is_served and (self.saw_unfinished or self.has_switched),
             "join it automatically": not missing,
@@ -244,9 +237,7 @@ class Commit(NamedTuple):
     """The first switch of a restore, and the cluster at that moment."""
 
     request: str
-    job_number: int
     job_started_s: float
-    had_leader: bool
     had_data: bool
     identities: frozenset[str]
     was_stopping: bool
@@ -266,11 +257,8 @@ class World:
         self.jobs: dict[str, Job] = {}
         self.started_jobs = 0
         self.is_backup_readable = True
-        self.seen: dict[str, float] = {}  # when a node first read each request
-        self.forgotten: set[str] = set()  # those that were seen before all volumes were lost
         self.commits: list[Commit] = []  # since they were last judged
         self.faults: list[str] = []
-        self.messages: list[str] = []
 
     # --- Facts ---------------------------------------------------------------------------------
 
@@ -344,14 +332,10 @@ class World:
             self.acknowledged &= self.readable
         if was_up:
             self.start_pod(voter)
-        if not self.has_data:
-            self.forgotten.update(self.seen)
 
     def tick(self, seconds: float = SETTLE_S) -> None:
-        """Let time pass. The nodes read their request, restart, and talk to each other."""
+        """Let time pass. The nodes restart, and talk to each other."""
         self.now_s += seconds
-        desired = self.config_maps[DESIRED]
-        request = RestoreRequest.parse(desired["restore"]) if desired["restore"] else None
         running = {name: pod for name, pod in self.pods.items() if pod.participant}
         for pod in running.values():
             for job in self.jobs.values():
@@ -360,9 +344,8 @@ class World:
             if pod.is_restarting:
                 pod.participant.recover(pod.saved, pod.cluster_id)
                 pod.is_restarting = False
-            pod.participant.see(request, desired.get("restore-operation", ""), self.now_s)
-            self.seen.setdefault(desired["restore"], self.now_s)
-        may_form = request is None and "restore-bootstrap" not in desired
+            pod.participant.expire(self.now_s)
+        may_form = "restore-bootstrap" not in self.config_maps[DESIRED]
         if may_form and len(running) == len(VOTERS) and not self.has_data:
             self._form()
         serving = self.serving
@@ -422,11 +405,8 @@ class World:
     def start_job(self, resource: Resource) -> Job:
         self.started_jobs += 1
         environment = {"KVORUM_RESTORE_JOB": f"job{self.started_jobs}"}
-        for variable, name, key in resource.variables:
-            if key in self.config_maps.get(name, {}):
-                environment[variable] = self.config_maps[name][key]
         options = restore_options(_arguments(resource.args), environment, self.now_s)
-        job = self.jobs[resource.name] = Job(self, options, self.started_jobs)
+        job = self.jobs[resource.name] = Job(self, options)
         job.saw_unfinished = self.restored_voters(job.request.text) < len(VOTERS)
         self.start_job_pod(job)
         return job

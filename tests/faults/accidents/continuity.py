@@ -6,8 +6,8 @@ newest state, and the cluster must end up with at least its revision, its users 
 
 from msgspec import Struct
 
-from kvorum.testing.checks import require
 from tests.faults.accidents.machine import AWAY, keys_of, mount_volumes, read_directory
+from tests.simulator.checks import require
 
 KEEPS_THE_STATE = "the advice of `kvorum status` keeps the revision, the users and the leases"
 

@@ -25,12 +25,12 @@ from kvorum.restore.load import load_directory
 from kvorum.storage.datadir import DAMAGED
 from kvorum.storage.layout import IDENTITY
 from kvorum.storage.ownership import data_files
-from kvorum.testing.memory_fs import no_fault
-from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
-from kvorum.testing.sim_clock import LoopClock, SkewedClock
-from kvorum.testing.sim_disk import SimulatedDisk
-from kvorum.testing.sim_node import SimulatedMachine
 from kvorum.version import VERSION
+from tests.simulator.memory_fs import no_fault
+from tests.simulator.sim_boot import DATA, SNAPSHOTS, WAL
+from tests.simulator.sim_clock import LoopClock, SkewedClock
+from tests.simulator.sim_disk import SimulatedDisk
+from tests.simulator.sim_node import SimulatedMachine
 
 AWAY, LOG_AWAY = Path("/away"), Path("/log-away")
 VOLUMES = {AWAY: DATA, LOG_AWAY: WAL}

@@ -12,13 +12,10 @@ from kvorum.cli.cluster.status import Overview, exit_of
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint
 from kvorum.cli.stdio import Exit
 from kvorum.client.wire.retry import Cause
+from kvorum.errors import DataDirectoryError
 from kvorum.node.integrity.peers import REPORT_S
 from kvorum.raft.membership import address_of
 from kvorum.schemas.health_issues import Kind
-from kvorum.storage.recover_cluster import force_new_cluster
-from kvorum.storage.recovery import UnreadableLog
-from kvorum.testing.checks import require
-from kvorum.testing.sim_boot import DATA
 from tests.faults.accidents.machine import (
     keys_in_directory,
     keys_of,
@@ -27,6 +24,9 @@ from tests.faults.accidents.machine import (
     read_directory,
 )
 from tests.faults.accidents.site import load_file
+from tests.simulator.checks import require
+from tests.simulator.sim_boot import DATA
+from tests.support.storage.recovering import force_recovery
 
 _NAMES = r"(N\d(?:, N\d| and N\d)*)"
 HARMLESS_FIRST = "no data is replaced while a restart could bring it back"
@@ -62,6 +62,7 @@ async def _status_of(node):
         store={},
         members=overview.members,
         findings=overview.findings,
+        margin=overview.margin,
     )
 
 
@@ -242,7 +243,7 @@ class Operator:
         elif machines := self._named("`kvorum recover --data-dir DIR` on NAMES", text):
             await self._rescue_lost_writes(overview)
             await self._rescue_forks(text, keys_in_directory(machines[0].fs))
-            self._force_new_cluster(machines[0])
+            self._recover_from(machines[0])
         elif (machines := self._named(_WITHOUT_MEMBERS, text)) and overview.view.leader_id:
             await self._rescue(machines, text)
             self._restart(machines, empty=True)
@@ -297,17 +298,15 @@ class Operator:
         ]
         require(not late, HARMLESS_FIRST, *late)
 
-    def _force_new_cluster(self, survivor):
+    def _recover_from(self, survivor):
         """Recover from one node. Adding the others to its cluster is tested elsewhere."""
         self._require_no_restart_left()
         self._note("recover", [survivor])
         site, cluster = self._site, self._site.cluster
         site.stop_all()
         try:
-            force_new_cluster(
-                survivor.fs, DATA, cluster_id=cluster.new_uid(), uid=cluster.new_uid()
-            )
-        except UnreadableLog:  # The advice was seconds old. The command has changed nothing.
+            force_recovery(survivor.fs, DATA, cluster.new_uid())
+        except DataDirectoryError:  # The advice was seconds old. The command has changed nothing.
             self._note("start", site.machines)
             site.start(site.machines)
             return

@@ -5,7 +5,7 @@ compare nodes assume one history. They are checked for every node that continues
 emptied nodes included, until so many disks have gone back that they could elect their own leader.
 """
 
-from kvorum.testing.checks import Invariants
+from tests.simulator.checks import Invariants
 
 
 class _InvariantsOfOneProcess(Invariants):

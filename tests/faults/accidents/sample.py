@@ -2,9 +2,9 @@
 
 from contextlib import closing
 
-from kvorum.testing.checks import require
 from tests.faults.accidents.steps import Step, parse_sequence
 from tests.faults.accidents.trial import Outcome, Trial, play
+from tests.simulator.checks import require
 
 SAMPLE = {
     "away:b crash:c back:b": Outcome.OPERATOR,

@@ -19,11 +19,11 @@ from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.raft.membership import AddLearner, majority
 from kvorum.restore.load import load_backup, new_restore_id, restore_backup
-from kvorum.testing.memory_fs import MemoryFileSystem
-from kvorum.testing.sim_boot import DATA, SEGMENT_BYTES, Tenant
-from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 from tests.faults.accidents.machine import UNREAD_KEY, UNREAD_VALUE, Clone, Machine
 from tests.faults.accidents.raft_checks import RaftChecks
+from tests.simulator.memory_fs import MemoryFileSystem
+from tests.simulator.sim_boot import DATA, SEGMENT_BYTES, Tenant
+from tests.simulator.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 
 POLL_S = 0.25
 RESTART_S = 1.0
@@ -210,7 +210,7 @@ class Site:
         self.cluster.start(clone)
 
     async def save(self, machine):
-        """Return the bytes of a backup, as ``kvorum snapshot save`` takes it, or None."""
+        """Return the bytes of a backup, as ``kvorum snapshot save [--stale]`` does, or None."""
         for stale in (False, True):
             if machine.node is not None:
                 with suppress(KvorumError):

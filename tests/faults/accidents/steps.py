@@ -11,10 +11,10 @@ from msgspec import Struct
 from kvorum.raft.membership import address_of
 from kvorum.storage.layout import read_identity
 from kvorum.storage.ownership import data_files, has_log
-from kvorum.testing.memory_faults import flip_value
-from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
 from tests.faults.accidents.machine import AWAY, LOG_AWAY, UNREAD_KEY, Machine, copy_from
 from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS, Site
+from tests.simulator.memory_faults import flip_value
+from tests.simulator.sim_boot import DATA, SNAPSHOTS, WAL
 
 LATE_MOUNT_S = 4.0
 

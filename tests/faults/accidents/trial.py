@@ -20,11 +20,6 @@ from enum import StrEnum
 
 from kvorum.node.consensus.snapshots import RETRY_S
 from kvorum.raft.membership import majority
-from kvorum.testing.checks import require
-from kvorum.testing.sim_boot import WAL
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.trace import Trace
-from kvorum.testing.virtual_time import VirtualTimeLoop
 from tests.faults.accidents.continuity import newest_state, require_continued
 from tests.faults.accidents.machine import (
     Machine,
@@ -34,6 +29,11 @@ from tests.faults.accidents.machine import (
 )
 from tests.faults.accidents.operator import Operator, is_clean, keys_on_disk, status
 from tests.faults.accidents.site import DEFAULT_SETUP, POLL_S, SETUPS, Site
+from tests.simulator.checks import require
+from tests.simulator.sim_boot import WAL
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.trace import Trace
+from tests.simulator.virtual_time import VirtualTimeLoop
 
 KEEPS_THE_LAST_COPY = "no automatic action destroys the last copy of a write"
 KEEPS_ITS_DATA = "a node neither exits, nor sets data aside that is of use"

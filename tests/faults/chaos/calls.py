@@ -4,9 +4,9 @@ from enum import Enum, auto
 
 from msgspec import Struct
 
-from kvorum.testing.linearizability import Answer as Result
-from kvorum.testing.linearizability import Kind, Operation
 from tests.faults.chaos.rest_client import RestResponse
+from tests.simulator.linearizability import Answer as Result
+from tests.simulator.linearizability import Kind, Operation
 
 
 class Outcome(Enum):

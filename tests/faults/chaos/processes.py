@@ -100,6 +100,7 @@ class Processes:
         etcd_port = self.etcd_ports.get(node)
         return {
             **({"ETCD_ADDRESS": f"127.0.0.1:{etcd_port}"} if etcd_port else {}),
+            "ALLOW_ANONYMOUS": "true",  # Each node may be in a network namespace of its own.
             **self.settings,
             "PYTHONPATH": str(self._services[node]),
             "SELF_ID": f"Node-{node}",

@@ -2,10 +2,10 @@
 
 import asyncio
 
-from kvorum.testing.linearizability import Kind
 from tests.faults.chaos import verdict
 from tests.faults.chaos.arena import Scenario, play
 from tests.faults.chaos.calls import Call, Outcome
+from tests.simulator.linearizability import Kind
 
 
 async def test_a_write_that_arrives_after_its_lookup_is_no_violation(processes, rows, monkeypatch):

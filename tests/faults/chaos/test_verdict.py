@@ -1,12 +1,12 @@
 """The history checks detect each kind of violation."""
 
-from kvorum.testing.linearizability import Kind, check
 from tests.faults.chaos.calls import Call, Outcome
 from tests.faults.chaos.verdict import (
     revisions_not_made_once,
     revisions_that_go_back,
     wrong_at_the_end,
 )
+from tests.simulator.linearizability import Kind, check
 
 
 def put(value: str, revision: int, *, start: float, end: float, key: str = "k") -> Call:

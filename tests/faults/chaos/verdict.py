@@ -13,11 +13,11 @@ import asyncio
 from collections.abc import Collection, Sequence
 from operator import attrgetter
 
-from kvorum.testing.linearizability import Kind, check
 from tests.faults.chaos.calls import METHODS, Call, Outcome, body, outcome_of
 from tests.faults.chaos.places import NODES
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
 from tests.faults.chaos.workload import Workload
+from tests.simulator.linearizability import Kind, check
 from tests.support.wait import eventually_async
 
 MESSAGES = {"success": Outcome.OK, "old value does not match": Outcome.MISMATCH}

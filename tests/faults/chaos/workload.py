@@ -12,10 +12,10 @@ from random import Random
 
 from msgspec import Struct
 
-from kvorum.testing.linearizability import Kind
 from tests.faults.chaos.calls import METHODS, Call, Outcome, body, outcome_of
 from tests.faults.chaos.places import Places
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
+from tests.simulator.linearizability import Kind
 from tests.support.wait import eventually_async
 
 KINDS = (Kind.GET, Kind.PUT, Kind.CAS, Kind.DELETE)

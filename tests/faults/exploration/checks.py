@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, NodeId, Term
-from kvorum.testing.checks import require
 from tests.faults.exploration.local import Facts
 from tests.faults.exploration.numbering import Numbers
+from tests.simulator.checks import require
 
 Log = tuple[Entry, ...]
 

@@ -28,7 +28,7 @@ from kvorum.raft.types import (
     NodeId,
     Ticket,
 )
-from kvorum.testing.checks import require
+from tests.simulator.checks import require
 
 
 def at_most(_low: int, high: int) -> int:

@@ -20,7 +20,6 @@ from msgspec.structs import replace
 
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import NodeId
-from kvorum.testing.checks import InvariantBroken
 from tests.faults.exploration import checks
 from tests.faults.exploration.bounds import Bounds, PathHistory
 from tests.faults.exploration.local import (
@@ -42,6 +41,7 @@ from tests.faults.exploration.naming import Naming
 from tests.faults.exploration.node import ExploredNode, elect_first
 from tests.faults.exploration.numbering import Numbers
 from tests.faults.exploration.symmetry import Symmetry
+from tests.simulator.checks import InvariantBroken
 
 SIZE = 3
 State = int

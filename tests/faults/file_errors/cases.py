@@ -21,7 +21,6 @@ from kvorum.storage.fs import UNREADABLE_SUFFIX
 from kvorum.storage.install_mark import mark_install
 from kvorum.storage.layout import read_identity
 from kvorum.storage.ownership import data_files
-from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.repair import read_outdated
 from kvorum.storage.snapshot_file import SnapshotScan
 from kvorum.storage.wal import LogWriteError
@@ -36,6 +35,7 @@ from tests.faults.file_errors.node import (
 )
 from tests.faults.file_errors.trial import Case, Trial
 from tests.support.node.fakes import OPTIONS, OTHER, SELF
+from tests.support.storage.recovering import force_recovery
 
 KEYS = {b"%d" % number for number in range(12)}
 RESTORED_KEYS = {b"restored"}
@@ -158,11 +158,11 @@ async def repair(trial: Trial) -> None:
 
 async def recover(trial: Trial) -> None:
     async def step() -> None:
-        report = force_new_cluster(FS, trial.data, cluster_id="recovered", uid="uid-2")
-        trial.messages += report.warnings
+        trial.messages += force_recovery(FS, trial.data).source.warnings
 
+    former = staging.cluster_of(FS, trial.data)
     await trial.attempt(step)
-    assert staging.cluster_of(FS, trial.data) == "recovered"
+    assert staging.cluster_of(FS, trial.data) not in ("", former)
     assert await served_keys(trial.data) == KEYS
 
 

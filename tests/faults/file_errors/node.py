@@ -18,7 +18,7 @@ from kvorum.raft.types import NodeId
 from kvorum.storage.datadir import DataDirectory, open_storage
 from kvorum.storage.fs import OsFileSystem
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.testing.sim_clock import LoopClock
+from tests.simulator.sim_clock import LoopClock
 from tests.support.node.fakes import OPTIONS, SELF, RecordingPeers
 from tests.support.storage.inline_worker import InlineWorker
 

@@ -49,8 +49,8 @@ BACKUPS = (
     ),
     _mutant(
         "latest-users-ignores-descendants",
-        "--latest-users ignores the users of related timelines, such as a restored cluster's",
-        Edit(Archive, "_latest_users", "timeline.ancestry & ancestry", "timeline is restored"),
+        "a restore ignores the users of related timelines, such as a restored cluster's",
+        Edit(Archive, "_family", "timeline.ancestry & ancestry", "timeline is restored"),
     ),
     _mutant(
         "clock-step-not-detected",

@@ -6,11 +6,11 @@ from kvorum.mvcc import verification
 from kvorum.node.consensus import snapshots
 from kvorum.node.integrity.scrub import DiskScrub, MemoryScrub
 from kvorum.storage.scrub import StoredFiles
-from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions
-from kvorum.testing.sim_faults import FaultOptions
-from kvorum.testing.simulation import Focus, run_seed
-from kvorum.testing.workloads.corruption import PARTS, Corruption
 from tests.faults.mutants.mutant import Edit, Mutant
+from tests.simulator.sim_cluster import NODE_OPTIONS, ClusterOptions
+from tests.simulator.sim_faults import FaultOptions
+from tests.simulator.simulation import Focus, run_seed
+from tests.simulator.workloads.corruption import PARTS, Corruption
 
 
 def corrupt(seed: int) -> None:

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.snapshot_store import SUFFIX
-from kvorum.testing.checks import require
 from tests.properties.test_wal_crash import check_survives_failures, ends
 from tests.properties.test_wal_damage import changed_copies
 from tests.properties.wal_model import (
@@ -25,6 +24,7 @@ from tests.properties.wal_model import (
     start,
     suffer,
 )
+from tests.simulator.checks import require
 from tests.support.storage.histories import histories
 from tests.support.storage.logs import Batch, content_of, contents, flipped, new_log, segments
 from tests.support.storage.snaps import SNAPSHOTS, new_fs, opened

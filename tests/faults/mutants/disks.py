@@ -5,8 +5,8 @@ from kvorum.storage.recovery import Replay, SegmentScan
 from kvorum.storage.snapshot_file import SnapshotEncoder, SnapshotScan
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.storage.wal import LogWriter, Wal
-from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.faults.mutants.mutant import Edit, Mutant
+from tests.simulator.memory_fs import MemoryFileSystem
 
 DISKS = (
     Mutant(

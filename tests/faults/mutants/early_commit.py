@@ -109,12 +109,6 @@ EARLY_COMMIT = (
         (Edit(Driver, "_step_messages", "max(message.commit, message.durable)", "message.commit"),),
     ),
     Mutant(
-        "early-commit-with-old-members",
-        "a follower requests reports below format level 9",
-        _RULES,
-        (Edit(LatencyMonitor, "tick", "self._level() >= EARLY_COMMIT_LEVEL and ", ""),),
-    ),
-    Mutant(
         "early-commit-on-slow-disk",
         "a follower with a slow disk requests reports, so reads wait for that disk",
         _RULES,

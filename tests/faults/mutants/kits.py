@@ -5,12 +5,6 @@ The same checks also test the unmodified code. This module only adapts them to r
 
 from collections.abc import Callable, Mapping
 
-from kvorum.testing.sim_clients import ClientOptions
-from kvorum.testing.sim_cluster import ClusterOptions
-from kvorum.testing.sim_faults import FaultOptions
-from kvorum.testing.simulate import run_seed
-from kvorum.testing.simulation import Focus, Report
-from kvorum.testing.workloads._late_starts import LateStarts
 from tests.faults.accidents import sample
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Search
@@ -28,6 +22,11 @@ from tests.faults.mutants.workload_kits import WORKLOAD_KITS
 from tests.faults.simulation import correlated_faults, late_voter_scenarios
 from tests.faults.simulation.copy_scenarios import play_one
 from tests.faults.simulation.workloads.late_attempts import LateAttempts
+from tests.simulator.sim_clients import ClientOptions
+from tests.simulator.sim_cluster import ClusterOptions
+from tests.simulator.sim_faults import FaultOptions
+from tests.simulator.simulation import Focus, Report, run_seed
+from tests.simulator.workloads.late_starts import LateStarts
 from tests.support.raft.chaos import Chaos, long_schedule
 from tests.support.records.scenarios import play_accidents, play_slow_cluster
 

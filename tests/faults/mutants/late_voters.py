@@ -1,7 +1,9 @@
 """Mutants of the rules for initial voters that start late."""
 
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.empty_directories import EmptyDirectories
 from kvorum.raft import election, late_voters
+from kvorum.transport.members import MemberRules
 from tests.faults.mutants.mutant import Edit, Mutant
 
 LATE_VOTERS = (
@@ -63,5 +65,23 @@ LATE_VOTERS = (
         "a leader links to an empty data directory without being confirmed by a quorum",
         ("late starts",),
         (Edit(EmptyDirectories, "admit", "return is_confirmed or ", "return True or "),),
+    ),
+    Mutant(
+        "returning-directory-admitted",
+        "a leader admits an empty directory that it has seen before, in another process",
+        ("late voters",),
+        (Edit(MemberRules, "_check_leadership", "reply.incarnation", "reply.uid"),),
+    ),
+    Mutant(
+        "promoted-voters-are-late",
+        "a restarted voter takes promoted voters for late ones, and counts one of their votes",
+        ("late voters",),
+        (Edit(late_voters, "_count_committed", "if added_at_index(voter)", "if False"),),
+    ),
+    Mutant(
+        "commit-of-registrations-not-saved",
+        "a restarted voter has forgotten that the late voters have joined",
+        ("late voters",),
+        (Edit(Driver, "_save_registrations", "self._core.save_commit()", "pass"),),
     ),
 )

@@ -2,8 +2,8 @@
 
 import pytest
 
-from kvorum.bulk import past_states
-from kvorum.bulk.reconciling import Plan
+from kvorum.bulk.history import past_states
+from kvorum.bulk.planning.reconciling import Plan
 from tests.faults.mutants.mutant import Edit, Mutant
 from tests.unit.bulk import test_past_states, test_reconciling
 

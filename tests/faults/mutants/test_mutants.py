@@ -15,7 +15,10 @@ from tests.faults.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, 
 from tests.faults.mutants.mutant import Edit, Mutant, planted
 from tests.faults.simulation.late_voter_scenarios import (
     SCENARIOS,
+    deposed_leader_beside_a_returning_directory,
     deposed_leader_beside_an_emptied_voter,
+    voters_joined_while_another_was_down,
+    voters_promoted_while_another_was_down,
 )
 from tests.support.sampling import sampled
 
@@ -77,10 +80,31 @@ def test_random_runs_detect_a_deposed_leader_that_reaches_an_empty_node(fault: s
     assert any(re.search(fault, failure) for failure in failures)
 
 
-def test_a_scenario_detects_a_deposed_leader_that_reaches_an_empty_node() -> None:
-    seed = SCENARIOS.index(deposed_leader_beside_an_emptied_voter) + 1
-    failure = fails(MUTANTS["deposed-leader-reaches-empty-node"], "late voters", seed)
-    assert "leader completeness" in failure
+@pytest.mark.parametrize(
+    ("name", "scenario", "verdict"),
+    [
+        (
+            "deposed-leader-reaches-empty-node",
+            deposed_leader_beside_an_emptied_voter,
+            "leader completeness",
+        ),
+        (
+            "returning-directory-admitted",
+            deposed_leader_beside_a_returning_directory,
+            "leader completeness",
+        ),
+        ("promoted-voters-are-late", voters_promoted_while_another_was_down, "a majority serves"),
+        (
+            "commit-of-registrations-not-saved",
+            voters_joined_while_another_was_down,
+            "a majority serves",
+        ),
+    ],
+)
+def test_a_scenario_detects_a_broken_rule_for_late_voters(
+    name: str, scenario: object, verdict: str
+) -> None:
+    assert verdict in fails(MUTANTS[name], "late voters", SCENARIOS.index(scenario) + 1)
 
 
 @pytest.mark.parametrize("name", MUTANTS)

@@ -11,10 +11,6 @@ from kvorum.node.bootstrap.format_wait import FormatWait
 from kvorum.node.consensus.leader import Freshness
 from kvorum.node.consensus.log_time import ApplyGrace
 from kvorum.node.consensus.proposals import PendingWrites
-from kvorum.testing.sim_faults import FaultOptions
-from kvorum.testing.simulation import Focus, Report, run_seed
-from kvorum.testing.workloads.base import Workload
-from kvorum.testing.workloads.stale_age import DeposedLeader
 from tests.faults.mutants.mutant import Edit, Mutant
 from tests.faults.mutants.workload_kits import CLUSTER
 from tests.faults.simulation.workloads.deadlines import (
@@ -23,6 +19,10 @@ from tests.faults.simulation.workloads.deadlines import (
     EarlyRequests,
     ManyRenewals,
 )
+from tests.simulator.sim_faults import FaultOptions
+from tests.simulator.simulation import Focus, Report, run_seed
+from tests.simulator.workloads.base import Workload
+from tests.simulator.workloads.stale_age import DeposedLeader
 
 
 def without_faults(workload: type[Workload], seconds: float, nodes: int, seed: int) -> Report:
@@ -63,7 +63,7 @@ TIMING = (
         "few-renewals-per-commit",
         "a keep-alive stream renews 256 leases per commit",
         ("many renewals",),
-        (Edit(keep_alive.KeepAlives, "_keep_alive", "self._round_max()", "SLICE"),),
+        (Edit(keep_alive.KeepAlives, "_keep_alive", "self._round_max", "SLICE"),),
     ),
     Mutant(
         "renewal-reports-local-ttl",

@@ -28,9 +28,9 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.raft.types import Entry, EntryKind, Index, Term
-from kvorum.testing.history import WrongAnswer
-from kvorum.testing.oracle import Oracle, check_state
-from kvorum.testing.plain_store import Kept
+from tests.simulator.history import WrongAnswer
+from tests.simulator.oracle import Oracle, check_state
+from tests.simulator.plain_store import Kept
 
 ENTRIES = 40
 KEYS = (b"a", b"b", b"c", b"d", b"e")

@@ -6,20 +6,20 @@ from functools import partial
 from msgspec.structs import replace
 
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.testing.sim_clients import ClientOptions
-from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions
-from kvorum.testing.sim_faults import FaultOptions
-from kvorum.testing.simulation import Focus, Report, run_seed
-from kvorum.testing.workloads.administration import Administration
-from kvorum.testing.workloads.base import Workload
-from kvorum.testing.workloads.bulk import Bulk
-from kvorum.testing.workloads.continuous_backup import ContinuousBackup
-from kvorum.testing.workloads.etcd import Etcd
-from kvorum.testing.workloads.etcd_locks import EtcdLocks
-from kvorum.testing.workloads.members import Moves, ReadReplicas
-from kvorum.testing.workloads.quorum_loss import QuorumLoss
-from kvorum.testing.workloads.retention import Retention
-from kvorum.testing.workloads.values import Values
+from tests.simulator.sim_clients import ClientOptions
+from tests.simulator.sim_cluster import NODE_OPTIONS, ClusterOptions
+from tests.simulator.sim_faults import FaultOptions
+from tests.simulator.simulation import Focus, Report, run_seed
+from tests.simulator.workloads.administration import Administration
+from tests.simulator.workloads.base import Workload
+from tests.simulator.workloads.bulk import Bulk
+from tests.simulator.workloads.continuous_backup import ContinuousBackup
+from tests.simulator.workloads.etcd import Etcd
+from tests.simulator.workloads.etcd_locks import EtcdLocks
+from tests.simulator.workloads.members import Moves, ReadReplicas
+from tests.simulator.workloads.quorum_loss import QuorumLoss
+from tests.simulator.workloads.retention import Retention
+from tests.simulator.workloads.values import Values
 
 SECONDS = 12.0
 SMALL = Thresholds(delete_keys_max=4, step_keys=2, puts_min=2)

@@ -12,7 +12,7 @@ from kvorum.mvcc.etcd_txn import Decision
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Listing
 from kvorum.node.consensus.membership import MembershipChanges
-from kvorum.storage.recover_cluster import _SurvivingData
+from kvorum.restore import load
 from kvorum.transport.members import KnownMembers
 from tests.faults.mutants.mutant import Edit, Mutant
 
@@ -89,8 +89,8 @@ VERDICTS = (
                 Edit(
                     PlainPuts,
                     "apply",
-                    "add_puts(request_ids, first_revision,",
-                    "add_puts(request_ids, first_revision - 1,",
+                    "add_puts(request_ids, fingerprints, first_revision,",
+                    "add_puts(request_ids, fingerprints, first_revision - 1,",
                 ),
             ),
         ),
@@ -173,11 +173,10 @@ VERDICTS = (
             ("quorum loss",),
             (
                 Edit(
-                    _SurvivingData,
-                    "_last_id",
-                    "entries[-2:] if rescue is None or e.index < rescue.index",
-                    "entries if e.index <= self._log.hard_state.commit"
-                    " and (rescue is None or e.index < rescue.index)",
+                    load,
+                    "_replayed",
+                    "for entry in log.entries:",
+                    "for entry in [each for each in log.entries if each.index <= log.commit]:",
                 ),
             ),
         ),

@@ -13,13 +13,13 @@ from msgspec.structs import replace
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.node.ports import MemoryUse
 from kvorum.raft.membership import AddLearner, Remove, address_of
-from kvorum.testing.checks import require
-from kvorum.testing.sim_boot import DATA, WAL
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
-from kvorum.testing.trace import Trace
-from kvorum.testing.virtual_time import VirtualTimeLoop
-from kvorum.testing.workloads.copies import Clone, check_stays_out, roll_back, take_image
+from tests.simulator.checks import require
+from tests.simulator.sim_boot import DATA, WAL
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
+from tests.simulator.trace import Trace
+from tests.simulator.virtual_time import VirtualTimeLoop
+from tests.simulator.workloads.copies import Clone, check_stays_out, roll_back, take_image
 
 TIMEOUT_S = 20.0
 

@@ -11,11 +11,11 @@ from random import Random
 from msgspec.structs import replace
 
 from kvorum.errors import KvorumError
-from kvorum.raft.membership import majority
+from kvorum.raft.membership import AddLearner, Remove, majority
 from kvorum.raft.types import ORIGIN
-from kvorum.testing.checks import require
-from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 from tests.faults.simulation.copy_scenarios import Harness, run_in_harness
+from tests.simulator.checks import require
+from tests.simulator.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 
 ELECTIONS_S = 4.0
 """Time for about ten elections."""
@@ -30,6 +30,7 @@ class LateHarness(Harness):
         self.early, self.late = cluster.machines[:founders], cluster.machines[founders:]
         self.registered = set()  # the data directories whose registration is committed
         self._last_entries = {}
+        self._held = []  # the machines that ``show_to_leader`` has paused
 
     async def start(self):
         self.checks.append(self._observe)
@@ -57,14 +58,23 @@ class LateHarness(Harness):
     def switch_on(self, *machines):
         for machine in machines:
             self.cluster.start(machine)
+            if machine in self._held:
+                self._held.remove(machine)
+                machine.process.gate.open()
 
     async def show_to_leader(self, *machines):
-        """Run empty nodes only until the leader has seen them, so that it admits them at once."""
+        """Pause empty nodes once the leader has seen them, so that it admits them at once later."""
         directories = self.leader.node.member.driver.empty_directories
+
+        def seen(machine):
+            return directories._seen.get(machine.member)
+
         for machine in machines:
+            earlier = seen(machine)
             self.switch_on(machine)
-            await self.until(lambda m=machine: m.member in directories._seen, "the handshake")
-            machine.crash(power=True)
+            await self.until(lambda m=machine, e=earlier: seen(m) is not e, "the handshake")
+            machine.process.gate.shut()
+            self._held.append(machine)
         await self.rest(0.5)
 
     def suspend_leader(self):
@@ -87,9 +97,32 @@ class LateHarness(Harness):
         self.cluster.network.heal()
         self.cluster.network.divide([m.name for m in machines], [m.name for m in others])
 
-    def lose_disk(self, machine):
+    def lose_disk(self, machine, *, uncovered=""):
         machine.crash(power=True)
-        self.cluster.lose_disk(machine)
+        self.cluster.lose_disk(machine, uncovered=uncovered)
+
+    async def start_without_volume(self, machine):
+        """Show the leader the directory under a mount point, and cover it again. Return its ID."""
+        await self.show_to_leader(machine)
+        self._held.remove(machine)
+        machine.crash(power=True)
+        uid = machine.tenant.uid
+        machine.wipe(self.cluster.new_uid())
+        return uid
+
+    async def catch_up_alone(self, machine):
+        """Let a stopped voter store its backlog and one more entry, which no other voter has."""
+        leader = self.leader
+        log = leader.node.core.state.log
+        await self.rest(1)
+        self.run_only(leader)
+        self.try_to_write()
+        await self.until(lambda: log.stable > log.commit, "an uncommitted entry")
+        self.switch_on(machine)
+        await self.until(
+            lambda: machine.node and machine.node.core.state.log.stable > log.commit, "the backlog"
+        )
+        leader.crash(power=True)
 
     def try_to_write(self):
         """Send a write to each node that leads, without waiting for its outcome."""
@@ -153,7 +186,7 @@ async def two_late_voters_beside_the_leader(harness):
     others = [machine for machine in harness.early if machine is not leader]
     await harness.show_to_leader(four, five)
     harness.split_off(*others)
-    harness.switch_on(four, five)  # A new process dials at once, before the leader steps down.
+    harness.switch_on(four, five)
     await harness.until(lambda: four.node and four.node.core.state.term, "the leader's message")
     harness.try_to_write()
     await harness.rest(1)
@@ -166,12 +199,13 @@ async def two_late_voters_beside_the_leader(harness):
     await harness.recover()
 
 
-async def deposed_leader_beside_an_emptied_voter(harness):
+async def deposed_leader_beside_an_emptied_voter(harness, *, directory_returns=False):
     """Let a paused leader and a stopped voter miss a registration, and meet the emptied node."""
     four, five = harness.late
     harness.switch_on(four)
     await harness.until(lambda: harness.have_joined(four), "the fourth voter joins")
     await harness.rest(1)
+    uncovered = await harness.start_without_volume(five) if directory_returns else ""
     deposed = harness.suspend_leader()
     await harness.until(lambda: harness.leader is not deposed, "the next leader")
     await harness.write()
@@ -181,7 +215,7 @@ async def deposed_leader_beside_an_emptied_voter(harness):
     harness.switch_on(five)
     await harness.until(lambda: harness.have_joined(five), "the leader takes the fifth voter in")
     await harness.write()
-    harness.lose_disk(five)
+    harness.lose_disk(five, uncovered=uncovered)
     harness.run_only(deposed, five)
     await harness.rest(1)
     deposed.process.gate.open()
@@ -191,11 +225,54 @@ async def deposed_leader_beside_an_emptied_voter(harness):
     await harness.recover()
 
 
+async def deposed_leader_beside_a_returning_directory(harness):
+    """Show the leader the same empty directory before, when the node first lacked its volume."""
+    await deposed_leader_beside_an_emptied_voter(harness, directory_returns=True)
+
+
+async def voters_promoted_while_another_was_down(harness):
+    """Only that voter can win, and it has lost power before it stored the backlog's commit."""
+    leader = harness.leader
+    for machine in harness.late:
+        await leader.node.service.change_members(Remove(machine.member))
+    stale = next(machine for machine in harness.early if machine is not leader)
+    await harness.write()
+    stale.crash(power=True)
+    for machine in harness.late:
+        await leader.node.service.change_members(AddLearner(machine.name, promote=True))
+        harness.switch_on(machine)
+        await harness.until(lambda m=machine: harness.have_joined(m), "the promotion")
+    await harness.catch_up_alone(stale)
+    stale.crash(power=True)
+    harness.run_only(stale, *harness.late)
+    await harness.until(lambda: harness.have_joined(stale, *harness.late), "a majority serves")
+    await harness.recover()
+
+
+async def voters_joined_while_another_was_down(harness):
+    """Only that voter can win, and no write has followed its backlog before it restarts."""
+    leader = harness.leader
+    stale = next(machine for machine in harness.early if machine is not leader)
+    await harness.show_to_leader(*harness.late)
+    stale.crash(power=True)
+    harness.switch_on(*harness.late)
+    await harness.until(lambda: harness.have_joined(*harness.late), "the late voters join")
+    await harness.catch_up_alone(stale)
+    await harness.rest(0.3)
+    stale.crash(power=True)
+    harness.run_only(stale, *harness.late)
+    await harness.until(lambda: harness.have_joined(stale, *harness.late), "a majority serves")
+    await harness.recover()
+
+
 SCENARIOS = (
     emptied_voter_beside_one_stale_voter,
     emptied_voter_beside_two_stale_voters,
     two_late_voters_beside_the_leader,
     deposed_leader_beside_an_emptied_voter,
+    deposed_leader_beside_a_returning_directory,
+    voters_promoted_while_another_was_down,
+    voters_joined_while_another_was_down,
 )
 
 

@@ -30,7 +30,7 @@ def main(packages: Sequence[str]) -> int:
     coverage = Coverage(data_file=None, config_file=False, source=list(map(str, folders)))
     with coverage.collect():
         # Imported here, so that the statements that run on import are measured too.
-        from kvorum.testing.workloads.command_types import COMMAND_TYPES  # noqa: PLC0415
+        from tests.simulator.workloads.command_types import COMMAND_TYPES  # noqa: PLC0415
 
         failures, committed = run_seeds()
     percents = {folder.name: report(coverage, folder) for folder in folders}
@@ -53,7 +53,7 @@ def gaps(
 
 def run_seeds() -> tuple[list[str], set[str]]:
     """Run the seeds and print their totals. Return their failures and the types of commands."""
-    from kvorum.testing.simulation import Failed, run_seed  # noqa: PLC0415 - see main()
+    from tests.simulator.simulation import Failed, run_seed  # noqa: PLC0415 - see main()
 
     failures, commands, faults, responses = [], Counter(), Counter(), Counter()
     for seed in SEEDS:

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.raft.messages import AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Role, Term
-from kvorum.testing.checks import Durable, InvariantBroken
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.sim_cluster import ClusterOptions, SimulatedCluster
-from kvorum.testing.sim_node import RunningNode
-from kvorum.testing.trace import Trace
+from tests.simulator.checks import Durable, InvariantBroken
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.sim_cluster import ClusterOptions, SimulatedCluster
+from tests.simulator.sim_node import RunningNode
+from tests.simulator.trace import Trace
 from tests.support.virtual_time import in_virtual_time
 
 OTHER = encode_batch([encode_command(Put("x", b"x", b"1"))], Stamp(1, 100, 100))

@@ -7,10 +7,10 @@ from random import Random
 
 import pytest
 
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.sim_disk import SimulatedDisk
-from kvorum.testing.trace import Trace
-from kvorum.testing.virtual_time import Gate, VirtualTimeLoop
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.sim_disk import SimulatedDisk
+from tests.simulator.trace import Trace
+from tests.simulator.virtual_time import Gate, VirtualTimeLoop
 from tests.support.virtual_time import in_virtual_time
 
 FILE = Path("/file")

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.testing.oracle import Oracle
-from kvorum.testing.simulation import Focus, run_seed
-from kvorum.testing.workloads.base import Workload
+from tests.simulator.oracle import Oracle
+from tests.simulator.simulation import Focus, run_seed
+from tests.simulator.workloads.base import Workload
 
 
 class AbsentFounders(Workload):

@@ -6,10 +6,10 @@ import pytest
 
 from kvorum.errors import NoLeader
 from kvorum.schemas.health_issues import Health, health_of
-from kvorum.testing.sim_faults import FaultOptions
-from kvorum.testing.simulation import Focus, run_seed
-from kvorum.testing.workloads._late_starts import LateStarts
 from tests.faults.simulation.late_voter_scenarios import SCENARIOS, play, play_random_steps
+from tests.simulator.sim_faults import FaultOptions
+from tests.simulator.simulation import Focus, run_seed
+from tests.simulator.workloads.late_starts import LateStarts
 from tests.support.sampling import sampled
 
 LONG = pytest.mark.long

@@ -6,8 +6,8 @@ from random import Random
 
 import pytest
 
-from kvorum.testing import linearizability
-from kvorum.testing.linearizability import (
+from tests.simulator import linearizability
+from tests.simulator.linearizability import (
     Answer,
     Impossible,
     Kind,

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from kvorum.testing.simulation import Failed, Focus, run_seed
-from kvorum.testing.workloads.base import Workload
+from tests.simulator.simulation import Failed, Focus, run_seed
+from tests.simulator.workloads.base import Workload
 
 
 class FailingCallback(Workload):

@@ -7,13 +7,13 @@ from random import Random
 
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import NodeId, Term
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.sim_cluster import ClusterOptions, SimulatedCluster
-from kvorum.testing.sim_faults import Faults
-from kvorum.testing.sim_network import NetworkOptions, SimulatedNetwork
-from kvorum.testing.sim_network_faults import NetworkFaults
-from kvorum.testing.trace import Trace
-from kvorum.testing.virtual_time import Gate, VirtualTimeLoop
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.sim_cluster import ClusterOptions, SimulatedCluster
+from tests.simulator.sim_faults import Faults
+from tests.simulator.sim_network import NetworkOptions, SimulatedNetwork
+from tests.simulator.sim_network_faults import NetworkFaults
+from tests.simulator.trace import Trace
+from tests.simulator.virtual_time import Gate, VirtualTimeLoop
 from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 

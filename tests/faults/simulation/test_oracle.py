@@ -9,9 +9,9 @@ from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL, encode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
-from kvorum.testing.history import History, Read, WrongAnswer, check_revisions
-from kvorum.testing.linearizability import Answer, Kind, Operation
-from kvorum.testing.oracle import Oracle, check_answers, check_state, check_unix_times
+from tests.simulator.history import History, Read, WrongAnswer, check_revisions
+from tests.simulator.linearizability import Answer, Kind, Operation
+from tests.simulator.oracle import Oracle, check_answers, check_state, check_unix_times
 
 KEEP = Stamp(time_ms=1, outcomes_count_max=100, outcomes_age_s_max=100)
 
@@ -82,10 +82,8 @@ def test_replays_a_write_that_an_older_leader_left_without_a_time() -> None:
     assert oracle.attributions[2] is None
 
 
-def test_detects_a_unix_time_that_does_not_fit_the_format_level() -> None:
+def test_detects_a_missing_unix_time() -> None:
     check_unix_times(around_the_level_of_times(KEEP, TIMED))
-    with pytest.raises(WrongAnswer, match="Unix time of entry 1"):
-        check_unix_times(around_the_level_of_times(TIMED, TIMED))
     with pytest.raises(WrongAnswer, match="Unix time of entry 3"):
         check_unix_times(around_the_level_of_times(KEEP, KEEP))
 

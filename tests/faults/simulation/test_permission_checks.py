@@ -24,9 +24,9 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.raft.types import Entry, EntryKind, Index, Term
-from kvorum.testing.history import WrongAnswer
-from kvorum.testing.oracle import Oracle, check_state
-from kvorum.testing.visits import Ban, Visit, Visits, check_visits
+from tests.simulator.history import WrongAnswer
+from tests.simulator.oracle import Oracle, check_state
+from tests.simulator.visits import Ban, Visit, Visits, check_visits
 
 KEEP = Stamp(time_ms=1, outcomes_count_max=100, outcomes_age_s_max=100)
 KEYS = prefix_range(b"a/")

@@ -12,7 +12,7 @@ SEEDS = (3, 10)  # The second runs all workloads.
 
 @cache
 def trace_of(seed: int, hash_seed: str) -> bytes:
-    command = [sys.executable, "-m", "kvorum.testing.simulate", f"--seed={seed}", "--seconds=12"]
+    command = [sys.executable, "-m", "tests.simulator.simulate", f"--seed={seed}", "--seconds=12"]
     environment = {**os.environ, "PYTHONHASHSEED": hash_seed}
     result = subprocess.run(command, env=environment, capture_output=True, check=False)
     assert result.returncode == 0, result.stdout[-2000:] + result.stderr

@@ -9,9 +9,9 @@ from kvorum.mvcc.commands import encode_command as encoded
 from kvorum.mvcc.types import Status, prefix_range
 from kvorum.node.kv.watches.feed import Selector
 from kvorum.raft.types import Entry, EntryKind, Index, Term
-from kvorum.testing.history import WrongAnswer
-from kvorum.testing.oracle import Oracle
-from kvorum.testing.told import (
+from tests.simulator.history import WrongAnswer
+from tests.simulator.oracle import Oracle
+from tests.simulator.told import (
     Claimed,
     Guarded,
     RangeRead,

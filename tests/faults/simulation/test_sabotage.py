@@ -18,12 +18,12 @@ from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.kv.reads import ReadService
 from kvorum.node.types import KeyQuery, ReadResult
 from kvorum.raft.state import State
-from kvorum.testing import simulate
-from kvorum.testing.memory_fs import MemoryFile
-from kvorum.testing.sim_clients import ClientOptions
-from kvorum.testing.sim_cluster import ClusterOptions
-from kvorum.testing.sim_faults import FaultOptions
-from kvorum.testing.simulation import Failed, Focus, run_seed
+from tests.simulator import simulate
+from tests.simulator.memory_fs import MemoryFile
+from tests.simulator.sim_clients import ClientOptions
+from tests.simulator.sim_cluster import ClusterOptions
+from tests.simulator.sim_faults import FaultOptions
+from tests.simulator.simulation import Failed, Focus, run_seed
 
 SEEDS = range(3, 18)  # The first two are slow.
 SECONDS = 30.0

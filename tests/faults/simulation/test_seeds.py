@@ -15,13 +15,13 @@ from msgspec.structs import replace
 
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.service import KvService
-from kvorum.testing.sim_cluster import ClusterOptions
-from kvorum.testing.sim_disk import USUAL_SYNC_S
-from kvorum.testing.sim_faults import Action, FaultOptions
-from kvorum.testing.sim_slowness import Slowness
-from kvorum.testing.simulation import Focus, run_seed
-from kvorum.testing.workloads.command_types import COMMAND_TYPES
 from tests.faults.simulation import reach
+from tests.simulator.sim_cluster import ClusterOptions
+from tests.simulator.sim_disk import USUAL_SYNC_S
+from tests.simulator.sim_faults import Action, FaultOptions
+from tests.simulator.sim_slowness import Slowness
+from tests.simulator.simulation import Focus, run_seed
+from tests.simulator.workloads.command_types import COMMAND_TYPES
 from tests.support.compiled import skip_if_compiled
 
 

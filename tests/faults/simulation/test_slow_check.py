@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.node.options import SNAPSHOT_CHUNK_BYTES
-from kvorum.testing import simulation
-from kvorum.testing.sim_cluster import ClusterOptions, SimulatedCluster
-from kvorum.testing.simulation import Focus, run_seed
+from tests.simulator import simulation
+from tests.simulator.sim_cluster import ClusterOptions, SimulatedCluster
+from tests.simulator.simulation import Focus, run_seed
 
 
 def with_small_chunks(options: ClusterOptions) -> ClusterOptions:

@@ -2,10 +2,10 @@
 
 import pytest
 
-from kvorum.testing.simulation import Failed
 from tests.faults.mutants.catalogue import MUTANTS
 from tests.faults.mutants.mutant import planted
 from tests.faults.mutants.timing import TIMING_KITS
+from tests.simulator.simulation import Failed
 
 SEEDS = range(1, 21)
 """Which of them reaches a bug changes with every message that the nodes send."""

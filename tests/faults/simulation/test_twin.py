@@ -12,13 +12,13 @@ from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
-from kvorum.testing.history import WrongAnswer
-from kvorum.testing.oracle import Oracle, check_state
-from kvorum.testing.plain_store import PlainStore
 from tests.faults.mutants.coordination import STATES
 from tests.faults.mutants.hunt import fails
 from tests.faults.mutants.mutant import Mutant
 from tests.faults.mutants.twin_kit import compare
+from tests.simulator.history import WrongAnswer
+from tests.simulator.oracle import Oracle, check_state
+from tests.simulator.plain_store import PlainStore
 from tests.support.sampling import sampled
 
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kvorum.testing.virtual_time import Gate, VirtualTimeLoop, present_gate
+from tests.simulator.virtual_time import Gate, VirtualTimeLoop, present_gate
 from tests.support.virtual_time import in_virtual_time
 
 
@@ -96,6 +96,28 @@ async def test_a_killed_process_runs_no_cleanup() -> None:
     gate.bury()
     await asyncio.wait([task])
     assert cleaned
+
+
+@in_virtual_time
+async def test_a_buried_process_is_cancelled_before_its_overdue_timers_fire() -> None:
+    gate, fired = new_gate(), list[str]()
+    loop = asyncio.get_running_loop()
+
+    async def work() -> None:
+        timer = loop.call_later(2, fired.append, "timer")
+        try:
+            await asyncio.Event().wait()
+        finally:
+            timer.cancel()
+
+    task = loop.create_task(work(), context=gate.context)
+    await asyncio.sleep(1)
+    gate.destroy()
+    await asyncio.sleep(2)
+    task.cancel()
+    gate.bury()
+    await asyncio.wait([task])
+    assert not fired
 
 
 @in_virtual_time

@@ -2,11 +2,11 @@
 
 import pytest
 
-from kvorum.testing.simulation import Failed
 from tests.faults.mutants.mutant import Mutant, planted
 from tests.faults.mutants.retention import RETENTION_VERDICTS
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
 from tests.faults.mutants.workloads import VERDICTS
+from tests.simulator.simulation import Failed
 
 SEEDS = range(1, 40)
 CASES = (*VERDICTS, *RETENTION_VERDICTS)

@@ -18,7 +18,6 @@ from kvorum.client import Client
 from kvorum.client.errors import Unavailable
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.transport.pb import kvorum_pb2, kvorum_pb2_grpc
 from tests.support.cli.command_line import CommandLine
 from tests.support.net.certificates import Authority, PairFiles
@@ -111,7 +110,7 @@ def test_changes_are_watched_over_grpc(node: NodeProcess, authority: Authority) 
 
 def test_a_certificate_is_a_user(node: NodeProcess, authority: Authority) -> None:
     """A client certificate grants exactly its user's permissions, on both ports."""
-    address = start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
+    address = start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca), ALLOW_ANONYMOUS="true")
     root = {"password": "correct horse battery", "roles": ["root"]}
     assert node.request("PUT", "/auth/users/root", json=root).status_code == 201
     assert node.request("PUT", "/auth/users/alice", json={"roles": []}).status_code == 201
@@ -178,25 +177,28 @@ def test_required_certificates_keep_anonymous_clients_out_of_every_port(
     run.environ |= {"KVORUM_CERT": str(pair.certificate), "KVORUM_KEY": str(pair.key)}
     run("selftest")
     run("snapshot", "save", str(tmp_path / "backup"))
-    status = run("status").out
-    assert "the open peer port bypasses authentication" in status
-    assert ANONYMOUS_ACCESS not in status + node.log
 
 
-def test_anonymous_access_is_reported_while_authentication_is_disabled(
+def test_a_client_ca_admits_no_client_without_credentials(
     node: NodeProcess, authority: Authority
 ) -> None:
-    start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
+    address = start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     run = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
     run.environ["KVORUM_CACERT"] = str(authority.ca)
-    eventually("the log warns", lambda: ANONYMOUS_ACCESS in node.log)
-    assert f"Node-1: {ANONYMOUS_ACCESS}" in run("status").out
-    root = {"password": "correct horse battery", "roles": ["root"]}
-    assert node.request("PUT", "/auth/users/root", json=root).status_code == 201
-    run("auth", "enable", "--open-peers", stdin=b"correct horse battery")
-    pair = authority.user("root")
+    assert "send a client certificate" in run("put", "a", "1", code=None).err
+    with pytest.raises(grpc.RpcError, match="send a client certificate") as rejected:
+        client_urls(address, authority)
+    assert rejected.value.code() == grpc.StatusCode.PERMISSION_DENIED
+    run.environ["DATA_DIR"] = node.environ["DATA_DIR"]
+    run("put", "a", "through the admin socket")
+    del run.environ["DATA_DIR"]
+    pair = authority.user("ann")
     run.environ |= {"KVORUM_CERT": str(pair.certificate), "KVORUM_KEY": str(pair.key)}
-    assert ANONYMOUS_ACCESS not in run("status").out
+    run("put", "a", "2")
+
+    node.stop()
+    start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca), ALLOW_ANONYMOUS="true")
+    assert node.put("a", 3).status_code == 200
 
 
 def _watch_code(address: str, authority: Authority, pair: PairFiles) -> grpc.StatusCode | None:

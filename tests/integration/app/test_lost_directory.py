@@ -46,7 +46,9 @@ def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
         metrics = node.request("GET", "/metrics").text
         assert 'kvorum_corruptions_total{location="directory"} 1' in metrics
         backup = tmp_path / "backup"
-        backup.write_bytes(node.request("GET", "/snapshot").raise_for_status().content)
+        backup.write_bytes(
+            node.request("GET", "/snapshot?consistency=stale").raise_for_status().content
+        )
         machine = load_backup(OsFileSystem(), backup, lambda _done, _total: None).machine
         assert [key for key, _ in machine.store] == [b"kept"]
 

@@ -1,6 +1,5 @@
 """Fetching the keys of an OIDC issuer over HTTPS."""
 
-import logging
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,10 +10,7 @@ from kvorum.app.oidc import (
     Issuer,
     KeySet,
 )
-from kvorum.util.dns import AddressBook
-from kvorum.util.dns_async import AsyncResolver
 from tests.support.net.certificates import Authority
-from tests.support.net.fake_dns import Mode, fake_dns
 from tests.support.net.proxy import rejecting_proxy, set_proxy_variables
 from tests.support.oidc_issuer import (
     DISCOVERY,
@@ -96,30 +92,6 @@ async def test_the_bearer_token_is_not_sent_to_a_discovered_host(
     (tmp_path / "token").write_text("secret")
     await Issuer("", server.url + DISCOVERY, "", server.ca, tmp_path / "token").fetch()
     assert server.requests == [(DISCOVERY, "Bearer secret"), (JWKS, None)]
-
-
-@pytest.mark.parametrize("mode", ["failing", "silent"])
-async def test_new_keys_are_fetched_during_a_dns_outage(
-    server: IssuerServer, tmp_path: Path, mode: Mode, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    authority = Authority(tmp_path)
-    server.socket.context.load_cert_chain(*authority.node(hosts=["issuer.test"]))
-    resolver = AsyncResolver(AddressBook(logging.getLogger()))
-    with fake_dns() as dns:
-        url = dns.point("issuer.test", server.url)
-        issuer = Issuer(ISSUER, jwks_url=url + JWKS, ca_file=authority.ca)
-        await issuer.fetch(resolver)
-        dns.mode = mode
-        server.publish(NEW)
-        assert await issuer.fetch(resolver) == KeySet(ISSUER, [NEW.public])
-
-        server.socket.context.load_cert_chain(*authority.node(hosts=["other.test"]))
-        with pytest.raises(FetchFailed, match="DNS"):
-            await issuer.fetch(resolver)
-        monkeypatch.setattr("kvorum.app.oidc.LOOKUP_TIMEOUT_S", 0.1)
-        with pytest.raises(FetchFailed, match="DNS"):
-            await issuer.fetch()
-    assert len(server.requests) == 2
 
 
 async def test_a_failed_fetch_says_why(server: IssuerServer, tmp_path: Path) -> None:

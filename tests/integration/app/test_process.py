@@ -386,8 +386,10 @@ def test_metrics_report_the_state_of_the_node(node: NodeProcess) -> None:
     assert "kvorum_wal_fsync_duration_seconds_bucket" in shown
 
 
-def test_a_cluster_that_waits_for_all_nodes_names_the_missing_one(tmp_path: Path) -> None:
-    with ProcessCluster(tmp_path, 3, WAIT_FOR_ALL_NODES="true") as cluster:
+def test_a_new_cluster_waits_for_all_nodes_and_names_the_missing_one(tmp_path: Path) -> None:
+    with ProcessCluster(tmp_path, 3) as cluster:
+        for node in cluster.nodes:
+            del node.environ["WAIT_FOR_ALL_NODES"]
         cluster[1].launch()
         cluster[2].launch()
         reason = f"waiting for {cluster[3].environ['SELF_ADDRESS']}"
@@ -398,3 +400,5 @@ def test_a_cluster_that_waits_for_all_nodes_names_the_missing_one(tmp_path: Path
         eventually("the status names the third node", lambda: f"{reason}\n" in status())
         assert "one more failure" not in status()
         assert reason in cluster[1].readiness()
+        assert "WAIT_FOR_ALL_NODES=false" in cluster[1].log
+        cluster[3].start()

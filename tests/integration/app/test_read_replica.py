@@ -9,6 +9,7 @@ import httpx
 import pytest
 
 from kvorum.client import Client
+from kvorum.client.model import UsersModeName
 from tests.support.cli.command_line import CommandLine
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import PodCluster
@@ -31,6 +32,28 @@ def _roles(nodes: PodCluster) -> dict[str, str]:
 
 def _metrics(nodes: PodCluster, number: int) -> str:
     return httpx.get(f"{nodes.url(number)}/metrics", timeout=10, verify=NO_TLS).text
+
+
+@pytest.mark.parametrize("mode", ["optional", "on"])
+def test_a_replica_needs_the_secret_once_there_are_users(
+    nodes: PodCluster, tmp_path: Path, mode: UsersModeName
+) -> None:
+    """The voter's port is open: it also accepts peers without the secret."""
+    password, secret = "correct horse battery", tmp_path / "secret"
+    secret.write_text("0123456789abcdef\n-\n")
+    nodes[VOTER].stop()
+    nodes[VOTER].start(CLUSTER_SECRET_FILE=str(secret))
+    with Client(nodes.url(VOTER)) as anonymous:
+        anonymous.users.add("root", password, roles=["root"])
+        anonymous.users.set_mode(mode, root_password=password)
+    nodes.start(OTHER, READ_REPLICA="true")
+    eventually("it is told why", lambda: "cannot add itself without a secret" in nodes[OTHER].log)
+    nodes[REPLICA].start(READ_REPLICA="true", CLUSTER_SECRET_FILE=str(secret))
+    with Client(nodes.url(VOTER), user="root", password=password) as root:
+        assert {member.name for member in root.cluster.members().members} == {"kv-0", "kv-5"}
+
+    nodes[REPLICA].stop()
+    nodes[REPLICA].start(READ_REPLICA="true")  # A member needs no secret at an open port.
 
 
 def test_replicas_join_serve_and_leave(nodes: PodCluster) -> None:

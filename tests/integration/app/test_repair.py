@@ -213,7 +213,14 @@ def test_the_last_copy_in_memory_holds_formation_and_is_saved_as_the_status_says
             ),
         )
     saved = kvorum(
-        "snapshot", "save", str(tmp_path / "rescue"), "--endpoint", keeper.url, "-o", "json"
+        "snapshot",
+        "save",
+        str(tmp_path / "rescue"),
+        "--stale",
+        "--endpoint",
+        keeper.url,
+        "-o",
+        "json",
     )
     assert json.loads(saved.stdout)["keys"] == 3
     assert [metric(node, "last_index") for node in others] == [0, 0]

@@ -10,6 +10,8 @@ from shutil import copytree
 
 import pytest
 
+from kvorum.restore.lineage import Opening
+from kvorum.restore.request import RestoreRequest
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import IDENTITY, LOCK, lock_directory
@@ -193,7 +195,9 @@ def test_a_node_that_failed_after_its_start_runs_again_while_a_restore_is_reques
         release.start(0)
         node = release.pods[0]
         assert node.exit_code() == 1, "without a request, Kubernetes restarts it"
-        release.place("1/a")
+        request = RestoreRequest.bootstrap("job")
+        claim = Opening(request.digest, request, "job")
+        write_history(OsFileSystem(), release.directory / "new", [str(claim)])
         assert "AUTH_SETUP_DIR" in start_waiting(release).log
     eventually("it has read the users", lambda: "authentication is enabled" in node.log)
 

@@ -104,7 +104,7 @@ def test_the_guide(
             client.put("shop/greeting", "hello")
         old = shop["Settings"]
         shop["settings"].catch_up()
-        valid = reader.follow(ops).split()[-1]
+        valid = str(int(reader.follow(ops).rpartition("kvorum revert ")[2].split()[0]) - 1)
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as worker:
             assert (worker.current, worker.is_stale) == (old(50), True)
         assert "shop v42 rejects" in ops("status", "--once").out
@@ -167,7 +167,7 @@ def roll_back_as_advised(ops: CommandLine) -> None:
 def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixture) -> None:
     """While rate_limit is invalid, users see only what concerns their keys, and no record."""
     reader.root("role", "add", "pager")
-    reader.root("role", "grant", "pager", "both", "--prefix", f"{PREFIX}maintenance")
+    reader.root("role", "grant", "pager", "both", f"{PREFIX}maintenance")
     reader.root("user", "add", "pager", "--role", "pager", "--no-password")
     pager = reader.log_in("pager")
     warning = pager("put", f"{PREFIX}maintenance", "true").err

@@ -67,6 +67,7 @@ def test_a_certificate_is_monitored_without_authentication(
         TLS_KEY_FILE=str(key),
         TLS_CLIENT_CA_FILE=str(authority.ca),
         ETCD_ADDRESS=etcd,
+        ALLOW_ANONYMOUS="true",  # The metrics are read without the certificate.
     )
     url = f"https://{etcd}/v3/kv/range"
     httpx.post(url, json={"key": "YQ=="}, verify=as_ann, trust_env=False).raise_for_status()

@@ -105,7 +105,6 @@ def test_an_application_connects_as_documented(tmp_path: Path) -> None:
     page = (DOCS / "how-to/connect-an-application.md").read_text(encoding="utf-8")
     page = page.partition("\n## On Kubernetes")[0]
     page = page.replace("localhost:8081", node.environ["REST_ADDRESS"])
-    page = page.replace("rotate ID", "rotate $(kvorum token list | awk '/production/ {print $1}')")
     script, program = f"set -e; cd {shlex.quote(str(tmp_path))}\n", ""
     for kind, block in re.findall(r"^```(\w+)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1:]:
         if kind == "python":

@@ -105,12 +105,15 @@ async def test_recipes_start_during_an_outage(
 ) -> None:
     other.put(f"{name}/settings/colour", "green")
     link.fault, seen = "outage", []
-    optional = client.mirror(f"{name}/settings", type=Settings, on_change=seen.append)
+    default = Settings("grey")
+    optional = client.mirror(
+        f"{name}/settings", type=Settings, on_change=seen.append, default=default
+    )
     required = client.mirror(f"{name}/settings", type=Required)
     registration, job = client.register(f"{name}/me", 1), client.leader_job(name, until_lost)
     for recipe in (optional, required, registration, job):
         assert await call(recipe.start, wait_s=0.05) is recipe
-    assert (optional.current, optional.is_stale, optional.revision) == (Settings(), True, 0)
+    assert (optional.current, optional.is_stale, optional.revision) == (default, True, 0)
     with pytest.raises(Unavailable, match="have not been read yet"):
         _ = required.current
     link.fault = ""
@@ -134,21 +137,32 @@ async def test_a_mirror_starts_from_its_cache_file(
     await soon(lambda: first.error)
     assert file.stat().st_mode & 0o777 == 0o600
 
-    with pytest.raises(TypeMismatch):  # Defaults would hide the stored settings.
-        await call(client.mirror(name, type=Settings).start, wait_s=60)
+    with pytest.raises(TypeMismatch):  # The default would hide the stored settings.
+        await call(client.mirror(name, type=Settings, default=Settings()).start, wait_s=60)
     despite_invalid = await call(mirror().start, wait_s=60)
     link.fault = "outage"
     for started in (despite_invalid, await call(mirror().start, wait_s=0)):
         assert (started.current.colour, started.revision) == ("green", revision)
         assert started.is_stale
-    assert (await call(mirror("another").start, wait_s=0)).current == Settings()
+    with pytest.raises(Unavailable):
+        _ = (await call(mirror("another").start, wait_s=0)).current
 
 
 async def test_start_raises_a_missing_permission(client: Any, link: Link, name: str) -> None:
     link.fault = "permission-denied"
-    for recipe in (client.mirror(name), client.register(name, 1)):
+    job = client.leader_job(name, until_lost)
+    for recipe in (client.mirror(name), client.register(name, 1), job):
         with pytest.raises(PermissionDenied):
             await call(recipe.start, wait_s=60)
+
+
+async def test_start_returns_once_the_job_is_a_candidate(
+    client: Any, other: Client, name: str
+) -> None:
+    with other.campaign(name):
+        job = await call(client.leader_job(name, until_lost, ttl_s=600).start, wait_s=600)
+        assert (len(other.elections.show(name).queue), job.is_leader) == (1, False)
+    await soon(lambda: job.is_leader)
 
 
 # --- Leader jobs -----------------------------------------------------------------------------

@@ -40,10 +40,3 @@ def test_the_command_reads_an_inherited_pipe_until_an_operator_releases_the_lock
         client.locks.release(name, holder.lease)
         assert process.wait(60) == 1
         assert "another client has released it" in process.stderr.read()
-
-
-def test_an_empty_command_gets_a_warning(url: str) -> None:
-    with lock_command(url, uuid4().hex, "--") as process:
-        assert process.stdout.readline()
-        process.terminate()
-        assert "no command follows --" in process.stderr.read()

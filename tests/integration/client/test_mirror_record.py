@@ -33,6 +33,7 @@ from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.sync import recorder as sync_recorder
 from kvorum.client.wire import calls
 from kvorum.schemas.verdicts import StoredVerdict
+from kvorum.util.text import prefix_end
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import call, client_of, entered, problem_response
 from tests.support.processes.nodes import NodeProcess
@@ -407,7 +408,10 @@ def test_each_writing_command_shows_the_verdict(other: Client, url: str, prefix:
     assert "To roll back only the rejected key: kvorum rollback" in later
     body = json.dumps({"then": [{"put": {"key": key, "value": 1}}]}).encode()
     assert cli("txn", "-", stdin=body).err == accepted
-    assert "rate is missing" in cli("del", "--prefix", prefix[:-2]).err
+    assert (
+        "rate is missing"
+        in cli("del", "--start", prefix[:-2], "--end", prefix_end(prefix[:-2])).err
+    )
     words = ("import", "-", "--format", "env", "--prefix", prefix, "--type", f"{__name__}:Settings")
     assert "rate is missing" in cli(*words, stdin=b"note=a", code=1).err
     assert cli(*words, stdin=b"rate=1").err == accepted

@@ -227,9 +227,9 @@ async def test_an_acquire_that_arrives_after_its_withdrawal_holds_nothing(
         plan = ClaimPlan(Kind.LOCK, name, ttl_s=10, lease=lease.id, clock=lease_clock)
         late = next(plan.acquire(None, None))
         assert isinstance(late, CallStep)
-        await settled(client.follow(plan.withdrawal()))
+        await settled(client._executor.run_flow(plan.withdrawal()))
         with pytest.raises(Taken):
-            await settled(client.run(late.call))
+            await settled(client._executor.run(late.call))
         assert (await settled(client.locks.show(name))).holder is None
 
 

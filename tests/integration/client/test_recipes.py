@@ -276,15 +276,15 @@ async def test_a_mirror_of_invalid_keys_fails_on_entry(
 
 async def test_a_mirror_survives_compaction(client: Any, other: Client, name: str) -> None:
     """The history is compacted between the mirror's read and its watch."""
-    opened = client.open
+    opened = client._executor.open
 
     def compact_then_open(*arguments: Any) -> Any:
-        client.open = opened
+        client._executor.open = opened
         other.put(f"{name}/a", 1)
         other.cluster.compact(revision=other.put(f"{name}/a", 2).revision)
         return opened(*arguments)
 
-    client.open = compact_then_open
+    client._executor.open = compact_then_open
     async with entered(client.mirror(name)) as config:
         await soon(lambda: config.current == {"a": 2})
 

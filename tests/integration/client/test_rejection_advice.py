@@ -39,9 +39,7 @@ class Shop:
         return self.cli("put", f"{self.folder}{name}", value).err
 
     def delete_all(self) -> str:
-        """Return the verdicts, which follow the command's own undo."""
-        printed = self.cli("del", "--prefix", self.folder).err
-        return printed.partition("To undo it: ")[2].partition("\n")[2]
+        return self.cli("del", "--prefix", self.folder).err
 
     def transact(self, values: dict[str, object]) -> str:
         puts = [{"put": {"key": key, "value": value}} for key, value in values.items()]
@@ -53,7 +51,7 @@ class Shop:
 
     def follow(self, advice: str) -> Settings:
         """Run the one advised command, and return the workers' settings."""
-        [command] = re.findall(r"kvorum (rollback .*)", advice)
+        [command] = re.findall(r"kvorum ((?:rollback|revert) .*)", advice)
         assert " --cluster-uid " in command  # Another cluster's would fail below.
         self.cli(*shlex.split(command))
         self.mirror.catch_up()
@@ -90,21 +88,20 @@ def test_a_deleted_folder_is_restored_in_one_transaction(shop: Shop) -> None:
     assert seen == []
 
 
-def test_a_wider_delete_is_undone_for_the_settings_first(shop: Shop, prefix: str) -> None:
+def test_the_undo_of_a_wider_delete_keeps_later_writes(shop: Shop, prefix: str) -> None:
     shop.client.put(f"{prefix}jobs/batch", 7)
-    *_, narrow, whole = shop.cli("del", "--prefix", prefix).err.splitlines()
+    warning = shop.cli("del", "--prefix", prefix).err
     shop.client.put(f"{prefix}orders/3", 1)
-    assert shop.follow(narrow) == BEFORE
+    assert shop.follow(warning) == BEFORE
     assert shop.client.get(f"{prefix}orders/3").value == 1
-    assert f"and also every later write below {prefix}: " in whole
-    assert shop.follow(whole) == BEFORE
     assert shop.client.get(f"{prefix}jobs/batch").value == 7
 
 
 def test_an_import_that_replaces_the_settings_is_undone(shop: Shop) -> None:
     words = ("import", "-", "--format", "env", "--prefix", shop.folder, "--replace")
-    printed = shop.cli(*words, stdin=b"rate=7").err
-    assert shop.follow(printed.partition("rejects this change")[2]) == BEFORE
+    printed = shop.cli(*words, stdin=b"rate=7")
+    assert "rejects this change" in printed.err
+    assert shop.follow(printed.out + printed.err) == BEFORE
 
 
 def test_a_transaction_is_undone_with_its_valid_part(shop: Shop) -> None:
@@ -112,10 +109,10 @@ def test_a_transaction_is_undone_with_its_valid_part(shop: Shop) -> None:
     assert shop.follow(warning) == BEFORE
 
 
-def test_the_advice_says_if_it_covers_only_a_part_of_a_transaction(shop: Shop, prefix: str) -> None:
+def test_a_transaction_is_undone_outside_of_the_settings_too(shop: Shop, prefix: str) -> None:
     warning = shop.transact({f"{shop.folder}rate": "x", f"{prefix}cart": 1})
-    assert f"To undo it below {shop.folder}: " in warning
     assert shop.follow(warning) == BEFORE
+    assert shop.client.value(f"{prefix}cart", None) is None
 
 
 def test_a_single_put_is_undone(shop: Shop) -> None:
@@ -156,7 +153,7 @@ def test_a_valid_change_stays_although_its_write_is_invalid_too(shop: Shop) -> N
 
 
 def test_the_rest_of_an_accident_can_be_rolled_back_first(shop: Shop) -> None:
-    valid = shop.delete_all().split()[-1]
+    valid = str(int(shop.delete_all().partition("kvorum revert ")[2].split()[0]) - 1)
     hint = f"was a mistake, first roll that key back to revision {valid}."
     assert hint in shop.put("password", "new")
     status = shop.cli("status", "--once").out
@@ -197,7 +194,8 @@ def test_a_rejected_write_is_undone_after_a_failed_fix_and_a_restart(shop: Shop)
 def test_more_keys_than_one_transaction_takes_are_restored_in_batches(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.bulk.reconciling.CHANGES_MAX", len(LIVE) - 1)
-    warning = shop.delete_all()
-    assert warning.endswith(" --batched\n")
+    monkeypatch.setattr("kvorum.bulk.planning.reconciling.CHANGES_MAX", len(LIVE) - 1)
+    shop.delete_all()
+    warning = shop.status()
+    assert warning.endswith(" --batched")
     assert shop.follow(warning) == BEFORE

@@ -263,8 +263,11 @@ def test_the_django_project_runs_under_gunicorn_and_in_a_shell(url: str, tmp_pat
 
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
-    for file in ("shop.py", "test_shop.py", "asgi.py", "test_asgi.py"):
+    for file in ("shop.py", "test_shop.py", "test_permissions.py", "asgi.py", "test_asgi.py"):
         (tmp_path / file).write_text(FILES[file])
+    guide = (Path(__file__).parents[3] / "docs/how-to/connect-an-application.md").read_text()
+    [applications] = re.findall(r"shop.yaml <<EOF\n(.*?)EOF", guide, re.DOTALL)
+    (tmp_path / "shop.yaml").write_text(applications)
     command = [sys.executable, "-m", "pytest", "-p", "kvorum.testing.pytest_plugin"]
     environ = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     subprocess.run(command, cwd=tmp_path, env=environ, check=True, timeout=100)

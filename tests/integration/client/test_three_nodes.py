@@ -48,7 +48,11 @@ def _found_leader(client: Any, cluster: ProcessCluster) -> NodeProcess:
 
     def found() -> NodeProcess | None:
         leader = cluster.leader()
-        return leader if client.router.leader.endswith(leader.environ["REST_ADDRESS"]) else None
+        return (
+            leader
+            if client._executor.router.leader.endswith(leader.environ["REST_ADDRESS"])
+            else None
+        )
 
     return eventually("the client knows the leader", found)
 

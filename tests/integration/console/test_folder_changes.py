@@ -1,7 +1,6 @@
 """Imports and rollbacks are previewed, guarded against other writers, and can be undone."""
 
 import json
-from contextlib import chdir
 from pathlib import Path
 
 import httpx
@@ -21,12 +20,13 @@ window.fetch = async (url, options) => {
 };
 """
 _LOSE_RESPONSES = """
-const [method, text] = arguments;
+let [method, text, spared = 0] = arguments;
 const original = fetch;
 window.restoreFetch = () => (window.fetch = original);
 window.fetch = async (url, options) => {
   const response = await original(url, options);
   if (options.method !== method || !(options.body ?? "").includes(text)) return response;
+  if (spared-- > 0) return response;
   throw new TypeError("the response was lost");
 };
 """
@@ -54,9 +54,11 @@ def run(command: str, store: httpx.Client) -> None:
     CommandLine("http://localhost:1")(*pasted(command))
 
 
-def stop_without_response(page: ConsolePage, button: str, method: str, text: str = "") -> None:
-    """Press a button, lose the responses to matching requests, and stop the retries."""
-    page.browser.execute_script(_LOSE_RESPONSES, method, text)
+def stop_without_response(
+    page: ConsolePage, button: str, method: str, text: str = "", spared: int = 0
+) -> None:
+    """Press a button, lose the matching responses after the first ``spared``, and choose Stop."""
+    page.browser.execute_script(_LOSE_RESPONSES, method, text, spared)
     page.click(button)
     page.sees("The outcome is unknown. Retrying")
     page.click("Stop")
@@ -102,7 +104,7 @@ def test_an_import_leaves_its_folder_only_on_request(
     assert values(store, "env/prod/") == {"rate": 5, "later": 1}
 
 
-def test_the_undo_from_before_a_large_import_works_after_the_page_is_closed(
+def test_the_undo_of_a_large_import_works_after_the_page_is_closed(
     page: ConsolePage, store: httpx.Client, tmp_path: Path
 ) -> None:
     folder, other = "it's  closed/", "-closed/rate"
@@ -111,16 +113,14 @@ def test_the_undo_from_before_a_large_import_works_after_the_page_is_closed(
     choose_file(page, tmp_path, {other: 1} | {f"{folder}{number}": 1 for number in range(600)})
     page.choose("Write them outside this folder")
     page.sees("Preview: 600 keys added, 1 key changed")
-    command = undo_command(page)
-    assert page.violations() == []
     page.click("Import")
     page.sees("Done at revision")
-    assert undo_command(page) == command
+    command = undo_command(page)
+    assert page.violations() == []
     page.open("cluster")
     put(store, f"{folder}1", '"theirs"')
     put(store, f"{folder}later", "2")
-    with chdir(tmp_path):
-        run(command, store)
+    run(command, store)
     assert values(store, folder) == {"0": "old", "1": "theirs", "later": 2}
     assert values(store, other) == {}
 
@@ -151,20 +151,8 @@ def test_the_undo_of_an_import_touches_only_the_keys_of_its_destination(
     page.sees("Done at revision")
     put(store, "origin/other", "1")
     put(store, f"{folder}later", "2")
-    with chdir(tmp_path):
-        run(undo_command(page), store)
+    run(undo_command(page), store)
     assert (values(store, folder), values(store, "origin/")) == ({"later": 2}, {"other": 1})
-
-
-def test_no_command_undoes_an_import_of_more_renamed_keys_than_a_shell_can_name(
-    page: ConsolePage, tmp_path: Path
-) -> None:
-    """A rollback of the folder would also revert keys that the import never touched."""
-    page.open("keys", "long/")
-    choose_file(page, tmp_path, {f"origin/{number:0200}": 1 for number in range(513)})
-    page.choose("Change their prefix from origin/ to long/")
-    page.sees("Preview: 513 keys added", "No command undoes this")
-    assert page.all(".undo code") == []
 
 
 def test_the_destination_is_fixed_once_an_import_may_have_written(
@@ -241,7 +229,7 @@ def test_a_deleted_folder_can_be_restored(page: ConsolePage, store: httpx.Client
     assert values(store, "gone/") == {"rate": 2}
 
 
-def test_a_delete_with_an_unknown_outcome_shows_its_undo(
+def test_no_command_undoes_a_delete_whose_changeset_is_unknown(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     put(store, "unsure/rate", "1")
@@ -249,7 +237,11 @@ def test_a_delete_with_an_unknown_outcome_shows_its_undo(
     stop_without_response(page, "Delete 1 key", "DELETE")
     page.sees("Stopped early: 0 of 1 deleted", "may have deleted more", "Delete the rest")
     assert values(store, "unsure/") == {}
-    run(undo_command(page), store)
+    page.sees("No command undoes this")
+    assert page.all(".undo code") == []
+    page.click("Undo…")
+    page.click("Roll back")
+    page.sees("Done at revision")
     assert values(store, "unsure/") == {"rate": 1}
 
 
@@ -264,11 +256,10 @@ def test_a_stopped_delete_can_be_finished_and_undone(
         puts = [{"put": {"key": f"many/{first + at}", "value": 1}} for at in range(500)]
         store.post("/txn", json={"then": puts}).raise_for_status()
     ask_to_delete(page, "many/")
-    command = undo_command(page)
     page.sees("will be deleted", "This takes several transactions")
-    stop_without_response(page, "Delete 10 500 keys", "DELETE")
-    page.sees("Stopped early: 0 of", "may have deleted more")
-    assert count() == 500
+    stop_without_response(page, "Delete 10 500 keys", "DELETE", spared=1)
+    page.sees("Stopped early: 10", "may have deleted more")
+    command = undo_command(page)
     page.click("Delete the rest")
     page.button("Close")
     assert (count(), undo_command(page)) == (0, command)
@@ -286,16 +277,16 @@ def test_a_large_import_stops_at_a_conflict_and_can_continue(
     choose_file(page, tmp_path, {f"large/{number}": number for number in range(600)})
     page.sees("Preview: 600 keys added", "This takes 2 transactions")
     assert len(page.all(".change-set > li")) == 20
-    command = undo_command(page)
     put(store, "large/599", '"theirs"')
     page.click("Import")
     page.sees("Stopped early", "512 keys added", "Nothing else was changed")
     assert raw(store, "large/599") == '"theirs"'
+    command = undo_command(page)
     page.click("Preview again")
     page.sees("Preview: 87 keys added, 1 key changed", "stays applied: 512 keys added")
-    assert undo_command(page) == command
     page.click("Import")
     page.sees("599 keys added, 1 key changed")
+    assert undo_command(page) == command
     page.click("Close")
 
     preview_rollback(page, put(store, "large/0", "-1"))
@@ -363,6 +354,8 @@ def test_a_rollback_fails_if_any_key_changed_since_the_preview(
     page.click("Roll back")
     page.sees("Done at revision")
     assert values(store, folder) == {"other": 1, "rate": 1}
+    run(undo_command(page), store)
+    assert raw(store, f"{folder}rate") == "2"
 
 
 def test_going_back_to_another_folder_closes_a_preview(page: ConsolePage, tmp_path: Path) -> None:

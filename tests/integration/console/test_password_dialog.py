@@ -38,3 +38,18 @@ def test_a_401_reaches_the_page_instead_of_a_dialog(tmp_path: Path) -> None:
                 page.find(".swagger-ui")
     finally:
         node.close()
+
+
+def test_a_page_that_is_not_served_anonymously_offers_to_sign_in(tmp_path: Path) -> None:
+    """Authentication is off, and the node does not know the name that the browser uses."""
+    node = NodeProcess(tmp_path)
+    try:
+        port = node.environ["REST_ADDRESS"].rpartition(":")[2]
+        node.start(REST_ADDRESS=f"0.0.0.0:{port}")
+        with open_browser(tmp_path / "profile", here=NAME) as browser:
+            page = ConsolePage(browser, f"http://{NAME}:{port}")
+            page.open("keys")
+            page.sees("Sign in")
+            page.sees("add it to ALLOWED_HOSTS")
+    finally:
+        node.close()

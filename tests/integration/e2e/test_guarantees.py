@@ -122,7 +122,7 @@ def test_keys_terms_and_outcomes_survive_a_kill_of_all_nodes(cluster: ShippedClu
     assert_all_present(cluster, entries)
     for node in NODES:
         assert cluster.term(node) >= terms[node], "terms never go back"
-    again = cluster.put(3, "kept", "b", request_id="before-restart")
+    again = cluster.put(3, "kept", "a", request_id="before-restart")
     assert again is not None
     assert again.json()["revision"] == first.json()["revision"]
     assert cluster.get(2, "kept").json()["value"] == "a"

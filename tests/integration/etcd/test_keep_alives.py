@@ -6,14 +6,11 @@ import pytest
 
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.integration.etcd.secured_node import LEASE, SecuredNode, secured_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
-
-LEVELS = [8, NEWEST_LEVEL]
 
 
 async def renew(node: SecuredNode, numbers: list[int], user: str = "stranger") -> list[int]:
@@ -32,16 +29,10 @@ def request(call: FakeStreamCall, numbers: list[int]) -> None:
         call.request(pb.LeaseKeepAliveRequest(ID=number))
 
 
-@pytest.mark.parametrize(("level", "pending_writes_max"), [(8, 10_000), (NEWEST_LEVEL, 1000)])
 @in_virtual_time
-async def test_thousands_of_renewals_on_one_stream_take_a_few_commits(
-    level: int, pending_writes_max: int
-) -> None:
-    async with cluster_of(
-        1, level_max=level, pending_writes_max=pending_writes_max, request_timeout_s=5.0
-    ) as cluster:
+async def test_thousands_of_renewals_on_one_stream_take_a_few_commits() -> None:
+    async with cluster_of(1, pending_writes_max=1000, request_timeout_s=5.0) as cluster:
         node = cluster[await cluster.leader()]
-        await cluster.until(lambda: node.machine.level == level)
         numbers = list(range(1, 3001))
         for first in range(0, len(numbers), 1000):
             some = numbers[first : first + 1000]
@@ -57,10 +48,9 @@ async def test_thousands_of_renewals_on_one_stream_take_a_few_commits(
         assert min(lease.deadline_ms - lease.ttl_ms for lease in leases) >= sent_ms
 
 
-@pytest.mark.parametrize("level", LEVELS)
 @in_virtual_time
-async def test_each_request_gets_the_response_for_its_own_lease(level: int) -> None:
-    async with secured_node(level_max=level) as node:
+async def test_each_request_gets_the_response_for_its_own_lease() -> None:
+    async with secured_node() as node:
         await node.add_user("ann", [JOBS])
         own = node.auth.internal
         for name, ttl_s in (lease_id(1), 10), (lease_id(2), 20), ("from-rest", 30):
@@ -71,14 +61,12 @@ async def test_each_request_gets_the_response_for_its_own_lease(level: int) -> N
         assert await renew(node, numbers, "ann") == [10, 0, 0, 30, 10, 0, 0]
 
 
-@pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("count", [1, 2])
 @in_virtual_time
-async def test_a_lagging_node_reports_the_ttl_of_the_renewed_lease(level: int, count: int) -> None:
-    async with cluster_of(3, level_max=level) as cluster:
+async def test_a_lagging_node_reports_the_ttl_of_the_renewed_lease(count: int) -> None:
+    async with cluster_of(3) as cluster:
         leader = cluster[await cluster.leader()]
         follower = cluster[cluster.others(leader.id)[0]]
-        await cluster.until(lambda: follower.machine.level == level)
         await leader.service.put("put", b"key", b"1")  # At revision 0, every call catches up.
         numbers = [LEASE + offset for offset in range(count)]
         for number in numbers:

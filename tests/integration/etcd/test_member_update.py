@@ -5,8 +5,6 @@ from typing import Any
 
 import httpx
 
-from kvorum.mvcc.format_level import MOVES_LEVEL
-from tests.compat.released.answers import level
 from tests.support.net.certificates import Authority
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import NodeProcess, ProcessCluster
@@ -45,7 +43,6 @@ def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None
         for node in cluster.nodes:
             node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
         cluster.start_all()
-        eventually("members can be moved", lambda: level(one) >= MOVES_LEVEL)
         assert one.put("k", 1).is_success
 
         three.stop()
@@ -72,7 +69,6 @@ def test_a_member_with_a_mistyped_address_still_counts_for_the_quorum(tmp_path: 
         one, two, three = cluster.nodes
         one.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
         cluster.start_all()
-        eventually("members can be moved", lambda: level(one) >= MOVES_LEVEL)
         member = call(one, "list")[three.environ["SELF_ID"]]["ID"]
         listening = three.environ["LISTEN_ADDRESS"] = f"127.0.0.1:{free_port()}"
         call(one, "update", ID=member, peerURLs=[f"http://{listening}"])

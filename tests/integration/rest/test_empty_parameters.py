@@ -24,7 +24,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.commands import SetPassword
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.integration.node.users_bench import ROOT, bench_of
+from tests.integration.node.users_bench import bench_of
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.routes import OPERATIONS, resolved
 from tests.support.rest.stream_client import StreamClient
@@ -80,7 +80,7 @@ STORED = {
 }
 PASSWORD = "correct horse battery"
 SELECTIONS = ({"key": "k"}, {"prefix": "k"}, {"start": "k", "end": "l"})
-OPEN_RANGES = ({"start": ""}, {"start": "k"}, {"end": "l"})
+OPEN_RANGES = ({"start": "k"}, {"end": "l"}, {"all": True})
 VALUES = ({"value": 1}, {"valueBase64": "AA==", "contentType": "image/png"})
 WRITES = [
     *({"put": {"key": "k", **value}} for value in VALUES),
@@ -198,6 +198,7 @@ class Node:
             "users": "ann",
             "roles": "jobs",
             "members": member,
+            "changesets": "2",
         }
         """The usual path parameter of each collection."""
 
@@ -223,6 +224,9 @@ class Node:
         client.leave()
         await client.done()
         return Reply(client.status, client.headers, received)
+
+    async def delete(self, path: bytes) -> Reply:
+        return await call(self._app, "DELETE", path, headers=[self._authorization])
 
     async def do(self, operation: str, **request: Any) -> Any:
         reply = await self.send(operation, request)
@@ -280,9 +284,8 @@ def password_hash() -> str:
 async def node_for(operation: str) -> AsyncIterator[Node]:
     async with bench_of(1) as bench:
         await bench.change(SetPassword("root", password_hash()))
-        root = await bench.service(ROOT)
-        token = await root.users.create_token("root", "test")
         auth = bench.cluster[bench.leader].member.auth
+        token = await auth.login("root", PASSWORD)
         app = create_app(auth, RestOptions(version="0"), registry=CollectorRegistry())
         node = Node(app, token.text, bench.leader)
         await node.fill(operation)
@@ -338,17 +341,10 @@ async def matches_no_bytes(operation: str, _place: Place, request: Request) -> N
     assert (await outcome_of(operation, request)).body["succeeded"]
 
 
-async def lists_the_collection(operation: str, _place: Place, request: Request) -> None:
-    async with node_for(operation) as node:
-        listing = await node.do(operation.replace("find", "list") + "s")
-        assert stable(await node.do(operation, **request)) == stable(listing)
-
-
-BODY_DELETES = ("batch body.operations.delete", "txn body.then.delete", "txn body.else.delete")
 OTHER_SELECTIONS = (
     *("listKeys query", "listChanges query", "listPastKeys query", "keyUsage query"),
     *("watchKeys query", "txn body.compare", "txn body.then.get", "txn body.else.get"),
-    *("grantPermission body", "revokePermission query"),
+    "revokePermission query",
 )
 MEANINGS: dict[str, Check] = {
     # A flag needs no value, as in ?previous.
@@ -361,28 +357,28 @@ MEANINGS: dict[str, Check] = {
     "watchKeys query.bookmarks": as_if_true,
     "findLease query.keys": as_if_true,
     "readyz query.verbose": as_if_true,
-    # Selections. DELETE /keys rejects an empty prefix, and every delete an empty end.
+    "previewRevert query.values": as_if_true,
+    # Selections, except those of deletes and grants.
     "listVerdicts query.prefix": as_if_omitted,
-    "deleteKeys query.start": as_if_omitted,
-    **{f"{where}.prefix": selects_all_keys for where in OTHER_SELECTIONS + BODY_DELETES},
-    **{f"{where}.start": as_if_omitted for where in OTHER_SELECTIONS + BODY_DELETES},
+    **{f"{where}.prefix": selects_all_keys for where in OTHER_SELECTIONS},
+    **{f"{where}.start": as_if_omitted for where in OTHER_SELECTIONS},
     **{f"{where}.end": as_if_omitted for where in OTHER_SELECTIONS},
     # Filters, and the position of the first page.
     "listKeys query.delimiter": as_if_omitted,
     "listKeys query.contains": as_if_omitted,
     "listTokens query.user": as_if_omitted,
     "list* query.cursor": as_if_omitted,
+    "*[Rr]evert* query.cursor": as_if_omitted,
     "list* query.after": as_if_omitted,
     "watchKeys header.Last-Event-ID": as_if_omitted,
     # Others.
     "* header.Prefer": as_if_omitted,
+    "* header.X-Kvorum-Message": as_if_omitted,
     "getKey header.If-None-Match": as_if_omitted,
     "login body.name": as_if_omitted,
     "putKey* body.valueBase64": stores_no_bytes,
     "* body.*.put.valueBase64": stores_no_bytes,
     "txn body.compare.valueBase64": matches_no_bytes,
-    "findLease path.id": lists_the_collection,
-    "find* path.name": lists_the_collection,
 }
 """The check for each parameter that may be empty, by a pattern of its label."""
 
@@ -425,13 +421,40 @@ async def test_an_empty_parameter_without_a_meaning_is_rejected(operation: str) 
             if example not in examples:
                 examples.append(example)
             reply = await node.send(operation, changed(example, place, ""))
-            expected = (400, 404, 405) if place[0] == "path" else (WRONG_NAMES.get(name, 400),)
+            expected = (400, 404) if place[0] == "path" else (WRONG_NAMES.get(name, 400),)
             assert reply.status in expected, f"{name}: reject it if empty, or add it to MEANINGS"
         assert await node.state() == before
     for example in examples:  # The empty value must be the only reason for the rejection.
         async with node_for(operation) as node:
             reply = await node.send(operation, example)
         assert reply.status in ((409,) if operation in NEED_A_PEER else (200, 201)), reply
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        *("/auth/roles//jobs", "/auth/users//ann/", "/auth/users/ann//", "/auth/users//%61nn"),
+        *("/auth//users/ann", "/leases//held", "/leases/%2Fheld"),
+    ],
+)
+@in_virtual_time
+async def test_an_empty_segment_selects_no_other_resource(path: str) -> None:
+    async with node_for("deleteUser") as node:
+        before = await node.state()
+        assert (await node.delete(path.encode())).status == 404
+        assert await node.state() == before
+
+
+@pytest.mark.parametrize("operation", ["batch", "txn"])
+@in_virtual_time
+async def test_all_selects_every_key_and_stands_alone(operation: str) -> None:
+    field = "then" if operation == "txn" else "operations"
+    async with node_for(operation) as node:
+        for wrong in ({"all": False}, {"all": True, "prefix": "k"}, {"all": True, "prefix": ""}):
+            reply = await node.send(operation, {"body": {field: [{"delete": wrong}]}})
+            assert reply.status == 400
+        await node.do(operation, body={field: [{"delete": {"all": True}}]})
+        assert (await node.do("listKeys"))["items"] == []
 
 
 @pytest.mark.parametrize("name", list(filter(meaning_of, PARAMETERS)))

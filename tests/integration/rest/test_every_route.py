@@ -16,15 +16,18 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
+    AddToken,
     AddUser,
     GrantPermission,
     GrantRole,
     Permission,
 )
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
+from kvorum.node.auth.admin import new_secret
+from kvorum.node.auth.security import token_text
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.integration.node.users_bench import ROOT, Bench, bench_of
+from tests.integration.node.users_bench import Bench, bench_of
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.routes import ROUTES, find_route
 from tests.support.virtual_time import in_virtual_time
@@ -98,6 +101,8 @@ ROWS = (
     Row("GET", "/keys?prefix=k&delimiter=/", (READ, prefix_range(b"k"))),
     Row("GET", "/history/changes?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/history/keys?prefix=k&revision=1", (READ, prefix_range(b"k"))),
+    Row("GET", "/changesets/{number}/revert", (BOTH, KEY)),
+    Row("POST", "/changesets/{number}/revert", (BOTH, KEY)),
     Row("GET", "/usage?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/history?key=k", (READ, KEY)),
     Row("DELETE", "/keys?start=k&end=k%00", (WRITE, KEY)),
@@ -163,9 +168,10 @@ class Front:
         self._app = app
         self._tokens: dict[str, str] = {}
         self._anns = ""  # the id of a token
+        self._changeset = ""  # the last write of the key
 
     async def token(self, *has: Right) -> str:
-        """Return a token for a user with exactly these permissions and roles."""
+        """Return a login token for a user with exactly these permissions and roles."""
         name = repr(has)
         if name not in self._tokens:
             user = f"user {len(self._tokens)}"
@@ -176,8 +182,9 @@ class Front:
                     grant = GrantPermission(role, Permission(*right))
                     await self._bench.change(AddRole(role), grant)
                 await self._bench.change(GrantRole(user, role))
-            root = await self._bench.service(ROOT)
-            self._tokens[name] = (await root.users.create_token(user, "test")).text
+            token_id, secret, digest = new_secret()
+            await self._bench.change(AddToken(token_id, user, digest, idle_ms=1 << 40))
+            self._tokens[name] = token_text(token_id, 1, secret)
         return self._tokens[name]
 
     async def ask(self, row: Row, token: str = "") -> Reply:
@@ -186,6 +193,7 @@ class Front:
             headers.append((b"authorization", b"Bearer " + token.encode()))
         body = b"" if row.body is None else msgspec.json.encode(row.body)
         target = row.target.replace("{member}", self._bench.leader).replace("{token}", self._anns)
+        target = target.replace("{number}", self._changeset)
         return await call(self._app, row.method, target.encode(), headers=headers, body=body)
 
     async def prepare(self) -> None:
@@ -196,7 +204,7 @@ class Front:
         self._anns = made.json["id"]
         await self.ask(Row("POST", "/leases", body=LEASED), root)
         put = Row("PUT", "/key/k?lease=leased", body={"value": 1})
-        assert (await self.ask(put, root)).status == 200
+        self._changeset = str((await self.ask(put, root)).json["revision"])
 
 
 @asynccontextmanager

@@ -280,8 +280,8 @@ async def test_a_browser_signs_in_and_out_with_an_api_token() -> None:
         cookie = (b"cookie", reply.headers[b"set-cookie"].partition(b"; ")[0])
         assert (await ask("GET", "/auth/me", None, cookie)).json["user"] == "ann"
         assert b"=; " in (await ask("POST", "/auth/logout", None, cookie)).headers[b"set-cookie"]
-        await ask("POST", "/auth/logout", None, token)
-        await ask("GET", "/auth/me", None, token, status=401)
+        await ask("POST", "/auth/logout", None, token, status=409)
+        await ask("GET", "/auth/me", None, token)
 
 
 @in_virtual_time
@@ -363,20 +363,6 @@ async def test_https_cookies_are_secure_behind_a_proxy() -> None:
         await browse(b"http", "POST", "/auth/logout")
         await browse(b"http", "GET", "/auth/me", status=401)
         await browse(b"https", "GET", "/auth/me")
-
-
-@in_virtual_time
-async def test_cookies_of_earlier_releases_are_accepted() -> None:
-    async with cluster_of(1) as cluster:
-        ask = await client_of(cluster)
-        await close(ask)
-        cluster_id = cluster[await cluster.leader()].member.auth.cluster_id.encode()
-        for name in (b"kvorum-login-" + cluster_id, b"kvorum-login"):
-            reply = await ask("POST", "/auth/login", {"user": "ann", "password": ANNS})
-            former = (b"cookie", name + b"=" + reply.json["token"].encode())
-            await ask("GET", "/auth/me", None, former)
-            await ask("POST", "/auth/logout", None, former)
-            await ask("GET", "/auth/me", None, former, status=401)
 
 
 @in_virtual_time

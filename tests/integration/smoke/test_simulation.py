@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.testing.simulation import run_seed
+from tests.simulator.simulation import run_seed
 
 
 @pytest.mark.parametrize("seed", [5, 6])

@@ -9,7 +9,7 @@ from textwrap import dedent
 import pytest
 
 from kvorum.client import Client
-from kvorum.client.errors import Compacted
+from kvorum.client.errors import Compacted, PermissionDenied
 from kvorum.testing.cluster import LocalCluster
 from tests.support.wait import eventually
 
@@ -114,6 +114,38 @@ def test_a_node_of_a_separate_command_is_killed_and_restarted(
         assert client.cluster.status(timeout_s=0.2)[0].error
         cluster.restart()
         assert client.value("key") == 1
+
+
+@pytest.mark.parametrize("has_server", [True, False])
+def test_reset_returns_to_the_applications_file(
+    has_server: bool, separate_command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if not has_server:
+        monkeypatch.setenv("PATH", separate_command)
+        monkeypatch.setitem(sys.modules, "litestar", None)
+    monkeypatch.setenv("KVORUM_TOKEN_FILE", "missing")
+    monkeypatch.chdir(tmp_path)
+    Path("shop.yaml").write_text(
+        "applications: {shop: {readWrite: [shop/], retention: {shop/: {bytes: 1MiB}}}}"
+    )
+    with LocalCluster(applications="shop.yaml") as cluster:
+        token = cluster.token("shop")
+        with Client(cluster.endpoints, token=cluster.token("root")) as root:
+            root.put("shop/key", 1)
+            cluster.reset()
+            assert cluster.token("shop") == token
+            assert [(kept.prefix, kept.changes) for kept in root.retention.list()] == [("shop/", 0)]
+            root.users.tokens.revoke(root.users.tokens.list("shop")[0].id)
+        cluster.reset()
+        with Client(cluster.endpoints, token=cluster.token("shop")) as shop:
+            shop.put("shop/key", 1)
+            with pytest.raises(PermissionDenied):
+                shop.put("other/key", 1)
+
+
+def test_a_cluster_without_an_applications_file_has_no_tokens(node: LocalCluster) -> None:
+    with pytest.raises(ValueError, match="create it with applications=FILE"):
+        node.token("root")
 
 
 @pytest.mark.parametrize("has_server", [True, False])

@@ -28,7 +28,9 @@ def real() -> Iterator[LocalCluster]:
 def run_pytest(real: LocalCluster, tmp_path: Path) -> Iterator[RunPytest]:
     """Yield a function that runs pytest, and checks how often it wrote to the real cluster."""
 
-    def run(*options: str, cwd: Path = tmp_path, real_writes: int = 0, **variables: str) -> str:
+    def run(
+        *options: str, cwd: Path = tmp_path, real_writes: int = 0, code: int = 0, **variables: str
+    ) -> str:
         command = [sys.executable, "-m", "pytest", "-q", "-Werror", *options, f"-p{PLUGIN}"]
         environ = {
             "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
@@ -39,9 +41,9 @@ def run_pytest(real: LocalCluster, tmp_path: Path) -> Iterator[RunPytest]:
         done = subprocess.run(
             command, cwd=cwd, env=os.environ | environ, capture_output=True, text=True, check=False
         )
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert done.returncode == code, done.stdout + done.stderr
         assert client.put("last", 2).revision == revision + 1 + real_writes
-        return done.stdout
+        return done.stdout + done.stderr
 
     with Client(real.endpoints) as client:
         yield run
@@ -234,7 +236,7 @@ def test_the_decision_runs_no_code_of_the_project(run_pytest: RunPytest, tmp_pat
         test_a="def test(): pass",
         test_b=record("imported") + dedent(WITH_A_FIXTURE),
     )
-    assert "test_b.py requests kvorum_client" in run_pytest("test_a.py")
+    assert "test_b.py mentions kvorum_client" in run_pytest("test_a.py")
     assert not (tmp_path / "imported").exists()
 
 
@@ -320,6 +322,8 @@ def test_with_on_the_variable_never_names_the_real_cluster(
         ("addopts = --kvorum-redirect=on", [], True),
         ("kvorum_redirect = on", ["--kvorum-redirect", "off"], False),
         pytest.param("kvorum_redirect = on", ["@off.txt"], False, marks=pytest.mark.long),
+        pytest.param("kvorum_redirect = off", ["@on.txt"], True, marks=pytest.mark.long),
+        pytest.param("", ["-okvorum_redirect=on"], True, marks=pytest.mark.long),
     ],
 )
 def test_the_mode_is_known_before_pytest_has_parsed_the_option(
@@ -328,61 +332,73 @@ def test_the_mode_is_known_before_pytest_has_parsed_the_option(
     """Pytest imports a later plugin before it calls any hook but ``pytest_addoption``."""
     write_files(tmp_path, child=CHILD, late="import child; child.put('k')", test_a="def test(): 1")
     (tmp_path / "pytest.ini").write_text(f"[pytest]\n{ini}\n")
-    (tmp_path / "off.txt").write_text("--kvorum-redirect=off\n")
+    for mode in ("on", "off"):
+        (tmp_path / f"{mode}.txt").write_text(f"--kvorum-redirect={mode}\n")
     run_pytest(*arguments, real_writes=0 if is_replaced else 1, PYTEST_PLUGINS="late")
 
 
-@pytest.mark.parametrize("options", ["", pytest.param("-pxdist -n1", marks=pytest.mark.long)])
-def test_a_conftest_can_turn_the_redirection_off(
-    run_pytest: RunPytest, tmp_path: Path, options: str
+@pytest.mark.parametrize(
+    ("mode", "wanted", "folder", "code"),
+    [
+        ("off", "on", ".", pytest.ExitCode.USAGE_ERROR),
+        ("auto", "on", "a/b", pytest.ExitCode.INTERRUPTED),
+        pytest.param("on", "off", ".", pytest.ExitCode.USAGE_ERROR, marks=pytest.mark.long),
+    ],
+)
+def test_a_conftest_that_changes_the_mode_stops_the_run(
+    run_pytest: RunPytest, tmp_path: Path, *, mode: str, wanted: str, folder: str, code: int
 ) -> None:
-    conftest = """
-        import os, pytest
-        from kvorum.client import Client
-
-        URL = os.environ["KVORUM_ENDPOINT"]
-
-        def pytest_configure(config):
-            config.option.kvorum_redirect = "off"
-
-        @pytest.fixture
-        def client():
-            with Client(URL) as client:
-                yield client
-    """
-    tests = """
-        import child, os
-
-        ENV = dict(os.environ)
-
-        def test_live(client):
-            child.put("from a child", ENV)
-            client.put("for the URL that was read on import", 1)
-            assert ENV["KVORUM_CLUSTER_UID"] == " "
-    """
-    write_files(tmp_path, child=CHILD, conftest=conftest, test_app=tests)
-    (tmp_path / "pytest.ini").write_text(ON)
-    assert "replaced" not in run_pytest(*options.split(), real_writes=2, KVORUM_CLUSTER_UID=" ")
+    """If it were ignored, tests that ask for test nodes in this way would get the real cluster."""
+    conftest = f"def pytest_configure(config): config.option.kvorum_redirect = {wanted!r}"
+    (tmp_path / folder).mkdir(parents=True, exist_ok=True)
+    write_files(tmp_path / folder, conftest=conftest, test_a=VIEWS + "    kv.put('k', 1)")
+    printed = run_pytest(f"-okvorum_redirect={mode}", code=code)
+    assert f"kvorum_redirect is {mode}, and a conftest or plugin cannot change it" in printed
 
 
-def test_an_xdist_worker_can_turn_the_redirection_off(
+def test_an_unknown_mode_stops_the_run(run_pytest: RunPytest, tmp_path: Path) -> None:
+    write_files(tmp_path, conftest=VIEWS + "    kv.put('k', 1)")
+    printed = run_pytest("-okvorum_redirect=yes", code=pytest.ExitCode.USAGE_ERROR)
+    assert "kvorum_redirect must be auto, on or off, not 'yes'" in printed
+
+
+def test_auto_keeps_child_processes_away_from_the_start(
     run_pytest: RunPytest, tmp_path: Path
 ) -> None:
-    conftest = """
-        def pytest_configure(config):
-            if hasattr(config, "workerinput"):
-                config.option.kvorum_redirect = "off"
-    """
-    tests = """
-        from kvorum.client import Client
+    conftest = "import child; child.put('k')"
+    write_files(tmp_path, child=CHILD, conftest=conftest, test_a=WITH_A_FIXTURE)
+    assert "1 passed" in run_pytest()
 
-        def test_live():
-            with Client.from_env() as client:
-                client.put("from a worker", 1)
+
+def test_a_collected_test_counts_if_the_search_misses_it(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    tests = """
+        import pytest
+
+        def test_plain():
+            import views
+            views.kv.put("k", 1)
+
+        @pytest.mark.usefixtures("kvorum" + "_url")
+        def test_fixture():
+            pass
     """
-    write_files(tmp_path, conftest=conftest, test_app=tests)
-    (tmp_path / "pytest.ini").write_text(ON)
-    assert "replaced" not in run_pytest("-pxdist", "-n1", real_writes=1)
+    write_files(tmp_path, views=VIEWS, test_a=tests)
+    assert "because test_a.py::test_fixture requests a kvorum fixture" in run_pytest()
+
+
+@pytest.mark.parametrize("order", ["earlier", "later"])
+def test_a_plugin_outside_the_project_counts(
+    run_pytest: RunPytest, tmp_path: Path, order: str
+) -> None:
+    plugin = "import pytest\n@pytest.fixture\ndef store(kvorum_url): ..."
+    (project := tmp_path / "project").mkdir()
+    write_files(tmp_path, views=VIEWS, shared=plugin)
+    write_files(project, conftest="import views; views.kv.put('k', 1)", test_a="def test(): pass")
+    options = ["-pviews", "-pshared"] if order == "earlier" else ["-pviews"]
+    printed = run_pytest(*options, cwd=project, PYTHONPATH=str(tmp_path), PYTEST_PLUGINS="shared")
+    assert "shared.py mentions kvorum_url" in printed
 
 
 def test_with_on_an_unset_variable_stays_unset_until_the_project_sets_it(
@@ -413,30 +429,34 @@ def test_with_on_an_unset_variable_stays_unset_until_the_project_sets_it(
     assert "1 passed, 1 skipped" in run_pytest("-punset", REAL=real.endpoints[0])
 
 
-def test_a_later_run_in_the_same_process_gets_the_real_cluster_back(
+def test_no_later_run_in_the_same_process_reaches_the_real_cluster(
     real: LocalCluster, tmp_path: Path
 ) -> None:
     program = f"""
         import os, pytest
+        import {PLUGIN} as plugin
 
         REAL = os.environ["KVORUM_ENDPOINT"]
-        for mode in ("on", "on", "off"):
-            assert pytest.main(["-p{PLUGIN}", "--kvorum-redirect", mode]) == 0
-            assert (os.environ["KVORUM_ENDPOINT"] == REAL) == (mode == "off")
+        for _ in range(2):
+            assert pytest.main(["--kvorum-redirect", "on"], plugins=[plugin]) == 0
+            assert os.environ["KVORUM_ENDPOINT"] != REAL
     """
     tests = """
+        import os
         from kvorum.client import Client
 
-        def test_mode(pytestconfig):
-            with Client.from_env() as client:
-                client.put("modes/" + pytestconfig.getoption("kvorum_redirect"), 1)
+        def test_clients():
+            for client in (Client.from_env(), Client(os.environ["REAL"])):
+                with client:
+                    client.put("runs/k", 1)
     """
     write_files(tmp_path, program=program, test_app=tests)
-    variables = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "KVORUM_ENDPOINT": real.endpoints[0]}
+    [url] = real.endpoints
+    variables = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "KVORUM_ENDPOINT": url, "REAL": url}
     command = [sys.executable, "program.py"]
     subprocess.run(command, cwd=tmp_path, env=os.environ | variables, check=True)
     with Client(real.endpoints) as client:
-        assert [item.key for item in client.range(prefix="modes/")] == ["modes/off"]
+        assert client.count(prefix="runs/") == 0
 
 
 @pytest.mark.parametrize("option", ["--help", "-VV"])
@@ -444,12 +464,12 @@ def test_help_and_version_start_no_node(
     run_pytest: RunPytest, real: LocalCluster, tmp_path: Path, option: str
 ) -> None:
     spy = """
-        import kvorum.testing.cluster
+        import sys
 
-        def launcher(directory):
-            raise SystemExit("a node was started")
+        def forbid(event, _):
+            assert event != "subprocess.Popen", "a node was started"
 
-        kvorum.testing.cluster.launcher = launcher
+        sys.addaudithook(forbid)
     """
     conftest = "import os, pathlib; pathlib.Path('seen').write_text(os.environ['KVORUM_ENDPOINT'])"
     write_files(tmp_path, spy=spy, conftest=conftest)
@@ -506,7 +526,7 @@ def test_an_earlier_plugin_can_have_the_client_and_the_fixture(
     assert "2 passed" in run_pytest("-pearly")
 
 
-def test_a_project_with_its_own_fixtures_keeps_its_cluster(
+def test_with_off_a_project_with_its_own_fixtures_keeps_its_cluster(
     run_pytest: RunPytest, tmp_path: Path
 ) -> None:
     fixtures = """
@@ -529,27 +549,21 @@ def test_a_project_with_its_own_fixtures_keeps_its_cluster(
     """
     conftest = "pytest_plugins = ['shop']"
     write_files(tmp_path, views=VIEWS, shop=fixtures, conftest=conftest, test_app=tests)
-    printed = run_pytest(real_writes=2)
+    assert "mentions kvorum_client" in run_pytest()
+    printed = run_pytest("--kvorum-redirect=off", real_writes=2)
     assert "1 passed" in printed
     assert "kvorum:" not in printed
 
 
 def test_if_the_node_cannot_start_only_the_tests_that_need_it_fail(
-    run_pytest: RunPytest, tmp_path: Path
+    run_pytest: RunPytest, real: LocalCluster, tmp_path: Path
 ) -> None:
-    conftest = """
-        import kvorum.testing.cluster
-
-        def launcher(directory):
-            raise RuntimeError("no server")
-
-        kvorum.testing.cluster.launcher = launcher
-    """
+    without_server = "import os, sys; sys.modules['litestar'] = None; os.environ['PATH'] = ''"
     tests = """
         import os, pytest
         from kvorum.client import Client
 
-        URL = os.environ["KVORUM_ENDPOINT"]
+        URL = os.environ["REAL"]
 
         def test_without_a_node():
             assert os.environ["KVORUM_ENDPOINT"] != URL
@@ -558,8 +572,127 @@ def test_if_the_node_cannot_start_only_the_tests_that_need_it_fail(
             for use in (
                 Client.from_env, lambda: Client(URL), lambda: request.getfixturevalue("kvorum_url")
             ):
-                with pytest.raises(RuntimeError, match="no server"):
+                with pytest.raises(RuntimeError, match="need the full kvorum package"):
                     use()
     """
-    write_files(tmp_path, conftest=conftest, test_app=tests)
-    assert "2 passed" in run_pytest()
+    write_files(tmp_path, without_server=without_server, test_app=tests)
+    assert "2 passed" in run_pytest("-pwithout_server", REAL=real.endpoints[0])
+
+
+# --- Users -----------------------------------------------------------------------------------
+
+APPLICATIONS = """
+name: shop
+applications:
+  shop: {readWrite: [shop/]}
+  reports: {read: [shop/], serviceAccount: shop/reports}
+"""
+
+
+def test_a_marked_test_has_only_the_permissions_of_its_user(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    tests = """
+        import asyncio, child, pytest, subprocess, views
+        from kvorum.client import Client, NotSignedIn, PermissionDenied
+
+        as_shop = pytest.mark.kvorum_user("shop", applications="shop.yaml")
+        as_reports = pytest.mark.kvorum_user("reports", applications="shop.yaml")
+
+        @as_shop
+        def test_every_client(kvorum_url, kvorum_client, kvorum_async_client, kvorum_root_client):
+            kvorum_root_client.put("other/k", 1)
+            with Client.from_env() as new:
+                for client in (views.kv, new, kvorum_client):
+                    client.increment("shop/n")
+                    with pytest.raises(PermissionDenied):
+                        client.get("other/k")
+            with pytest.raises(PermissionDenied):
+                asyncio.run(kvorum_async_client.get("other/k"))
+            child.put("shop/child")
+            with pytest.raises(subprocess.CalledProcessError):
+                child.put("other/child")
+            with Client(kvorum_url) as anonymous, pytest.raises(NotSignedIn):
+                anonymous.get("shop/n")
+            assert kvorum_root_client.value("shop/n") == 3
+
+        @pytest.fixture(autouse=True)
+        def user_in_setup():
+            return views.kv.users.me().user
+
+        @as_reports
+        def test_another_user_without_a_fixture(user_in_setup):
+            assert user_in_setup == "reports"
+            assert views.kv.count(prefix="shop/") == 0
+            with pytest.raises(PermissionDenied):
+                views.kv.put("shop/k", 1)
+
+        def test_without_the_marker(kvorum_root_client):
+            views.kv.put("other/k", 2)
+            assert kvorum_root_client.value("other/k") == 2
+
+        @as_shop
+        def test_three_nodes(kvorum_cluster):
+            kvorum_cluster.kill_leader()
+            views.kv.put("shop/k", 1)
+            with pytest.raises(PermissionDenied), views.kv.lock("shop/checkout"):
+                pass
+    """
+    write_files(tmp_path, views=VIEWS, child=CHILD, test_app=tests)
+    (tmp_path / "shop.yaml").write_text(APPLICATIONS)
+    assert "4 passed" in run_pytest("--strict-markers")
+
+
+def test_a_mirror_of_an_earlier_test_reports_a_missing_permission(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    tests = """
+        import pytest, views
+        from kvorum.client import DeadlineExceeded
+
+        flags = views.kv.mirror("flags/")
+
+        def test_open(kvorum_url):
+            flags.start()
+
+        @pytest.mark.kvorum_user("shop", applications="shop.yaml")
+        def test_secured(caplog):
+            with pytest.raises(DeadlineExceeded):
+                flags.start().catch_up(timeout_s=0.2)
+            records = caplog.get_records("setup") + caplog.records
+            assert any("user 'shop' may not read" in record.getMessage() for record in records)
+
+        def test_open_again(kvorum_client):
+            kvorum_client.put("flags/new", True)
+            flags.start().catch_up()
+            assert flags.current == {"new": True}
+    """
+    write_files(tmp_path, views=VIEWS, test_app=tests)
+    (tmp_path / "shop.yaml").write_text(APPLICATIONS)
+    assert "3 passed" in run_pytest()
+
+
+def test_a_wrong_marker_fails_only_its_test(run_pytest: RunPytest, tmp_path: Path) -> None:
+    tests = """
+        import views
+        from pytest import mark
+
+        @mark.kvorum_user("shop")
+        def test_no_file(): pass
+
+        @mark.kvorum_user("shop", applications="missing.yaml")
+        def test_missing_file(): pass
+
+        @mark.kvorum_user("shpo", applications="shop.yaml")
+        def test_unknown_user(): pass
+
+        def test_plain():
+            views.kv.put("k", 1)
+    """
+    write_files(tmp_path, views=VIEWS, test_app=tests)
+    (tmp_path / "shop.yaml").write_text(APPLICATIONS)
+    printed = run_pytest("--tb=line", code=pytest.ExitCode.TESTS_FAILED)
+    assert "1 passed, 3 errors" in printed
+    assert "write the marker as @pytest.mark.kvorum_user(name, applications=FILE)" in printed
+    assert "missing.yaml cannot be read" in printed
+    assert "has no user 'shpo'; choose from: reports, root, shop" in printed

@@ -13,6 +13,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from kvorum.errors import StartError
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import EntryId, EntryKind, Index, NodeId, Term
 from kvorum.transport.hello import Hello, encode_hello
@@ -220,6 +221,7 @@ def hello_to(node: Peer) -> bytes:
             has_empty_log=False,
             last_entry=EntryId(Term(1), Index(1)),
             sender_address=peer_of(node),
+            level_max=NEWEST_LEVEL,
             receiver_address=node.address,
             receiver_member=node.member,
             receiver_vacant=True,

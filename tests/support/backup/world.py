@@ -31,8 +31,8 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.restore.load import first_revision, new_restore_id
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
-from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.util.reporting import ToolError
+from tests.simulator.memory_fs import MemoryFileSystem
 
 EPOCH_MS = 1_800_000_000_000
 BUMP = 10**9

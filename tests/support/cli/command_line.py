@@ -53,7 +53,7 @@ class CommandLine:
     """A runner of `kvorum` commands with KVORUM_ENDPOINT set."""
 
     def __init__(self, endpoint: str) -> None:
-        self.environ = {"KVORUM_ENDPOINT": endpoint}
+        self.environ = {"KVORUM_ENDPOINT": endpoint} if endpoint else {}
 
     def __call__(
         self, *words: str, stdin: bytes = b"", typed: str | None = None, code: int | None = 0
@@ -127,7 +127,7 @@ def line_of(process: "subprocess.Popen[str]") -> str:
 
 
 def pasted(command: str) -> list[str]:
-    """Return the arguments that `kvorum` receives when a command is pasted into bash."""
+    """Return the arguments that `kvorum` receives when a command is pasted into `sh`."""
     script = f"""kvorum() {{ printf '%s\\0' "$@"; }}; {command}"""
-    printed = subprocess.run(["bash", "-c", script], capture_output=True, check=True).stdout
+    printed = subprocess.run(["sh", "-c", script], capture_output=True, check=True).stdout
     return printed.decode().split("\0")[:-1]

@@ -40,7 +40,7 @@ def member(number: int, **changes: Any) -> MemberStatusItem:
         last_applied=40,
         last_index=40,
         lag=0,
-        store=MemberStoreItem(12, 3_400, 1_000_000, is_full=False),
+        store=MemberStoreItem(12, 3_400, 1_000_000, is_full=False, reserved_bytes=0),
         release="1.0",
         up_ms=3_600_000,
     )
@@ -57,6 +57,8 @@ def node(number: int, members: Sequence[MemberStatusItem] = THREE, **changes: An
         leader_id=leader,
         node_id=f"Node-{number}",
         cluster_id="c1",
+        cluster_uid="",
+        margin=len(members),  # The table then decides.
         term=3,
         is_joint=False,
         store=STORE,

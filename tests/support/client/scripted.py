@@ -146,7 +146,7 @@ EVENT_STREAM = {"content-type": "text/event-stream; charset=utf-8"}
 
 
 def streamed(*pieces: bytes | Exception, revision: int | None = None) -> httpx.Response:
-    """Return an event stream. ``revision`` goes into a header, which older nodes omit."""
+    """Return an event stream. ``revision`` goes into a header."""
     output = {} if revision is None else {"kvorum-revision": str(revision)}
     return httpx.Response(200, headers=EVENT_STREAM | output, stream=Pieces(pieces))
 

@@ -1,10 +1,17 @@
-"""Settings classes of each kind, and keys for them to read."""
+"""Settings classes of each kind, keys for them, and a client that reads those from a mock node."""
 
+import asyncio
+import logging
+import sys
+from base64 import b64encode
+from collections.abc import AsyncIterator
 from dataclasses import dataclass, field, make_dataclass
-from io import StringIO
-from typing import Any, Literal, NotRequired, TypedDict
+from io import BytesIO, TextIOWrapper
+from logging.handlers import BufferingHandler
+from typing import Any, Literal, NamedTuple, NotRequired, TypedDict
 
 import attrs
+import httpx
 import msgspec
 from pydantic import (
     BaseModel,
@@ -12,37 +19,101 @@ from pydantic import (
 )
 from pydantic_settings import BaseSettings
 
-from kvorum.bulk.readers import Entry, flattened, read_entries
+from kvorum.bulk.formats.source import Source, SourceOptions
+from kvorum.bulk.settings_types.validating import validate_each
+from kvorum.client import TypeMismatch
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.typed_settings.fields import Fields
+from tests.support.client.scripted import EVENT_STREAM, Handler, make_client, ok
 
 
 def imported(text: str, form: str = "env", *, flatten: bool = False) -> list[KeyValue]:
-    entries = [one for one in read_entries(StringIO(text), form) if isinstance(one, Entry)]
-    if flatten:
-        entries = [part for entry in entries for part in flattened(entry)]
+    stdin = TextIOWrapper(BytesIO(text.encode()), "utf-8")
+    entries = Source("-", SourceOptions(form=form, flatten=flatten), stdin).entries()
     return [KeyValue(f"app/{entry.key}", entry.raw, 1, 1, 1) for entry in entries]
 
 
+class _Silence(httpx.AsyncByteStream):
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        await asyncio.Event().wait()
+        yield b""
+
+
+def node_with(items: list[KeyValue]) -> Handler:
+    """Return the handler of a node that has these keys, and never reports a change."""
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        if request.url.path == "/watch":
+            return httpx.Response(200, headers=EVENT_STREAM, stream=_Silence())
+        found = [
+            {
+                "key": item.key,
+                "valueBase64": b64encode(item.raw).decode(),
+                "contentType": item.content_type,
+            }
+            for item in items
+            if item.key.startswith(request.url.params["prefix"])
+        ]
+        return ok(revision=1, items=found)
+
+    return respond
+
+
+class Mirrored(NamedTuple):
+    """What an application sees when it starts a mirror."""
+
+    value: Any
+    error: TypeMismatch | None
+    warnings: list[str]
+
+    @property
+    def problems(self) -> list[str]:
+        """The reasons that the error lists."""
+        return str(self.error).split(": ", 1)[-1].split("; ") if self.error else []
+
+
+async def mirrored(kind: Any, items: list[KeyValue]) -> Mirrored:
+    """Start a mirror of these keys below ``app/``."""
+    value = error = None
+    log = BufferingHandler(capacity=sys.maxsize)
+    logger = logging.getLogger("kvorum.client")
+    logger.addHandler(log)
+    try:
+        client = make_client("async", node_with(items))
+        async with client, client.mirror("app/", type=kind) as mirror:
+            value = mirror.current
+    except TypeMismatch as mismatch:
+        error = mismatch
+    finally:
+        logger.removeHandler(log)
+    lines = (record.getMessage().partition("below 'app/', ") for record in log.buffer)
+    return Mirrored(value, error, [text for start, _, text in lines if text and not start])
+
+
+def check(kind: Any, items: list[KeyValue]) -> Mirrored:
+    return asyncio.run(mirrored(kind, items))
+
+
 def value_of(items: list[KeyValue], kind: Any) -> Any:
-    checked = Fields("app/", items).check(kind)
+    checked = check(kind, items)
     if checked.error is not None:
         raise checked.error
     return checked.value
 
 
-def from_source(kind: Any, items: list[KeyValue]) -> Any:
-    class Reader:
-        def range(self, prefix: str) -> list[KeyValue]:
-            return [item for item in items if item.key.startswith(prefix)]
+def import_warnings(kind: Any, items: list[KeyValue]) -> list[str]:
+    """Validate keys as ``import --type`` does."""
+    return validate_each({kind.__name__: kind}, "app/", items, [])
 
+
+def from_source(kind: Any, items: list[KeyValue]) -> Any:
     class FromCluster(kind):
         @classmethod
         def settings_customise_sources(cls, settings_cls: Any, **_others: Any) -> Any:
-            return (KvorumSettingsSource(settings_cls, "app/", Reader()),)
+            return (KvorumSettingsSource(settings_cls, "app/", client),)
 
-    return FromCluster()
+    with make_client("sync", node_with(items)) as client:
+        return FromCluster()
 
 
 class Cat(BaseModel):

@@ -2,8 +2,8 @@
 
 from copy import copy
 
-from kvorum.bulk.lost_writes import source_side
-from kvorum.bulk.merging import RESTORE_GAP, Merge
+from kvorum.bulk.recovery.lost_writes import source_side
+from kvorum.bulk.recovery.merging import RESTORE_GAP, Merge
 from kvorum.bulk.selection import Scope
 from kvorum.client.model import KeyValue
 from kvorum.schemas.restore_origin import RestoreOrigin

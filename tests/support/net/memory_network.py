@@ -12,7 +12,7 @@ from collections.abc import Callable, Coroutine
 from itertools import count
 from typing import Any, ParamSpec, cast
 
-from kvorum.testing.virtual_time import VirtualTimeLoop
+from tests.simulator.virtual_time import VirtualTimeLoop
 
 P = ParamSpec("P")
 Address = tuple[str, int]

@@ -31,7 +31,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.testing.sim_cluster import NODE_OPTIONS
+from tests.simulator.sim_cluster import NODE_OPTIONS
 from tests.support.node.memory_snapshots import MemorySnapshots, done
 
 SELF, OTHER, THIRD = NodeId("a:1"), NodeId("b:1"), NodeId("c:1")

@@ -25,17 +25,17 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.storage.layout import bootstrap_cluster_id
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.telemetry.spans import Spans
-from kvorum.testing.checks import Invariants
-from kvorum.testing.sim_boot import Tenant
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.sim_cluster import NODE_OPTIONS
-from kvorum.testing.sim_disk import SimulatedDisk
-from kvorum.testing.sim_network import NetworkOptions, SimulatedNetwork
-from kvorum.testing.sim_node import NodeProcess, SimulatedMachine
-from kvorum.testing.sim_transport import SimulatedTransport
-from kvorum.testing.trace import Trace
 from kvorum.transport.options import TransportOptions
 from kvorum.version import VERSION
+from tests.simulator.checks import Invariants
+from tests.simulator.sim_boot import Tenant
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.sim_cluster import NODE_OPTIONS
+from tests.simulator.sim_disk import SimulatedDisk
+from tests.simulator.sim_network import NetworkOptions, SimulatedNetwork
+from tests.simulator.sim_node import NodeProcess, SimulatedMachine
+from tests.simulator.sim_transport import SimulatedTransport
+from tests.simulator.trace import Trace
 
 Wanted = Callable[[Message], bool]
 

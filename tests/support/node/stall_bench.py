@@ -2,7 +2,6 @@
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.consensus.context import core_options
 from kvorum.node.consensus.latency import Latency, LatencyMonitor, StallDetector
 from kvorum.raft.core import Core
@@ -20,7 +19,7 @@ class StallBench:
         self.clock, self.registry, self.able = FakeClock(), CollectorRegistry(), [True]
         core = Core(core_options(OPTIONS), Membership((OPTIONS.member,)), max, HardState())
         latency = Latency(OPTIONS, self.clock)
-        monitor = LatencyMonitor(OPTIONS, core.state, self.clock, latency, lambda: NEWEST_LEVEL)
+        monitor = LatencyMonitor(OPTIONS, core.state, self.clock, latency)
         metrics = StateMetrics(self.registry)
         self.watchdog = StallWatchdog(0.1, self.clock.monotonic_s)
         self.watch = StallDetector(

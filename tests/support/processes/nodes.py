@@ -244,7 +244,10 @@ def kill_together(nodes: Sequence[NodeProcess]) -> None:
 
 
 class ProcessCluster(NodeGroup):
-    """``Node-1`` to ``Node-<size>`` on localhost, with short election timeouts."""
+    """``Node-1`` to ``Node-<size>`` on localhost, with short election timeouts.
+
+    As with ``run1.sh`` to ``run5.sh``, a majority forms the cluster.
+    """
 
     def __init__(self, directory: Path, size: int = 3, **changes: str) -> None:
         super().__init__(directory)
@@ -254,6 +257,7 @@ class ProcessCluster(NodeGroup):
             in_cluster = {
                 "SELF_ID": f"Node-{number}",
                 "OTHER_NODES": ",".join(others),
+                "WAIT_FOR_ALL_NODES": "false",
                 "BROADCAST_TIME_MS": "50",
                 "MIN_ELECTION_TIMEOUT_MS": "300",
                 "MAX_ELECTION_TIMEOUT_MS": "450",

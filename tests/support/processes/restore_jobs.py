@@ -57,14 +57,29 @@ class Jobs:
     def started(self, job: Manifest, uid: str) -> AbstractContextManager["Popen[str]"]:
         return CommandLine("").started(*arguments_of(job), environ=self._environ(uid))
 
-    def restore(self, number: int, *options: str) -> str:
-        """Run the whole pipeline, which must succeed, and return the Job's log."""
+    def manifest(self, number: int, *options: str) -> Manifest:
+        """Return the Job that the command prints, once the pod's node responds to it."""
         # The previous Job may have completed while this node was still restarting.
         eventually(
             f"node {number} has started",
-            lambda: "it is starting" not in self.issue(number, *options, code=None).err,
+            lambda: "cannot say which data" not in self.issue(number, *options, code=None).err,
         )
-        code, output = self.run(self.issue(number, *options, "--timeout=90s").json)
+        return self.issue(number, *options, "--timeout=90s").json
+
+    def await_data(self, number: int, text: str) -> None:
+        """Wait until the command in a pod reports this about the data that it would replace."""
+        source = f"--from={self.release.directory}/any"
+        eventually(text, lambda: text in self.issue(number, source, code=None).err, within_s=60)
+
+    def bootstrap(self, *options: str) -> tuple[int, str]:
+        """Run the Job of the chart's bootstrap values."""
+        nodes = [f"--replicas={self.release.size}", "--members", self.release.pods.pattern]
+        container = {"args": ["rollout", "restore", "--bootstrap", *nodes, *options]}
+        return self.run({"spec": {"template": {"spec": {"containers": [container]}}}})
+
+    def restore(self, number: int, *options: str) -> str:
+        """Run the whole pipeline, which must succeed, and return the Job's log."""
+        code, output = self.run(self.manifest(number, *options))
         assert (code, "is complete" in output) == (0, True), output
         return output
 

@@ -12,7 +12,7 @@ from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.messages import AppendResponse, EventKind, Ready, VoteResponse
 from kvorum.raft.types import EntryKind, HardState, Index, NodeId, Role, Term, Ticket
-from kvorum.testing.checks import Durable, Invariants, require
+from tests.simulator.checks import Durable, Invariants, require
 from tests.support.raft.disk import Recovered
 from tests.support.raft.member import Member
 

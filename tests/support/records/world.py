@@ -190,7 +190,7 @@ class Worker:
                 break
             change = next(each for each in self._store.changes if each.revision > revision)
             before = self.state.revision
-            self.state.apply(change)
+            self.state.apply([change])
             revision = change.revision
             is_forwards = self.state.revision >= before or not self.is_undisturbed
             assert is_forwards, "a worker's settings move backwards"

@@ -10,12 +10,17 @@ from kvorum.node.service import KvService
 class DisabledAuth:
     """A stub that behaves like ``Authenticator`` with authentication disabled."""
 
-    ignores_credentials = allows_anonymous = True
-    awaits_users = False
+    awaits_users = has_public_metrics = is_required = False
     cluster_id = "5f0c2a9e3b7d1846"
 
     def __init__(self, service: KvService) -> None:
         self.internal = self.anonymous = service
+
+    def ignores_credentials(self, _: str) -> bool:
+        return True
+
+    def serves_anonymously(self, _: Caller) -> bool:
+        return True
 
     def cached_service(self, _: Caller) -> KvService:
         return self.anonymous

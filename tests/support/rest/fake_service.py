@@ -16,7 +16,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
 from kvorum.mvcc.commands import Command, encode_batch, encode_command
-from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.mvcc.format_level import FINGERPRINTS_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.consensus.linearizable import Read
@@ -67,7 +67,6 @@ _OPTIONS = {
     "watchers_max": 10_000,
     "watch_buffer_events_max": 10_000,
     "pending_reads_max": 10_000,
-    "level_max": FIRST_LEVEL,  # It never ticks, so requests must not wait for a format raise.
 }
 _STEPS = 4
 """Driver iterations that take a request from its queue to its result."""
@@ -178,7 +177,7 @@ class FakeService(KvService):
         settings, clock = options(**_OPTIONS | changes), FakeClock()
         member = Member(
             settings,
-            Origin(Membership((settings.member,)), StateMachine()),
+            Origin(Membership((settings.member,)), StateMachine(level=NEWEST_LEVEL)),
             Ports(
                 log=_InstantLog(),
                 snapshots=MemorySnapshots(),
@@ -301,6 +300,10 @@ class FakeService(KvService):
         return future
 
     # --- for tests ---------------------------------------------------------------------
+
+    def stop_fingerprints(self) -> None:
+        """Go back to the format level of a rolling upgrade, whose outcomes have no fingerprints."""
+        self.machine._level = FINGERPRINTS_LEVEL - 1
 
     def before_write(self) -> None:
         """Run before each command of a front end is proposed; subclasses override it."""

@@ -13,7 +13,7 @@ from kvorum.storage.fs import FileSystem
 from kvorum.storage.recovery import Recovered, recover
 from kvorum.storage.segment import RECORDS_OFFSET, Frame, encode
 from kvorum.storage.wal import continue_log, create_log
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 
 WAL = Path("/wal")
 SEGMENT_BYTES = 2048

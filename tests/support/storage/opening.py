@@ -7,7 +7,7 @@ from kvorum.raft.messages import Snapshot
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.ownership import OWNER
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, state
 from tests.support.storage.snaps import DATA, at, taken

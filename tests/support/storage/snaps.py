@@ -13,7 +13,7 @@ from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.ownership import OWNER
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
-from kvorum.testing.memory_fs import Fault, MemoryFileSystem
+from tests.simulator.memory_fs import Fault, MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 
 DATA = Path("/data")

@@ -46,7 +46,7 @@ class FakeOwnFacts(LocalNodeState):
         self.seconds: list[tuple[NodeId, bool]] = []
         self.conditions: dict[NodeId, Condition] = {}
         self.repairs: list[NodeId] = []
-        self.empty_directories: list[tuple[NodeId, str]] = []
+        self.empty_processes: list[tuple[NodeId, int]] = []
         self.is_confirmed = True  # as the leader, or because it does not lead
 
     def has_empty_log(self) -> bool:
@@ -88,8 +88,8 @@ class FakeOwnFacts(LocalNodeState):
     def uid_of(self, member: NodeId) -> str | None:
         return self.uids.get(member)
 
-    def admit_empty_directory(self, member: NodeId, uid: str) -> bool:
-        self.empty_directories.append((member, uid))
+    def admit_empty_process(self, member: NodeId, incarnation: int) -> bool:
+        self.empty_processes.append((member, incarnation))
         return self.is_confirmed
 
     def on_lost(self, member: NodeId) -> None:

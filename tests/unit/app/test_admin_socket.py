@@ -27,8 +27,8 @@ def auth():
 
 
 @asynccontextmanager
-async def serving(directory, auth, *, requires_certificate=False):
-    admin = AdminSocket(directory, auth, requires_certificate=requires_certificate)
+async def serving(directory, auth, *, has_client_ca=False):
+    admin = AdminSocket(directory, auth, has_client_ca=has_client_ca)
     task = asyncio.create_task(admin.serve(Greeter))
     await turns()
     try:
@@ -60,9 +60,9 @@ def test_a_client_can_connect_as_soon_as_the_first_user_is_applied(tmp_path, aut
     uvloop.run(scenario())
 
 
-def test_a_node_that_requires_certificates_has_the_socket_without_users(tmp_path, auth):
+def test_a_node_with_a_client_ca_has_the_socket_without_users(tmp_path, auth):
     async def scenario():
-        async with serving(tmp_path, auth, requires_certificate=True):
+        async with serving(tmp_path, auth, has_client_ca=True):
             assert await read_greeting(tmp_path) == b"hello"
 
     uvloop.run(scenario())

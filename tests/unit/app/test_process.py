@@ -261,6 +261,18 @@ async def test_scarce_inodes_are_reported_as_scarce_space(
     assert (reported.data_free_bytes, reported.data_size_bytes) == (free_bytes, 81_920)
 
 
+async def test_the_fullest_disk_is_reported(
+    directory: DataDirectory, storage: Storage[StateMachine], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def statvfs(path: Path) -> os.statvfs_result:
+        blocks, free = {"wal": (1000, 20), "snapshots": (0, 0)}.get(path.name, (20, 10))
+        return os.statvfs_result((1, 1, blocks, free, free, 0, 0, 0, 0, 255))
+
+    monkeypatch.setattr(os, "statvfs", statvfs)
+    reported = disk_sample(directory, storage)
+    assert (reported.data_free_bytes, reported.data_size_bytes) == (20, 1000)
+
+
 async def test_the_newest_snapshot(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:

@@ -1,6 +1,5 @@
 """The initial users from AUTH_SETUP_DIR."""
 
-import logging
 from pathlib import Path
 
 import pytest
@@ -50,29 +49,6 @@ def test_an_invalid_user_file_is_named(tmp_path: Path, name: str, content: bytes
     assert [part in message for part in (repr(name), why, "remove it")] == [True] * 3
 
 
-@pytest.mark.parametrize(
-    ("is_used", "level", "expected"),
-    [
-        (False, logging.INFO, "authentication is enabled"),
-        (True, logging.WARNING, "authentication is optional"),
-    ],
-)
-@in_virtual_time
-async def test_the_authentication_mode_is_logged(
-    is_used: bool, level: int, expected: str, caplog: pytest.LogCaptureFixture
-) -> None:
-    caplog.set_level(logging.INFO, "kvorum.node")
-    async with cluster_of(1) as cluster:
-        member = cluster[await cluster.leader()].member
-        await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
-        if is_used:
-            assert (await member.auth.internal.put("p", b"k", b"1")).success
-        await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
-    (record,) = [one for one in caplog.records if one.getMessage().startswith("authentication ")]
-    assert (record.levelno, expected in record.getMessage()) == (level, True)
-    assert ("kvorum auth enable" in record.getMessage()) is is_used
-
-
 @in_virtual_time
 async def test_the_files_matter_only_while_there_are_no_users(tmp_path: Path) -> None:
     (tmp_path / "root").touch()
@@ -83,19 +59,6 @@ async def test_the_files_matter_only_while_there_are_no_users(tmp_path: Path) ->
             await set_up_users(member.auth, lambda: read_users(tmp_path))
         await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
         await set_up_users(member.auth, lambda: read_users(tmp_path))
-
-
-@pytest.mark.parametrize("mode", Mode)
-@in_virtual_time
-async def test_ignored_user_files_are_logged(
-    mode: Mode, tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
-    async with cluster_of(1) as cluster:
-        member = cluster[await cluster.leader()].member
-        await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
-        await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
-        await member.auth.internal.users.change(SetMode(mode))
-        caplog.clear()
+        await member.auth.internal.users.change(SetMode(Mode.OFF))
         await set_up_users(member.auth, lambda: read_users(tmp_path))
-    warnings = [one.getMessage() for one in caplog.records if one.levelno == logging.WARNING]
-    assert ["AUTH_SETUP_DIR is ignored" in one for one in warnings] == [True] * (mode is Mode.OFF)
+        assert member.machine.users.mode is Mode.ON

@@ -5,6 +5,7 @@ import pytest
 from kvorum.backup.archive import Users
 from kvorum.backup.choice import Request
 from kvorum.backup.files import File
+from kvorum.restore.users import newer_users
 from kvorum.util.reporting import ToolError
 from tests.support.backup.world import World
 from tests.unit.backup.followers import HOUR_MS, make_gap, started
@@ -163,8 +164,8 @@ def test_unchanged_users_cause_no_warning(names: list[str]) -> None:
     revision = world.write("a")
     world.start()  # Each process records the users again.
     world.write("b")
-    world.archive().restore(Request(revision), Users.AT_POINT)
-    assert world.log == []
+    backup = world.archive().restore(Request(revision), Users.LATEST).backup
+    assert (world.log, backup.users_doubt) == ([], "")
 
 
 def test_the_latest_users_are_those_of_the_last_restored_cluster(world: World) -> None:
@@ -178,7 +179,6 @@ def test_the_latest_users_are_those_of_the_last_restored_cluster(world: World) -
     for users, expected in ((Users.LATEST, []), (Users.AT_POINT, ["ann"])):
         point = world.archive().restore(Request(revision), users)
         assert list(point.backup.machine.users.users) == expected
-    assert "changed after this point" in world.log[-1]
 
 
 def test_the_latest_users_are_not_guessed_across_a_lost_segment(world: World) -> None:
@@ -189,5 +189,6 @@ def test_the_latest_users_are_not_guessed_across_a_lost_segment(world: World) ->
     world.write("c")
     world.write("d")
     world.target.remove([file for file in world.target.files if file.has_users][-1].name)
+    backup = world.archive().restore(Request(revision), Users.LATEST).backup
     with pytest.raises(ToolError, match="the latest users are unknown"):
-        world.archive().restore(Request(revision), Users.LATEST)
+        newer_users(backup, None, has_setup_dir=False)

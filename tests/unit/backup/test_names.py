@@ -4,24 +4,25 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from kvorum.backup.location import Names
+from kvorum.backup.location import Names, newest_backups, owner_of
 
 NAMES = Names("kvorum")
 NOW = datetime(2026, 11, 23, 3, 0, 5, tzinfo=UTC)
+OWNER = owner_of("id", "uid")
 
 
-def at(hour: int, revision: int = 1, prefix: str = "kvorum") -> str:
-    return Names(prefix).finished(NOW.replace(hour=hour), revision)
+def at(hour: int, revision: int = 1, prefix: str = "kvorum", owner: str = OWNER) -> str:
+    return Names(prefix).finished(NOW.replace(hour=hour), owner, revision)
 
 
-def test_the_name_has_time_and_revision() -> None:
-    assert NAMES.finished(NOW, 42) == "kvorum-20261123T030005Z-r42.snapshot"
+def test_the_name_has_time_owner_and_revision() -> None:
+    assert NAMES.finished(NOW, OWNER, 42) == f"kvorum-20261123T030005Z-{OWNER}-r42.snapshot"
     elsewhere = NOW.astimezone(timezone(timedelta(hours=9)))
-    assert NAMES.finished(elsewhere, 42) == NAMES.finished(NOW, 42)
+    assert NAMES.finished(elsewhere, OWNER, 42) == NAMES.finished(NOW, OWNER, 42)
 
 
 def test_an_alphabetical_listing_is_in_order() -> None:
-    names = [NAMES.finished(NOW + timedelta(hours=7 * n), 10**n) for n in range(9)]
+    names = [NAMES.finished(NOW + timedelta(hours=7 * n), OWNER, 10**n) for n in range(9)]
     assert sorted(names) == names
 
 
@@ -47,50 +48,25 @@ def test_the_new_one_need_not_be_listed_yet() -> None:
     assert NAMES.surplus([at(1), at(2)], at(3), 2) == [at(1)]
 
 
-def test_backups_of_a_lost_cluster_are_kept_when_an_empty_one_replaces_it() -> None:
-    """The revision drop marks the new cluster, so the old backups stay until removed manually."""
-    there = [at(hour, 50 + hour) for hour in range(4)]
-    for hour in range(4, 24):
-        newest = at(hour, 20 * (hour - 3))
-        assert NAMES.last_break(there, newest) == (at(3, 53), at(4, 20))
-        gone = NAMES.surplus(there, newest, 2)
-        assert gone == ([at(hour - 2, 20 * (hour - 5))] if hour > 6 else [])
-        there = [name for name in there if name not in gone] + [newest]
-    assert len(there) == 4 + 1 + 2
+@pytest.mark.parametrize("revision", [1, 5, 10**12])
+@pytest.mark.parametrize("other", [("id", "created-again"), ("restored", "uid"), ("id", "")])
+def test_only_the_backups_of_the_same_cluster_count(other: tuple[str, str], revision: int) -> None:
+    foreign = [at(hour, revision, owner=owner_of(*other)) for hour in (1, 3, 5)]
+    assert NAMES.surplus([*foreign, at(2, 5), at(4, 6)], at(6, 7), 2) == [at(2, 5)]
 
 
-def test_a_backup_dated_in_the_future_does_not_block_retention() -> None:
-    ahead = NAMES.finished(NOW + timedelta(days=365), 3)
-    there = [at(1, 1), at(2, 2), ahead]
-    for hour in range(4, 24):
-        newest = at(hour, hour)
-        gone = NAMES.surplus(there, newest, 2)
-        there = [name for name in there if name not in gone] + [newest]
-    assert there == [at(1, 1), ahead, at(22, 22), at(23, 23)]
-    assert NAMES.last_break(there[:-1], there[-1]) == (ahead, at(1, 1))
+def test_a_backup_that_names_no_cluster_stays() -> None:
+    assert NAMES.surplus(["kvorum-20200101T000000Z-r1.snapshot"], at(2, 2), 1) == []
 
 
-def test_backups_expire_by_revision_when_the_clock_was_behind() -> None:
-    there = [at(8, 8), at(9, 9), at(1, 10), at(2, 11)]
-    assert NAMES.surplus(there, at(3, 12), 4) == [at(8, 8)]
-    assert not NAMES.last_break(there, at(3, 12))
+def test_backups_expire_by_revision_whatever_the_clock_said() -> None:
+    there = [at(23, 7), at(8, 8), at(9, 9), at(1, 10), at(2, 11)]
+    assert NAMES.surplus(there, at(3, 12), 4) == [at(23, 7), at(8, 8)]
 
 
-def test_two_clusters_with_one_prefix_delete_no_backups() -> None:
-    there: list[str] = []
-    for hour in range(0, 20, 2):
-        for newest in (at(hour, 1000 + hour), at(hour + 1, hour)):
-            assert NAMES.surplus(there, newest, 2) == []
-            there.append(newest)
-    assert NAMES.last_break(there, at(20, 1020)) == (at(18, 1018), at(19, 18))
-
-
-def test_backups_from_before_a_restore_stay_and_later_ones_expire() -> None:
-    there, restored = [at(1, 5), at(2, 6)], 3 * 10**12
-    assert NAMES.surplus(there, at(3, restored), 1) == []
-    assert NAMES.last_break(there, at(3, restored)) == (at(2, 6), at(3, restored))
-    there += [at(3, restored), at(4, restored + 1)]
-    assert NAMES.surplus(there, at(5, restored + 2), 1) == [at(4, restored + 1)]
+def test_each_cluster_has_a_newest_backup() -> None:
+    other = at(2, owner=owner_of("other", "uid"))
+    assert newest_backups([at(3), other, at(1)]) == [at(3), other]
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,8 @@ from kvorum.backup.targets import Directory, Upload, VerifyingStream, store_down
 from kvorum.client import BackupHead
 from kvorum.errors import SnapshotDamaged
 from kvorum.storage.fs import OsFileSystem
-from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.util.reporting import ToolError
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.backup.world import Log, Offer
 from tests.support.storage.logs import flipped
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.bulk.batching import OPERATIONS_MAX
+from kvorum.bulk.writing.batching import OPERATIONS_MAX
 from kvorum.cli.changes import importing
 from kvorum.cli.stdio import Exit
 from kvorum.client.tool_client import ToolClient
@@ -17,11 +17,13 @@ from tests.support.client.scripted import ok, problem_response
 def test_a_replacement_that_fails_midway_reports_what_was_written(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    first = ok(revision=2, changed=OPERATIONS_MAX, requestId="r")
+    first.headers["kvorum-changeset"] = "2"
     responses = iter(
         (
             ok(items=[], more=False, revision=1),
             ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
-            ok(revision=2, changed=OPERATIONS_MAX, requestId="r"),
+            first,
             problem_response(507, "full", "the store is full"),
         )
     )
@@ -36,12 +38,9 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     file.write_text("".join(f"K{number}=1\n" for number in range(OPERATIONS_MAX + 1)))
     run = CommandLine("http://a:1")
     ran = run("import", str(file), "--prefix", "app/", "--replace", code=Exit.FAILED)
-    undo = "  To undo it: kvorum rollback --prefix app/ --to 1 --batched\n"
     assert ran.err == (
-        "kvorum: this takes several transactions. The undo returns app/ to the start of this run, "
-        "so it also reverts other clients' later writes. Keep it if you must repeat this command.\n"
-        f"{undo}"
+        "kvorum: this takes several transactions.\n"
+        "  To undo it: kvorum revert 2\n"
         "kvorum: changed 512 keys at revision 2, then: the store is full\n"
         f"  To finish it: kvorum import {file} --prefix app/ --replace\n"
-        f"  Keep this undo: that of a second run restores only the half-changed state.\n{undo}"
     )

@@ -1,31 +1,38 @@
 """Reading and writing the import and export formats."""
 
+import base64
 import io
 import json
 import subprocess
 import sys
+import textwrap
+import time
+from contextlib import suppress
 
 import msgspec
 import pytest
+from dotenv import dotenv_values
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.bulk.readers import (
-    Content,
-    Entry,
-    InvalidEntry,
-    Unreadable,
-    content_of,
-    format_of,
-    read_entries,
-)
-from kvorum.bulk.writers import lines_of
+from kvorum.bulk.formats import source
+from kvorum.bulk.formats.entries import Entry, InvalidEntry
+from kvorum.bulk.formats.json_files import Content, content_of
+from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions, format_of
+from kvorum.bulk.formats.writers import lines_of
 from kvorum.client.model import KeyValue
 from kvorum.util.reporting import ToolError
 
 
-def read(text: str, form: str) -> list[Entry | InvalidEntry]:
-    return list(read_entries(io.StringIO(text), form))
+def read(text: str, form: str, **options) -> list[Entry | InvalidEntry]:
+    stdin = io.TextIOWrapper(io.BytesIO(text.encode()), "utf-8")
+    return list(Source("-", SourceOptions(form=form, **options), stdin).entries())
+
+
+def error_of(text: str, form: str, **options) -> str:
+    with pytest.raises(ToolError) as caught:
+        read(text, form, **options)
+    return str(caught.value)
 
 
 @pytest.mark.parametrize(
@@ -50,38 +57,112 @@ class TestJson:
     def test_an_object(self) -> None:
         text = '{\n  "a": 1,\n  "b": {"c": [1.50, null]},\n\n  "d": "x\\ny"}\n'
         assert read(text, "json") == [
-            Entry(2, "a", b"1"),
-            Entry(3, "b", b'{"c": [1.50, null]}'),
-            Entry(5, "d", b'"x\\ny"'),
+            Entry(0, "a", b"1"),
+            Entry(0, "b", b'{"c": [1.50, null]}'),
+            Entry(0, "d", b'"x\\ny"'),
         ]
 
     @pytest.mark.parametrize(
-        ("text", "line", "words"),
+        ("text", "words"),
         [
-            ("", 1, "expected {, found end"),
-            ("[1] 2", 1, "unexpected text after the array"),
-            ('[\n{"key": "a", "value": 1}', 2, "expected , or ], found end"),
-            ('{"a": 1,\n}', 2, "expected a key in quotes"),
-            ('{"a" 1}', 1, "expected :, found 1"),
-            ('{"a": 1\n "b": 2}', 2, 'expected , or }, found "'),
-            ('{"a":\n\n nope}', 3, "invalid JSON"),
-            ('{"a":\n {"b": \n1,}}', 3, "invalid JSON"),
-            ('{"a": NaN}', 1, "invalid JSON"),
-            ('{"a": 1', 1, "found end"),
-            ('{"a": 1}\n{}', 2, "unexpected text after the object"),
+            ("", "line 1: Expecting value"),
+            ("[1] 2", "line 1: Extra data"),
+            ('{"a": 1\n "b": 2}', "line 2: Expecting ',' delimiter"),
+            ('{"a":\n\n nope}', "line 3: Expecting value"),
+            ('\n// note\n{"a": 1}', "line 2: Expecting value"),
+            ('{"a": [NaN]}', "JSON has no NaN"),
+            ('{"a": -Infinity}', "JSON has no -Infinity"),
+            ('{"db": 1, "a": 2, "db": 3}', "has the name db twice"),
+            ('{"a": [{"port": 1, "\\u0070ort": 2}]}', "has the name port twice"),
+            ('[{"key": "a", "value": 1}, {"key": "b"}]', "entry 2: invalid entry"),
+            ('[{"key": "a", "value": 1}, {"key": "a", "value": 2}]', "has the key a twice"),
+            ('{"a": 1, "": 2}', "the key is empty"),
+            ("5", "Expected `object | array`"),
+            ('{"a": ' + "[" * 100_000 + "]" * 100_000 + "}", "nested too deeply"),
         ],
+        ids=lambda text: repr(text[:20]),
     )
-    def test_invalid_top_level_values_are_rejected_with_their_line(
-        self, text: str, line: int, words: str
-    ) -> None:
-        with pytest.raises(Unreadable) as caught:
-            read(text, "json")
-        assert caught.value.line == line
-        assert words in str(caught.value)
+    def test_an_invalid_document_is_rejected_whole(self, text: str, words: str) -> None:
+        assert words in error_of(text, "json")
 
-    def test_deep_nesting_is_rejected(self) -> None:
-        with pytest.raises(Unreadable):
-            read('{"a": ' + "[" * 100_000 + "]" * 100_000 + "}", "json")
+    def test_a_long_integer_keeps_its_digits(self) -> None:
+        assert texts(f'{{"a": {"7" * 5000}}}', "json") == {"a": "7" * 5000}
+
+
+@pytest.mark.parametrize("form", ["json", "env", "yaml", "toml"])
+def test_a_document_has_a_size_limit(form: str, monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
+    path = tmp_path / "large"
+    with path.open("wb") as file:
+        file.truncate(1 << 40)  # A sparse file, which no test could read.
+    with pytest.raises(ToolError, match="larger than the limit"):
+        Source(str(path), SourceOptions(form=form), sys.stdin).keep()
+    monkeypatch.setattr(source, "JSON_BYTES_MAX", 1024)
+    monkeypatch.setattr(source, "SETTINGS_BYTES_MAX", 1024)
+    assert "larger than the limit of 1.0 KiB" in error_of("\n" * 1025, form)
+
+
+@pytest.mark.parametrize(
+    ("form", "text"),
+    [
+        *(("env", line) for line in ('A="hunter2', "A: hunter2", "hunter2", r'A="hunter2\a"')),
+        *(("env", line) for line in ("A=${hunter2}", "A=hunter2 B=1", "A=hunter2\nA=hunter2")),
+        *(("yaml", f"a: {value}") for value in ("*hunter2", "!hunter2", "'hunter2", "@hunter2")),
+        *(("toml", f"a = {value}") for value in ("hunter2", '"hunter2')),
+        *(("json", text) for text in ('{"a": hunter2}', '"hunter2"', '[{"key": "hunter2"}]')),
+    ],
+)
+def test_no_error_quotes_a_value(form: str, text: str) -> None:
+    assert "hunter" not in error_of(text, form)
+
+
+@pytest.mark.parametrize(
+    ("form", "start", "unit"), [("jsonl", '{"key": "a", "value": "', '\\"'), ("env", "A=", "${")]
+)
+def test_a_line_that_is_cut_takes_linear_time(form: str, start: str, unit: str) -> None:
+    started_s = time.process_time()
+    assert len(read(start + unit * 100_000, form)) == 1
+    assert time.process_time() - started_s < 3
+
+
+def test_a_document_that_exhausts_the_memory_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(source, "read_document", lambda _text: bytes(1 << 60))
+    assert "does not fit in memory. Split it" in error_of("{}", "json")
+
+
+def test_flattening_must_not_repeat_a_key() -> None:
+    error = error_of("db: {port: 1}\ndb/port: 2", "yaml", flatten=True)
+    assert "line 2: it has the key db/port twice" in error
+
+
+def test_an_entry_must_not_repeat_its_key_or_value() -> None:
+    lines = [
+        '{"key": "a", "value": 1, "value": 2}',
+        '{"key": "a", "value": 1, "key": "b"}',
+        '{"key": "key", "value": {"value": 1, "value": 2}}',
+    ]
+    assert read("\n".join(lines), "jsonl") == [
+        InvalidEntry(1, 'invalid entry: it has "value" twice; keep one'),
+        InvalidEntry(2, 'invalid entry: it has "key" twice; keep one'),
+        Entry(3, "key", b'{"value": 1, "value": 2}'),
+    ]
+
+
+class TestPrefix:
+    def test_it_must_end_in_a_separator(self) -> None:
+        assert "store a key such as port as appport" in error_of("a: 1", "yaml", prefix="app")
+        assert error_of("a: 1", "yaml", prefix="app/*").endswith("as in app/")
+        assert read("a: 1", "yaml", prefix="APP_") == [Entry(1, "APP_a", b"1")]
+
+    @pytest.mark.parametrize("count", [1, source.PREFIXED_KEYS_MAX + 1])
+    def test_it_is_not_doubled(self, count: int) -> None:
+        lines = "".join(f'{{"key": "app/{number}", "value": 1}}\n' for number in range(count))
+        stdin = io.TextIOWrapper(io.BytesIO(lines.encode()), "utf-8")
+        with pytest.raises(DoubledPrefix):
+            next(Source("-", SourceOptions(prefix="app/"), stdin).entries())
+
+    def test_one_section_may_have_its_name(self) -> None:
+        found = read("app: {a: 1}\nb: 2", "yaml", prefix="app/", flatten=True)
+        assert [entry.key for entry in found] == ["app/app/a", "app/b"]
 
 
 class TestLines:
@@ -120,9 +201,10 @@ class TestLines:
         assert (wrong.line, entry) == (1, Entry(2, "b", b"2"))
 
     @pytest.mark.parametrize("form", ["json", "jsonl"])
-    def test_a_consul_export_is_read(self, form: str) -> None:
+    @pytest.mark.parametrize("flags", [0, None])
+    def test_a_consul_export_is_read(self, form: str, flags: int | None) -> None:
         values = {"port": "ODA4MA==", "empty": "", "name": "w6k=", "logo": "/wA="}
-        dump = [{"key": key, "flags": 0, "value": value} for key, value in values.items()]
+        dump = [{"key": key, "flags": flags, "value": value} for key, value in values.items()]
         port, empty, name, logo = entries(read(json.dumps(dump, indent="\t"), form))
         assert (port.key, port.raw, port.content_type) == ("port", b'"8080"', "application/json")
         assert (empty.raw, name.raw) == (b'""', '"é"'.encode())
@@ -132,14 +214,12 @@ class TestLines:
     @pytest.mark.parametrize("form", ["json", "jsonl"])
     def test_etcdctl_output_is_read(self, form: str, indent: int | None) -> None:
         """The json format reads the output of `jq .kvs`."""
-        pairs = {"YQ==": "aGVsbG8=", "w6k=": "eyJhIjogMX0=", "Yg==": "IDE=", "/w==": "MQ=="}
+        pairs = {"YQ==": "aGVsbG8=", "w6k=": "eyJhIjogMX0=", "Yg==": "IDE="}
         notes: dict[str, object] = {"create_revision": 2, "mod_revision": 3, "version": 1}
         kvs = [{"key": key, "value": value} | notes for key, value in pairs.items()]
         kvs += [{"key": "ZW1wdHk="} | notes, {"key": "bA==", "lease": 7587} | notes]
         response = {"header": {"cluster_id": 1, "revision": 3}, "kvs": kvs, "count": 6}
         found = read(json.dumps(kvs if form == "json" else response, indent=indent), form)
-        wrong = found.pop(3)
-        assert isinstance(wrong, InvalidEntry)
         assert [entry[1:] for entry in found] == [
             ("a", b"hello", "application/octet-stream", False, False, False),
             ("é", b'{"a": 1}', "application/json", False, False, False),
@@ -151,17 +231,12 @@ class TestLines:
     def test_keys_without_values_would_become_empty(self) -> None:
         keys = [{"key": "YQ==", "mod_revision": 2}, {"key": "Yg==", "mod_revision": 3}]
         response = {"header": {"cluster_id": 1, "revision": 3}, "kvs": keys, "count": 2}
-        [wrong] = read(json.dumps(response), "jsonl")
-        assert isinstance(wrong, InvalidEntry)
-        assert "--keys-only" in wrong.reason
+        assert "--keys-only" in error_of(json.dumps(response), "jsonl")
 
     def test_a_listing_that_etcdctl_cut_short_is_an_error(self) -> None:
         kvs = [{"key": "YQ==", "value": "MQ==", "mod_revision": 2}]
         response = {"header": {"cluster_id": 1, "revision": 3}, "kvs": kvs, "more": True}
-        [entry, error] = read(json.dumps(response), "jsonl")
-        assert isinstance(entry, Entry)
-        assert isinstance(error, InvalidEntry)
-        assert "without --limit" in error.reason
+        assert "without --limit" in error_of(json.dumps(response), "jsonl")
 
     def test_etcdctl_has_found_nothing(self) -> None:
         assert read('{"header": {"cluster_id": 1, "revision": 3}}', "jsonl") == []
@@ -174,6 +249,7 @@ class TestLines:
             ('"valueBase64": "", "ttlSeconds": 5', "keys with a TTL cannot be imported"),
             ('"keyBase64": "/w==", "value": 1', "the key is not UTF-8"),
             ('"value": "YQ==", "mod_revision": 5', "Base64-encoded UTF-8 key"),
+            ('"value": [NaN]', "JSON has no NaN"),
             ('"value": "a b", "flags": 0', "its value is not Base64"),
             ('"value": 8080, "flags": 0', "its value is not Base64"),
         ],
@@ -199,10 +275,10 @@ class TestLines:
         assert read(line, "jsonl") == [Entry(1, "a", b"1")]
 
     def test_a_line_without_an_end_is_bounded(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr("kvorum.bulk.readers.LINE_CHARS_MAX", 100)
-        with pytest.raises(Unreadable, match="line 2: the entry is longer"):
+        monkeypatch.setattr("kvorum.bulk.formats.json_files.LINE_CHARS_MAX", 100)
+        with pytest.raises(ToolError, match="line 2: the entry is longer"):
             read('{"key": "b", "value": 2}\n' + "x" * 200, "jsonl")
-        with pytest.raises(Unreadable, match="line 2: the entry is longer"):
+        with pytest.raises(ToolError, match="line 2: the entry is longer"):
             read('{"key": "b", "value": 2}\n' + '{"key":\n' * 200, "jsonl")
 
 
@@ -217,7 +293,6 @@ class TestPrinted:
     def test_an_array(self, indent: int | str | None, form: str) -> None:
         found = read("\n" + json.dumps(ENTRIES, indent=indent), form)
         assert [json.loads(entry.raw) for entry in entries(found)] == [{"b": [1, '}\\"']}, []]
-        assert entries(found)[0].line == (2 if indent is None else 3)
 
     @pytest.mark.parametrize("indent", [None, 0, 2, "\t"])
     def test_concatenated_objects_are_read_as_entries(self, indent: int | str | None) -> None:
@@ -239,50 +314,28 @@ class TestPrinted:
     @pytest.mark.parametrize(
         ("text", "content"),
         [
-            ('{"a": 1}', Content.KEYS),
-            ('{"key": "a", "value": 1, "colour": 1}', Content.KEYS),
-            ('{"key": "a", "value": "b", "version": "2"}', Content.KEYS),
-            ('{"key": "a", "value": "b", "lease": "c"}\n', Content.KEYS),
-            ('{"key": "a", "value": 1, "version": 2}\n{"key"', Content.ENTRIES),
-            ('{"key": 1, "value": 1}', Content.KEYS),
-            ('{"key": "a"}', Content.KEYS),
-            ('{"key": "a"', Content.KEYS),
-            ("", Content.KEYS),
+            ('{"a": 1}', Content.DOCUMENT),
+            ('{"key": "a", "value": 1, "colour": 1}', Content.DOCUMENT),
+            ('{"key": "a", "value": "b", "version": "2"}', Content.DOCUMENT),
+            ('{"key": "a", "value": "b", "lease": "c"}\n', Content.DOCUMENT),
+            ('{"key": "a", "value": 1, "version": 2}\n{"key"', Content.LINES),
+            ('{"key": 1, "value": 1}', Content.DOCUMENT),
+            ('{"key": "a"}', Content.DOCUMENT),
+            ('{"key": "a"', Content.DOCUMENT),
+            ("", Content.DOCUMENT),
             ('{"key": "a", "value": 1}\n', Content.EITHER),
-            ('{"key": "a", "value": 1}\n{"key"', Content.ENTRIES),
-            ('{"key": "a", "valueBase64": ""}', Content.ENTRIES),
-            ('{"key": "a", "value": 1, "createRevision": 1}', Content.ENTRIES),
-            ('{"key": "a", "keyBase64": "/w==", "value": 1}', Content.ENTRIES),
-            ('{"isLeader": true, "leaderId": "a", "items": []}', Content.RESPONSE),
-            ('{"header": {"cluster_id": 1, "revision": 3}}', Content.ENTRIES),
-            ('{"header": {"title": "a"}, "kvs": []}', Content.KEYS),
-            ('{"key": "YQ==", "value": "", "mod_revision": 1}', Content.ENTRIES),
+            ('{"key": "a", "value": 1}\n{"key"', Content.LINES),
+            ('{"key": "a", "valueBase64": ""}', Content.LINES),
+            ('{"key": "a", "value": 1, "createRevision": 1}', Content.LINES),
+            ('{"key": "a", "keyBase64": "/w==", "value": 1}', Content.LINES),
+            ('{"key":"a","value":1}\n', Content.LINES),
+            ('{"header": {"cluster_id": 1, "revision": 3}}', Content.LINES),
+            ('{"header": {"title": "a"}, "kvs": []}', Content.DOCUMENT),
+            ('{"key": "YQ==", "value": "", "mod_revision": 1}', Content.LINES),
         ],
     )
     def test_content_is_classified(self, text: str, content: Content) -> None:
         assert content_of(text) is content
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        '\n// first\n{"a": 1}',
-        '{\n/* before a key */ "a": 1}',
-        '{"a":\n1 // after a value\n}',
-        '{"a": {"b": [1,\n# nested\n2]}}',
-        '{"a": 1}\n// last',
-        '[\n// in an array\n{"key": "a", "value": 1}]',
-    ],
-)
-def test_a_comment_in_json_is_named(text: str) -> None:
-    with pytest.raises(Unreadable, match="line 2: JSON does not allow comments"):
-        read(text, "json")
-
-
-def test_a_comment_in_json_lines_is_named_but_a_url_is_not() -> None:
-    comment, url = read('{"key": "a", "value": 1} // one\n{"key": "http://a"?}', "jsonl")
-    assert "comments" in comment[1]
-    assert "comments" not in url[1]
 
 
 def entries(found: list[Entry | InvalidEntry]) -> list[Entry]:
@@ -300,20 +353,63 @@ class TestEnv:
             Entry(6, "D", b'""'),
         ]
 
-    def test_nothing_is_interpolated(self) -> None:
-        assert read("A=${HOME}\n", "env") == [Entry(1, "A", b'"${HOME}"')]
+    @pytest.mark.parametrize(
+        ("typed", "value"),
+        [
+            ("$HOME", "$HOME"),
+            ("'${HOME}'", "${HOME}"),
+            (r'"\${HOME} pa\$\$w"', "${HOME} pa$$w"),
+            (r'"\`x\` \\$y \"z\" \n"', '`x` \\$y "z" \n'),
+            (r'"\d+\s"', r"\d+\s"),
+            (r"D:\new\archive", r"D:\new\archive"),
+            (r"'D:\new\archive'", r"D:\new\archive"),
+            (r'"D:\\new\\archive"', r"D:\new\archive"),
+            (r"'it\'s \\$5'", r"it's \$5"),
+            ('"x C=1"', "x C=1"),
+            (" # B=2", ""),
+        ],
+    )
+    def test_a_value_with_one_meaning_is_read(self, typed: str, value: str) -> None:
+        assert json.loads(texts(f"A={typed}\n", "env")["A"]) == value
 
-    def test_double_quotes_are_read_as_by_a_shell(self) -> None:
-        text = 'A="pa\\$\\$w"\nexport B = "\\`x\\` \\\\$y \\"z\\" \\n"\nC="\\x"\n'
-        values = [msgspec.json.decode(entry.raw) for entry in entries(read(text, "env"))]
-        assert values == ["pa$$w", '`x` \\$y "z" \n', "\\x"]
+    @pytest.mark.parametrize(
+        ("line", "words"),
+        [
+            *((f"B={typed}", "backslashes") for typed in (r'"D:\Shop\archive"', r'"C:\temp"')),
+            *((f"B={typed}", "backslashes") for typed in (r'"C:\new"', r'".\reports"')),
+            *((f"B={typed}", "backslashes") for typed in (r'"\\files\scans"', r"'\\files\scans'")),
+            *((f"B={typed}", "has a variable") for typed in ("${A}/x", '"${A:-b}"')),
+            ("export B=1 D=2", "has another assignment"),
+            ("\ufeffA=2", "A is already set in line 1"),
+            ("B=" + " " * 1001 + "x", "more than 1,000 spaces"),
+            *((bad, "expected NAME=value") for bad in ('B="open', "'B=1", 'B="a"b', "B", "a b")),
+        ],
+        ids=lambda text: text[:20],
+    )
+    @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+    def test_any_other_line_rejects_the_file(self, line: str, words: str, end: str) -> None:
+        error = error_of(end.join(["A=1", "", line, "C=3"]), "env")
+        assert "line 3: " in error
+        assert words in error
+
+    @pytest.mark.parametrize("width", [64, 76])
+    @pytest.mark.parametrize("size", [64, 65])
+    def test_wrapped_base64_needs_quotes(self, width: int, size: int) -> None:
+        first, rest = textwrap.wrap(base64.b64encode(bytes(range(100, 100 + size))).decode(), width)
+        error = error_of(f"A={first}\n{rest}\n", "env")
+        assert "line 2: expected NAME=value, with closed quotes" in error
+        assert texts(f'A="{first}\n{rest}"\n', "env") == {"A": json.dumps(f"{first}\n{rest}")}
+        assert list(texts(f"A={first}\nURL=\nB={first}\nurl=\n", "env")) == ["A", "URL", "B", "url"]
+
+    def test_a_byte_order_mark_is_kept_only_in_quotes(self) -> None:
+        text = 'A=\'x\n\ufeffy\'\n\ufeff# B="\n\ufeffC="\n\ufeff"\n'
+        values = {name: json.loads(raw) for name, raw in texts(text, "env").items()}
+        assert values == {"A": "x\n\ufeffy", "C": "\n\ufeff"}
 
     def test_line_ends_of_windows_are_no_part_of_a_value(self) -> None:
-        text = 'A=\'one\r\ntwo\'\r\nB="one\r\ntwo\\$"\r\nC="\\r\\n"\r\nwhat is this\r\n'
-        *found, wrong = read(text, "env")
-        values = [msgspec.json.decode(entry.raw) for entry in entries(found)]
+        text = 'A=\'one\r\ntwo\'\r\nB="one\r\ntwo\\$"\r\nC="\\r\\n"\r\n'
+        values = [msgspec.json.decode(entry.raw) for entry in entries(read(text, "env"))]
         assert values == ["one\ntwo", "one\ntwo$", "\r\n"]
-        assert (wrong.line, isinstance(wrong, InvalidEntry)) == (6, True)
 
     def test_carriage_returns_of_values_stay_as_release_0_4_0_wrote_them(self) -> None:
         text = "A='one\r\ntwo'\nB=1\n"
@@ -327,38 +423,6 @@ class TestEnv:
             (4, "C", b'"3"'),
         ]
 
-    def test_wrong_lines(self) -> None:
-        wrong, entry, bare = read("what is this\nB=2\nC\n", "env")
-        assert isinstance(wrong, InvalidEntry)
-        assert isinstance(bare, InvalidEntry)
-        assert (wrong.line, entry, bare.line) == (1, Entry(2, "B", b'"2"'), 3)
-
-    @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-    @pytest.mark.parametrize("bad", ['B="open', "B='open", 'B="C:\\"', "'B=1", 'B="a"b'])
-    def test_an_unclosed_quote_costs_only_its_line(self, bad: str, end: str) -> None:
-        text = end.join(["A=1", "", bad, "C=3", 'D="4"', "E='5'", "F=6"])
-        found = list(read_entries(io.StringIO(text, newline=""), "env"))
-        assert [(one.line, one.key if isinstance(one, Entry) else "") for one in found] == [
-            *((1, "A"), (3, ""), (4, "C"), (5, "D"), (6, "E"), (7, "F"))
-        ]
-
-    @pytest.mark.parametrize(
-        ("text", "warning"),
-        [
-            ('A="open\nSIZE=5"', "1: SIZE=… is part of the value of A"),
-            ('A="open\nCOLOUR="#fff"', "1: COLOUR=… is part of the value of A"),
-            ("export A=1 B=2", "1: B=… is part of the value of A"),
-            ("A=1\n\ufeffA=2", "2: A replaces the value in line 1"),
-            ('A="-----BEGIN\nYWI=\nYQ==\n-----END"\nB="x C=1"\nD=1 # E=2', ""),
-        ],
-    )
-    def test_an_assignment_without_effect_causes_a_warning(self, text: str, warning: str) -> None:
-        output: list[str] = []
-        list(
-            read_entries(io.StringIO(text), "env", lambda at, what: output.append(f"{at}: {what}"))
-        )
-        assert "".join(output).partition(";")[0] == warning
-
 
 def texts(text: str, form: str) -> dict[str, str]:
     return {entry.key: entry.raw.decode() for entry in entries(read(text, form))}
@@ -368,12 +432,13 @@ def texts(text: str, form: str) -> dict[str, str]:
 def test_a_response_of_consuls_http_api_is_read(form: str) -> None:
     values = {"app/": None, "app/a": "MQ==", "app/b": "/w=="}
     pairs = [{"Key": key, "Flags": 0, "Value": values[key], "ModifyIndex": 1} for key in values]
+    pairs[1]["Session"] = "adf4238a"
     assert read(json.dumps(pairs), form) == [
-        Entry(1, "app/", b'""'),
-        Entry(1, "app/a", b'"1"'),
-        Entry(1, "app/b", b"\xff", "application/octet-stream"),
+        Entry(0, "app/", b'""'),
+        Entry(0, "app/a", b'"1"', had_lease=True),
+        Entry(0, "app/b", b"\xff", "application/octet-stream"),
     ]
-    assert content_of(json.dumps(pairs[1])) is Content.ENTRIES
+    assert content_of(json.dumps(pairs[1])) is Content.LINES
 
 
 class TestYaml:
@@ -390,40 +455,15 @@ class TestYaml:
             Entry(6, "80", b'{"d":[]}'),
         ]
 
-    @pytest.mark.parametrize(
-        ("value", "warning"),
-        [
-            ("no", "no is stored as text, as in YAML 1.2, but PyYAML reads it as a boolean"),
-            ("[0644]", "0644 is stored as text, as in YAML 1.2, but PyYAML reads it as a number"),
-            ("12e3", "12e3 is stored as a number, as in YAML 1.2, but PyYAML reads it as text"),
-            *((same, "") for same in ("'no'", "false", "1.5e+3", "0x1F", "2026-01-31", "", "~")),
-        ],
-    )
-    def test_a_value_that_pyyaml_reads_differently_is_reported(
-        self, value: str, warning: str
-    ) -> None:
-        output: list[str] = []
-        list(read_entries(io.StringIO(f"on: {value}"), "yaml", lambda _, text: output.append(text)))
-        assert [text.partition(". ")[0] for text in output] == [warning] * bool(warning)
-
-    @pytest.mark.parametrize("end", ["\n", "\r\n"])
-    @pytest.mark.parametrize("blank", ["\t", " \t ", "\t# note"])
-    def test_a_blank_line_may_have_a_tab(self, blank: str, end: str) -> None:
-        block = ["make: |", "  all:", "  \t# kept", "  \t", "  \tcc"]
-        lines = [blank, "ключ: " + "я" * 40, blank, *block, "db:", "  a: 1", blank, "  b: 2", blank]
-        found = {key: json.loads(raw) for key, raw in texts(end.join(lines), "yaml").items()}
-        make = "all:\n\t# kept\n\t\n\tcc\n"
-        assert found == {"ключ": "я" * 40, "make": make, "db": {"a": 1, "b": 2}}
-
     def test_one_of_several_documents_can_be_chosen(self) -> None:
         def document(number: int | None) -> list[Entry | InvalidEntry]:
             text = "---\n- !custom {x: 1}\n---\nb: 2\n---\nc: 3\n"
-            return list(read_entries(io.StringIO(text), "yaml", document=number))
+            return read(text, "yaml", document=number)
 
         assert (document(2), document(3)) == ([Entry(4, "b", b"2")], [Entry(6, "c", b"3")])
-        with pytest.raises(Unreadable, match="Choose one with --document N"):
+        with pytest.raises(ToolError, match="Choose one with --document N"):
             document(None)
-        with pytest.raises(Unreadable, match="there is no document 4: the file has 3"):
+        with pytest.raises(ToolError, match="there is no document 4: the file has 3"):
             document(4)
 
     def test_aliases_and_merges(self) -> None:
@@ -442,19 +482,21 @@ class TestYaml:
             ("a: {{ x }}", "a key must be text"),
             ("a: {<<: 1}", "line 1: Expected `object | array`"),
             ("a: &a [*a]", "undefined or recursive"),
-            ("a: !!python/name:os.getcwd", "the tag python/name:os.getcwd is not supported"),
+            ("a: !!python/name:os.getcwd", "the tag is not supported"),
             ("a: " + "[" * 5000 + "]" * 5000, "line 1: "),
             (
                 "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(99)),
-                "aliases expand to over 16 MiB",
+                "aliases expand to over",
             ),
         ],
         ids=lambda text: repr(text[:20]),
     )
     def test_errors(self, text: str, words: str) -> None:
-        with pytest.raises(Unreadable) as caught:
-            read(text, "yaml")
-        assert words in str(caught.value)
+        assert words in error_of(text, "yaml")
+
+    def test_a_small_file_cannot_expand_to_many_keys(self) -> None:
+        levels = [f"k{n + 1}: &k{n + 1} {{a: *k{n}, b: *k{n}}}\n" for n in range(17)]
+        assert "aliases expand" in error_of("k0: &k0 1\n" + "".join(levels), "yaml", flatten=True)
 
     def test_without_pyyaml(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(sys.modules, "yaml", None)
@@ -464,18 +506,25 @@ class TestYaml:
 
 class TestToml:
     def test_values(self) -> None:
-        text = 'a = 1.10\n"b c" = 2026-01-31\nbad = [nan]\n\n[db.main]\nport = 5432\n'
-        found = read(text, "toml")
-        assert found.pop(2) == InvalidEntry(3, "bad contains inf or nan, which JSON lacks")
-        assert found == [
-            Entry(1, "a", b"1.10"),
-            Entry(2, "b c", b'"2026-01-31"'),
-            Entry(5, "db", b'{"main":{"port":5432}}'),
-        ]
+        text = 'a = 1.10\n"b c" = 2026-01-31\nd = {\n  e = 1,\n}\n\n[db.main]\nport = 5432\n'
+        assert texts(text, "toml") == {
+            "a": "1.10",
+            "b c": '"2026-01-31"',
+            "d": '{"e":1}',
+            "db": '{"main":{"port":5432}}',
+        }
 
-    def test_a_syntax_error_has_its_line(self) -> None:
-        with pytest.raises(Unreadable, match="line 2: "):
-            read("a = 1\na = 2\nb = 3\n", "toml")
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [
+            ("a = 1\na = 2\n", "line 2"),
+            ("a = 1\nbad = [nan]", "bad contains inf or nan"),
+            (".".join("a" * 10_000) + " = 1", "nested too deeply"),
+        ],
+        ids=["repeated", "nan", "deep"],
+    )
+    def test_errors(self, text: str, words: str) -> None:
+        assert words in error_of(text, "toml")
 
 
 JSON_VALUES = st.recursive(
@@ -506,9 +555,9 @@ class TestThereAndBack:
         [line] = lines_of([item("a", b"[\n1]")], "jsonl")
         assert read(line.replace("[1]", "[2]"), "jsonl") == [Entry(1, "a", b"[2]")]
 
-    @given(st.lists(st.tuples(st.text(min_size=1), JSON_VALUES)))
-    def test_json(self, pairs: list[tuple[str, object]]) -> None:
-        items = [item(key, json.dumps(value).encode()) for key, value in pairs]
+    @given(st.dictionaries(st.text(min_size=1), JSON_VALUES))
+    def test_json(self, pairs: dict[str, object]) -> None:
+        items = [item(key, json.dumps(value).encode()) for key, value in pairs.items()]
         for form in ("json", "jsonl"):
             expected = [(one.key, one.raw, one.content_type) for one in items]
             assert there_and_back(items, form) == expected
@@ -521,52 +570,42 @@ class TestThereAndBack:
     @given(
         st.lists(
             st.text(st.characters(exclude_categories=["Cs"]))
-            | st.text(st.sampled_from("\r\n\\'\"$`r"))
+            | st.lists(st.sampled_from([*"\r\n\\'\"$`nr{} #=~!\ufeff", "${A}", "C:"])).map("".join),
+            max_size=30,
         )
     )
-    def test_texts_as_env(self, texts: list[str]) -> None:
-        items = [item(f"N{at}", msgspec.json.encode(text)) for at, text in enumerate(texts)]
-        assert there_and_back(items, "env") == [
-            (one.key, one.raw, one.content_type) for one in items
-        ]
+    def test_all_three_readers_read_what_an_env_export_accepts(self, values: list[str]) -> None:
+        accepted, text = {}, ""
+        for number, value in enumerate(values):
+            with suppress(ToolError):
+                text += "".join(lines_of([item(f"N{number}", msgspec.json.encode(value))], "env"))
+                accepted[f"N{number}"] = value
+        assert {key: json.loads(raw) for key, raw in texts(text, "env").items()} == accepted
+        assert dotenv_values(stream=io.StringIO(text, newline=None)) == accepted
+        script = text + "".join(f"printf '%s\\0' \"${name}\"\n" for name in accepted)
+        printed = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=True)
+        assert printed.stdout.decode().split("\0")[:-1] == list(accepted.values())
 
-
-@pytest.mark.parametrize(
-    "text",
-    ["C:\\new", "it's", "a $HOME `b`", 'say "hi"', 'it\'s "so"', "two\nlines", "\\", "it's\n\\"],
-)
-def test_a_shell_reads_what_was_written(text: str) -> None:
-    [line] = lines_of([item("N", msgspec.json.encode(text))], "env")
-    script = f'{line}printf %s "$N"'
-    done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True)
-    assert done.stdout == text
-
-
-def test_a_carriage_return_survives_editors() -> None:
-    assert list(lines_of([item("N", b'"a\\r\\nb"')], "env")) == ['N="a\\r\nb"\n']
+    @pytest.mark.parametrize(
+        "value", ["C:\\new", "it's", "a $HOME `b`", 'it\'s "so"', "two\nlines", "\\", r"\d$"]
+    )
+    def test_an_env_export_accepts_usual_values(self, value: str) -> None:
+        one = item("N", msgspec.json.encode(value))
+        assert there_and_back([one], "env") == [(one.key, one.raw, one.content_type)]
 
 
 class TestWhatAFormatCannotSay:
-    @pytest.mark.parametrize(
-        ("one", "form", "words"),
-        [
-            (
-                item("a", b"\xff", "image/png"),
-                "json",
-                "a cannot be written as json: its value is binary",
-            ),
-            (item("A", b"\xff", "image/png"), "env", "A cannot be written as env: its value is"),
-            (
-                item("a/b", b"1"),
-                "env",
-                "a/b cannot be written as env: it is not a valid variable name",
-            ),
-        ],
-    )
-    def test_the_error_names_the_key(self, one: KeyValue, form: str, words: str) -> None:
-        with pytest.raises(ToolError) as caught:
-            list(lines_of([one], form))
-        assert str(caught.value).startswith(words)
+    def test_json_has_no_binary_values(self) -> None:
+        with pytest.raises(ToolError, match="a cannot be written as json: its value is binary"):
+            list(lines_of([item("a", b"\xff", "image/png")], "json"))
+
+    def test_env_names_each_key_and_writes_no_line(self) -> None:
+        values = {"a/b": "1", "RANDOM": "a[$(id)]", "B": "it's $5", "C": "${x}", "D": "\r"}
+        items = [item(key, msgspec.json.encode(value)) for key, value in values.items()]
+        items += [item("E", b"\xff", "image/png"), item("F", b'"%b"' % (b" " * 1001))]
+        with pytest.raises(ToolError, match="Use --format json") as caught:
+            next(lines_of([item("GOOD", b"1"), *items], "env"))
+        assert all(f" {each.key} (" in str(caught.value) for each in items)
 
     def test_other_json_values_are_written_as_text(self) -> None:
         assert list(lines_of([item("A", b'{"b": 1}')], "env")) == ["A='{\"b\": 1}'\n"]

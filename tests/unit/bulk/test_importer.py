@@ -10,9 +10,16 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from kvorum.bulk.batching import BATCH_BYTES_MAX, Batch, batches
-from kvorum.bulk.import_batches import Failure, Importer, ImportState, Job, load_state, save_state
-from kvorum.bulk.readers import Entry
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.writing.batching import BATCH_BYTES_MAX, Batch, batches
+from kvorum.bulk.writing.import_batches import (
+    Failure,
+    Importer,
+    ImportState,
+    Job,
+    load_state,
+    save_state,
+)
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Full, InvalidRequest, NotSignedIn, Unavailable
 from kvorum.client.txn import Put
@@ -65,7 +72,7 @@ class FakeClient:
         self._at_once = 0
         self._lock = threading.Lock()
 
-    def batch(self, operations: Iterable[Put]) -> SimpleNamespace:
+    def batch(self, operations: Iterable[Put], changeset: None) -> SimpleNamespace:
         writes = [operation.fields for operation in operations]
         with self._lock:
             self.requests += 1
@@ -149,13 +156,13 @@ class TestImporter:
         release = threading.Event()
 
         class Slow(FakeClient):
-            def batch(self, operations: Iterable[Put]) -> SimpleNamespace:
+            def batch(self, operations: Iterable[Put], changeset: None) -> SimpleNamespace:
                 given_ = list(operations)
                 if given_[0].fields["key"] == "0":
                     assert release.wait(30)
                 if given_[0].fields["key"] == "9":
                     release.set()
-                return super().batch(given_)
+                return super().batch(given_, changeset)
 
         seen: list[int] = []
         kit = Kit(Slow(), parallel=2)
@@ -178,8 +185,8 @@ class TestState:
         assert load_state(tmp_path / "s", JOB) == state
         assert [one.name for one in tmp_path.iterdir()] == ["s"]
 
-    def test_a_missing_file_gives_a_fresh_state(self, tmp_path: Path) -> None:
-        assert load_state(tmp_path / "s", JOB) == ImportState(JOB)
+    def test_a_missing_file_gives_no_state(self, tmp_path: Path) -> None:
+        assert load_state(tmp_path / "s", JOB) is None
 
     @pytest.mark.parametrize(
         ("other", "words"),

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvorum.bulk import past_states
-from kvorum.bulk.past_states import ChangeHistory
+from kvorum.bulk.history import past_states
+from kvorum.bulk.history.past_states import ChangeHistory
 from kvorum.bulk.selection import Scope
 from kvorum.client.request import Call
 from kvorum.client.wire.history_calls import ChangesPage, WireChange

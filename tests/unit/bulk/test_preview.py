@@ -5,7 +5,7 @@ from threading import Thread
 
 import pytest
 
-from kvorum.bulk.preview import Preview
+from kvorum.bulk.planning.preview import Preview
 
 
 def test_a_preview_can_be_freed_by_another_thread(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,9 +2,10 @@
 
 from types import SimpleNamespace
 
-from kvorum.bulk.journal import Journal
-from kvorum.bulk.reconciling import CHANGES_MAX, Reconciler
+from kvorum.bulk.planning.reconciling import CHANGES_MAX, Reconciler
+from kvorum.bulk.planning.spool import Spool
 from kvorum.bulk.selection import Scope
+from kvorum.bulk.writing.journal import Journal
 from kvorum.client.model import KeyValue
 from kvorum.client.txn import key, keys
 
@@ -13,7 +14,11 @@ def test_a_changed_key_is_guarded_although_it_sorts_last() -> None:
     stored = [KeyValue(f"a/{number:03}", b"1", 1, 7, 1) for number in range(600)]
     client = SimpleNamespace(range=lambda prefix: stored)
     reconciler = Reconciler(
-        client, Scope("a/", is_prefix=True), stored[:-1], Journal(), keeps_leased=True
+        client,
+        Scope("a/", is_prefix=True),
+        map(Spool().keep, stored[:-1]),
+        Journal(),
+        keeps_leased=True,
     )
     unwritten, *existing = reconciler.plan().guards
     assert unwritten == (keys(prefix="a/").mod_revision < 8)

@@ -11,13 +11,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvorum.bulk import import_batches
-from kvorum.bulk.import_batches import FAILURES_KEPT
+from kvorum.bulk import importing
+from kvorum.bulk.formats.source import Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions
-from kvorum.bulk.journal import Journal
-from kvorum.bulk.source import Source, SourceOptions
-from kvorum.client.errors import InvalidRequest, NotFound, Unavailable
-from kvorum.client.model import KeyValue, OpResult
+from kvorum.bulk.writing import import_batches
+from kvorum.bulk.writing.import_batches import FAILURES_KEPT
+from kvorum.bulk.writing.journal import Journal
+from kvorum.client.errors import InvalidRequest, Unavailable
 from kvorum.client.wire.cluster_tag import KnownCluster
 
 ENTRIES = [
@@ -34,11 +34,6 @@ ENTRIES = [
 ]
 
 
-class NoKeys(tuple):
-    __slots__ = ()
-    revision = 1
-
-
 class Cluster:
     """The client's calls that an import makes. ``before_write`` receives each batch's keys."""
 
@@ -48,26 +43,16 @@ class Cluster:
         self.cluster = SimpleNamespace(members=lambda: SimpleNamespace(cluster_id="c"))
         self.executor = SimpleNamespace(router=SimpleNamespace(cluster=KnownCluster()))
 
-    def batch(self, operations):
+    def changeset(self, _message, number):
+        return SimpleNamespace(number=number or 1, is_whole=True, is_recorded=True)
+
+    def batch(self, operations, changeset):
         keys = {operation.fields["key"] for operation in operations}
         self.before_write(keys)
         if "rejected" in keys:
             raise InvalidRequest("no")
         self.written.update(keys)
         return SimpleNamespace(revision=2)
-
-    def range(self, **_arguments):
-        return NoKeys()
-
-    def txn(self, then):
-        """Find each key as the file has it, so that the import resumes."""
-        keys = [get.fields["key"] for get in then if get.fields["key"] != "c"]
-        return SimpleNamespace(results=[OpResult((KeyValue(key, b"1", 1, 1, 1),)) for key in keys])
-
-    def get(self, key):
-        if key == "c":
-            raise NotFound(key)
-        return KeyValue(key, b"1", 1, 1, 1)
 
     def close(self):
         pass
@@ -82,6 +67,12 @@ def file_of(entries, folder):
 @pytest.fixture
 def path(tmp_path):
     return file_of(ENTRIES, tmp_path)
+
+
+@pytest.fixture(autouse=True)
+def _without_a_history(monkeypatch):
+    """Resume at the saved position alone, whose counts these tests check."""
+    monkeypatch.setattr(importing, "written_positions", lambda *_arguments: set())
 
 
 def run_import(path, cluster, *, batch=2, parallel=1, on_progress=lambda _done: None):

@@ -20,8 +20,9 @@ from importlib.abc import MetaPathFinder
 
 OURS = ("kvorum.version", "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.util",
     "kvorum.schemas", "kvorum.bulk", "kvorum.rollout")
-LIBRARIES = {"httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
-    "certifi", "typing_extensions", "sniffio"}
+LIBRARIES = {"google_crc32c",
+             "httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
+    "certifi", "typing_extensions", "sniffio", "tomli"}
 
 class Rest(MetaPathFinder):
     def find_spec(self, name, path, target=None):
@@ -59,6 +60,7 @@ ITS_COMMANDS = (
     "history a",
     "retention forget a",
     "rollback a --to 1",
+    "revert 1",
     "lock a -- ls",
     "elect a -- ls",
     "lease list",

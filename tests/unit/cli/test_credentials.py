@@ -60,7 +60,9 @@ def test_the_socket_is_only_for_the_nodes_own_port(
     environ: dict[str, str], endpoint: str, *, is_own: bool
 ) -> None:
     settings = {"REST_ADDRESS": "0.0.0.0:8081", "KVORUM_ENDPOINT": endpoint}
-    connection = resolved(["del", "--all"], environ | settings)
+    connection = resolved(
+        ["del", "--all"], {name: text for name, text in (environ | settings).items() if text}
+    )
     assert ("socket_file" in credentials_of(connection)) is is_own
     assert is_own or connection.endpoints == (endpoint,)
 
@@ -92,7 +94,7 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     assert run("login").err == ""
     assert "roots" in sent[-1].decode()
     assert "commands will run as root until" in run("--user", "bob", "login", "ann").err
-    run.environ["KVORUM_USER"] = ""
+    del run.environ["KVORUM_USER"]
     assert run("login", "ann").err == ""
     assert run("--user", "bob", "login", "ann").err == ""
 

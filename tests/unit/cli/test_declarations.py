@@ -21,8 +21,8 @@ from tests.support.cli.parsers import COMMANDS
 
 LAZY_NAMES = {"CommandArguments": CommandArguments, "Console": Console, "RestoreId": RestoreId}
 """The names in annotations that their modules import only for mypy."""
-UNREAD = {"help", "run", "attempt"}
-"""The arguments that no handler reads. --attempt is accepted only for old charts."""
+UNREAD = {"help", "run"}
+"""The arguments that no handler reads."""
 TOP_LEVEL = {action.dest: action for action in make_parser()._actions if action.option_strings}
 
 
@@ -80,7 +80,7 @@ def provided_types(parser: ArgumentParser) -> dict[str, Any]:
     types = {name: type(getattr(derived, name)) for name in ("connection", "invocation")}
     types |= {"output": parsed_type(TOP_LEVEL["output"]), "request_id": type(derived.request_id)}
     if parser.takes_command_line:
-        types |= {"command_line": list[str], "has_separator": bool}
+        types |= {"command_line": list[str]}
     for action in parser._actions:
         if action.dest not in UNREAD:
             types[action.dest] = parsed_type(action)

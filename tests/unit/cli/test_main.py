@@ -96,7 +96,7 @@ def test_without_a_command_all_are_listed(exits: Exits) -> None:
         ("lease timetolive 1", "did you mean show?"),
         ("user grant-role a b", "did you mean grant?"),
         ("sattus", "did you mean status?"),
-        ("snap", "did you mean snapshot?"),
+        ("snapsot", "did you mean snapshot?"),
         *(
             (other, "see `kvorum --help`")
             for other in ("stop", "select", "unlock", "hget", "expire", "teleport", "dek", "log")
@@ -149,7 +149,7 @@ def test_an_unset_variable_does_not_leave_out_an_option(
     line: str, option: str, exits: Exits
 ) -> None:
     message = exits(f"{line} ''", 2)
-    assert f"argument {option}: must not be empty; give a value or omit the option" in message
+    assert f"argument {option}: must not be empty" in message
 
 
 def test_an_unset_variable_does_not_empty_an_etcd(capsys: pytest.CaptureFixture[str]) -> None:

@@ -86,7 +86,6 @@ def test_the_name_of_a_class_does_not_decide_the_kind() -> None:
     [
         ("there is no such user", {"reason": "not-found"}, Exit.NOT_FOUND),
         ("user name not found", {"reason": "conflict"}, Exit.CONFLICT),
-        ("user name not found", {}, Exit.NOT_FOUND),  # Nodes up to 0.8 send no reason.
         ("user name already exists", {}, Exit.CONFLICT),
     ],
 )

@@ -105,18 +105,9 @@ def test_shared_options_are_accepted_at_every_position(line: str, position: int)
     assert arguments.connection == parse([*words, *options], {}).connection
 
 
-def test_an_option_after_the_command_wins() -> None:
-    line = ["--endpoint", "a:1", "transfer", "--endpoint", "b:2,c:3"]
-    assert parse(line, {}).connection.endpoints == ("http://b:2", "http://c:3")
-    line = ["--endpoint", "a:1", "member", "--endpoint", "b:2", "list"]
-    assert parse(line, {}).connection.endpoints == ("http://b:2",)
-
-
 def test_the_endpoint_comes_from_the_environment_else_from_the_default() -> None:
     assert parse(["transfer"], {"KVORUM_ENDPOINT": "a:1"}).connection.endpoints == ("http://a:1",)
-    assert parse(["transfer"], {"KVORUM_ENDPOINT": ""}).connection.endpoints == (
-        "http://localhost:8081",
-    )
+    assert parse(["transfer"], {}).connection.endpoints == ("http://localhost:8081",)
 
 
 def test_the_plural_is_understood() -> None:

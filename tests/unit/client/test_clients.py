@@ -289,10 +289,9 @@ async def test_keys_alone_have_no_value(kind: str) -> None:
 
 
 async def test_a_delete_with_an_empty_end_is_not_sent(kind: str) -> None:
-    """An older node would delete all later keys."""
     log = Log(lambda _: ok(deleted=3, more=False, revision=5, requestId="r"))
     async with entered(make_client(kind, log)) as client:
-        with pytest.raises(InvalidRequest, match="omit end to select all later keys"):
+        with pytest.raises(InvalidRequest, match="end is empty"):
             await settled(client.delete_range(start="a", end=""))
         await settled(client.delete_range(start="a"))
     assert [request.url.query for request in log.requests] == [b"start=a"]

@@ -1,14 +1,12 @@
 """Calls can be copied, and responses can be decoded by several threads at once."""
 
-import dataclasses
 import sys
 import threading
 from typing import Any
 
-import pytest
-from msgspec import Struct, defstruct, structs
+from msgspec import Struct, defstruct
 
-from kvorum.client.request import Call, from_json
+from kvorum.client.request import from_json
 
 THREADS, SHAPES = 6, 60
 
@@ -43,9 +41,3 @@ def test_threads_may_create_a_decoder_for_one_type_concurrently() -> None:
     finally:
         sys.setswitchinterval(interval)
     assert found == ["told"] * 10 * THREADS
-
-
-@pytest.mark.parametrize("replace", [dataclasses.replace, structs.replace])
-def test_a_call_can_be_copied_as_a_dataclass_and_as_a_struct(replace: Any) -> None:
-    call = Call("get", "GET", "/key/a", repr, request_id="mine")
-    assert replace(call, path="/key/b") == Call("get", "GET", "/key/b", repr, request_id="mine")

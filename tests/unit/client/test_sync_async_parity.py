@@ -4,10 +4,7 @@ import inspect
 import re
 from typing import Any
 
-import pytest
-
 from kvorum.client import AsyncClient, Client
-from kvorum.client.wire.retry import Limits
 from tools.generate_client import CLIENT
 
 
@@ -34,17 +31,6 @@ def test_completion_shows_only_documented_names() -> None:
         client = kind()
         assert public(client) == public(kind) | attributes
         assert all(f"def {name}(" in reference for name in public(kind))
-        assert not {"run", "router", "adopt"} & public(client)
-        assert not {"tell", "is_over"} & (public(client.lease(1)) | public(client.lock("l")))
-
-
-@pytest.mark.parametrize("kind", [Client, AsyncClient])
-def test_old_names_can_be_read_and_assigned(kind: Any) -> None:
-    client = kind()
-    client.limits = limits = Limits(timeout_s=1.0)
-    assert client.limits is client._executor.limits is limits
-    with pytest.raises(AttributeError, match="outage"):
-        _ = client.outage
 
 
 def parameters(function: Any) -> list[tuple[str, Any, Any]]:

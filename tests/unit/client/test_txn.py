@@ -68,7 +68,7 @@ def test_comparisons_cannot_be_joined_by_accident() -> None:
     [
         (delete("a"), {"delete": {"key": "a"}}),
         (delete_range(start="a"), {"delete": {"start": "a"}}),
-        (delete_range(prefix=""), {"delete": {"prefix": ""}}),
+        (delete_range(everything=True), {"delete": {"start": "\0"}}),
         (get("a"), {"get": {"key": "a"}}),
         (get_range(prefix="p", limit=3), {"get": {"prefix": "p", "limit": 3}}),
         (get_range(), {"get": {"prefix": ""}}),
@@ -78,15 +78,16 @@ def test_operations(operation: Any, fields: dict[str, Any]) -> None:
     assert wire_operation(operation) == fields
 
 
-def test_deleting_all_keys_needs_an_explicit_empty_prefix() -> None:
-    with pytest.raises(InvalidRequest, match=r'prefix="" selects all keys'):
-        delete_range(prefix=None)
-
-
-@pytest.mark.parametrize("end", ["", b""])
-def test_a_delete_with_an_empty_end_is_rejected(end: Any) -> None:
-    with pytest.raises(InvalidRequest, match="omit end to select all later keys"):
-        delete_range(start="a", end=end)
+@pytest.mark.parametrize(
+    "keys",
+    [
+        *({}, {"prefix": ""}, {"prefix": b""}, {"start": ""}, {"start": "", "end": "m"}),
+        *({"start": "a", "end": ""}, {"prefix": "a", "everything": True}),
+    ],
+)
+def test_a_delete_of_all_keys_or_an_open_range_must_be_explicit(keys: Any) -> None:
+    with pytest.raises(InvalidRequest, match="everything=True"):
+        delete_range(**keys)
 
 
 def test_bytes_are_the_text_that_they_encode() -> None:

@@ -21,16 +21,16 @@ async def test_roles_and_their_keys(kind: str) -> None:
     log = Log(lambda _: ok(requestId="r", **ROLE))
     async with entered(make_client(kind, log, "http://a:1")) as client:
         roles = client.users.roles
-        role = await settled(roles.grant("a/b", "both", prefix=""))
+        role = await settled(roles.grant("a/b", "both", everything=True))
         assert role == Role(
             "jobs", (Permission("both", prefix=""),), is_fixed=False, request_id="r"
         )
         await settled(roles.revoke("jobs", start="a", end="b"))
-        for keys in ({}, {"key": "a", "prefix": "b"}):
+        for keys in ({}, {"key": "a", "prefix": "b"}, {"prefix": ""}, {"start": "a", "end": ""}):
             with pytest.raises(InvalidRequest):
                 await settled(roles.grant("jobs", "read", **keys))
     assert sent(log) == [
-        ("POST", "/auth/roles/a%2Fb/permissions", '{"access":"both","prefix":""}'),
+        ("POST", "/auth/roles/a%2Fb/permissions", r'{"access":"both","start":"\u0000"}'),
         ("DELETE", "/auth/roles/jobs/permissions?start=a&end=b", ""),
     ]
 

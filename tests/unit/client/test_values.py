@@ -2,12 +2,14 @@
 
 import json
 import pickle
+import traceback
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from functools import partial
 from operator import ge, le
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 from uuid import UUID
 
 import httpx
@@ -91,6 +93,51 @@ def test_a_mismatch_names_the_key_and_field(raw: bytes, kind: Any, field: str) -
     error = pickle.loads(pickle.dumps(caught.value))
     assert (error.key, error.field) == ("app/k", field)
     assert field in str(error)
+
+
+SECRET = "hunter2-s3cret"
+
+
+class Login(pydantic.BaseModel, extra="forbid"):
+    host: str
+    password: pydantic.SecretStr
+    quotas: dict[str, int] = {}
+
+    @pydantic.field_validator("host")
+    @classmethod
+    def known(cls, host: str) -> str:
+        return {"db": "db"}[host]
+
+
+@dataclass
+class Quoting:
+    password: str
+
+    def __post_init__(self) -> None:
+        raise ValueError(f"{self.password} is too short")
+
+
+@pytest.mark.parametrize("method", ["value", "update"])
+@pytest.mark.parametrize(
+    ("wanted", "value"),
+    [
+        (Login, {"password": SECRET}),
+        (Login, {"host": SECRET, "password": ""}),
+        (Login, {"host": "db", "password": "", SECRET: 1}),
+        (Login, {"host": "db", "password": "", "quotas": {SECRET: "many"}}),
+        (list[Login], [{"password": SECRET}]),
+        (Quoting, {"password": SECRET}),
+        (Literal["a"], SECRET),
+        (dict[int, int], {SECRET: 1}),
+    ],
+)
+def test_no_traceback_shows_a_stored_value(method: str, wanted: Any, value: object) -> None:
+    with make_client("sync", lambda _: ok(key="k", value=value, revision=1)) as client:
+        read = client.value if method == "value" else partial(client.update, function=lambda v: v)
+        with pytest.raises(TypeMismatch) as caught:
+            read("k", type=wanted)
+    assert caught.value.__cause__ is caught.value.__context__ is None
+    assert "hunter" not in f"{traceback.format_exception(caught.value)}{vars(caught.value)}"
 
 
 def test_binary_values_are_read_as_bytes_text_or_json() -> None:

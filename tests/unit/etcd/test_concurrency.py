@@ -101,6 +101,29 @@ async def test_cancelling_before_the_key_is_written_leaves_no_key(clients: Clien
     assert clients.node.value(b"n/1") is None
 
 
+@pytest.mark.parametrize("lease", [0, 1])
+async def test_a_write_that_fails_after_its_client_has_left_is_no_error_of_the_node(
+    clients: Clients, lease: int
+) -> None:
+    """Any test fails if an exception reaches the event loop, or stays unread in a task."""
+    node = clients.node
+    node.held = []
+    task = clients.lock(lease)
+    await turns()
+    node.failure = NoLeader("nobody leads")
+    if not lease:  # Only the grant of the lease succeeds.
+        node.release()
+        node.held = []
+        await turns()
+    node.failure = None
+    assert node.held
+    task.cancel()
+    await turns()
+    node.release()
+    await turns()
+    assert task.cancelled()
+
+
 async def test_a_failed_repetition_does_not_take_the_lock_away(clients: Clients) -> None:
     held = await clients.lock(1)
     clients.node.failure = NoLeader("nobody leads")

@@ -2,17 +2,14 @@
 
 import asyncio
 from collections.abc import Iterable
-from functools import partial
 
 import pytest
 
-from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
+from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.etcd.convert import lease_id
-from kvorum.etcd.kv import ATTEMPTS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.txn import RequestLimits
 from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.options import RANGE_SLICE_KEYS
@@ -24,20 +21,9 @@ from tests.unit.etcd.kv_client import Client
 MANY = 3 * RANGE_SLICE_KEYS + 7
 
 
-def at_level(node: FakeService, level: int) -> FakeService:
-    node.machine._level = level
-    return node
-
-
-@pytest.fixture(params=[ETCD_TXN_LEVEL - 1, ETCD_TXN_LEVEL])
-def level(request: pytest.FixtureRequest) -> int:
-    """Run at a format level with guarded transactions, and at one without."""
-    return request.param
-
-
 @pytest.fixture
-async def node(level: int) -> FakeService:
-    return at_level(FakeService(), level)
+async def node() -> FakeService:
+    return FakeService()
 
 
 @pytest.fixture
@@ -208,14 +194,14 @@ async def test_a_store_without_a_write_gets_a_revision_and_stays_empty(
     one, everything, txn = await asyncio.gather(
         client.get(b"a"), client.get(b"\0", b"\0"), client.txn(pb.TxnRequest())
     )
-    assert one.header.revision == everything.header.revision == txn.header.revision == 2
+    assert one.header.revision == everything.header.revision == txn.header.revision == 1
     assert everything.count == 0
-    assert node.revision == 2, "all share the writes"
+    assert node.revision == 1
 
 
 async def test_a_store_without_a_write_gets_a_revision_before_a_local_read(client: Client) -> None:
     """Patroni starts with such a read, and watches from the revision in its response."""
-    assert (await client.get(b"a", b"b", serializable=True)).header.revision == 2
+    assert (await client.get(b"a", b"b", serializable=True)).header.revision == 1
 
 
 # --- writing ---------------------------------------------------------------------------------
@@ -265,27 +251,11 @@ async def test_only_kvorums_own_limits_extend_the_error_string(client: Client) -
         await client.put(b"k", bytes(3 << 19))
 
 
-only_guarded = pytest.mark.parametrize("level", [ETCD_TXN_LEVEL - 1])
-only_upgraded = pytest.mark.parametrize("level", [ETCD_TXN_LEVEL])
 ALL_EXIST = pb.Compare(
     key=b"k", range_end=b"l", target=pb.Compare.VERSION, result=pb.Compare.NOT_EQUAL, version=9
 )
 
 
-@only_guarded
-async def test_below_format_8_large_deletes_and_comparisons_name_their_limit(
-    node: FakeService, client: Client
-) -> None:
-    fill(node, 10_001)
-    with pytest.raises(CallFailed, match="request is too large: it would delete too many keys"):
-        await client.delete(b"k", b"l")
-    with pytest.raises(CallFailed, match="request is too large: it compares too many keys"):
-        await client.txn(pb.TxnRequest(compare=[ALL_EXIST], success=[put(b"a")]))
-    assert node.machine.key_count == 10_001
-    assert (await client.txn(pb.TxnRequest(compare=[ALL_EXIST]))).succeeded
-
-
-@only_upgraded
 async def test_any_number_of_keys_is_compared_and_deleted_at_one_revision(
     node: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -462,13 +432,10 @@ class Contended(FakeService):
     def __init__(self, *rivals: Command) -> None:
         super().__init__()
         self.rivals = list(rivals)
-        self.failures: list[Exception | None] = []
-        """The error, or None, for each proposed command in order."""
 
     def before_write(self) -> None:
         if self.rivals:
             self.append(self.rivals.pop(0))
-        self.failure = self.failures.pop(0) if self.failures else None
 
 
 def by_value(end: bytes = b"") -> pb.Compare:
@@ -483,8 +450,8 @@ async def carried_out(node: FakeService, request: pb.TxnRequest) -> pb.TxnRespon
     return await ask(node_services(node), "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
 
 
-async def test_a_concurrent_change_to_a_compared_key_is_seen(level: int) -> None:
-    node = at_level(Contended(Put("r", b"a", b"2")), level)
+async def test_a_concurrent_change_to_a_compared_key_is_seen() -> None:
+    node = Contended(Put("r", b"a", b"2"))
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[range_op(b"a")])
     response = await carried_out(node, request)
@@ -494,8 +461,8 @@ async def test_a_concurrent_change_to_a_compared_key_is_seen(level: int) -> None
     assert node.revision == response.header.revision == 2
 
 
-async def test_a_concurrent_change_to_another_key_causes_no_retry(level: int) -> None:
-    node = at_level(Contended(Put("r", b"b", b"2")), level)
+async def test_a_concurrent_change_to_another_key_does_not_matter() -> None:
+    node = Contended(Put("r", b"b", b"2"))
     node.append(Put("1", b"a", b"1"))
     entries = len(node.log)
     response = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"a")]))
@@ -506,17 +473,17 @@ async def test_a_concurrent_change_to_another_key_causes_no_retry(level: int) ->
 @pytest.mark.parametrize(
     "rival", [Put("r", b"b", b"2"), Put("r", b"a", b"2"), Delete("r", b"a")], ids=str
 )
-async def test_a_range_that_was_compared_has_changed(rival: Command, level: int) -> None:
+async def test_a_range_that_was_compared_has_changed(rival: Command) -> None:
     """All keys had the value, but a concurrent write adds another or empties the range."""
-    node = at_level(Contended(rival), level)
+    node = Contended(rival)
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value(b"c")], success=[put(b"d")])
     assert not (await carried_out(node, request)).succeeded
     assert node.value(b"d") is None
 
 
-async def test_a_concurrent_put_into_an_empty_compared_range_is_seen(level: int) -> None:
-    node = at_level(Contended(Put("r", b"b", b"1")), level)
+async def test_a_concurrent_put_into_an_empty_compared_range_is_seen() -> None:
+    node = Contended(Put("r", b"b", b"1"))
     node.append(Put("1", b"z", b"1"))
     there = pb.Compare(key=b"a", range_end=b"c", result=pb.Compare.GREATER)  # version > 0
     request = pb.TxnRequest(compare=[there], success=[put(b"d")], failure=[put(b"e")])
@@ -524,8 +491,8 @@ async def test_a_concurrent_put_into_an_empty_compared_range_is_seen(level: int)
     assert (node.value(b"d"), node.value(b"e")) == (b"mine", None)
 
 
-async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied(level: int) -> None:
-    node = at_level(Contended(Put("r", b"a", b"newer", content_type="text/plain")), level)
+async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied() -> None:
+    node = Contended(Put("r", b"a", b"newer", content_type="text/plain"))
     node.append(Put("1", b"a", b"1"))
     request = pb.PutRequest(key=b"a", ignore_value=True, prev_kv=True)
     response = await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
@@ -536,8 +503,8 @@ async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied(level: int
     assert (record.value, record.content_type, record.lease) == (b"newer", "text/plain", "")
 
 
-async def test_a_put_keeps_the_lease_of_another_front_end(level: int) -> None:
-    node = at_level(FakeService(), level)
+async def test_a_put_keeps_the_lease_of_another_front_end() -> None:
+    node = FakeService()
     node.append(Put("1", b"a", b"1", ttl_ms=60_000))
     request = pb.PutRequest(key=b"a", value=b"2", ignore_lease=True)
     await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
@@ -547,19 +514,9 @@ async def test_a_put_keeps_the_lease_of_another_front_end(level: int) -> None:
     assert node.value(b"a") is None
 
 
-async def test_endless_contention_fails_with_too_many_requests() -> None:
-    rivals = 1 + ATTEMPTS  # One before it is queued, and the rest after.
-    node = Contended(*(Put(f"r{number}", b"a", b"%d" % number) for number in range(rivals)))
-    node.append(Put("1", b"a", b"1"))
-    request = pb.PutRequest(key=b"a", ignore_value=True)
-    with pytest.raises(CallFailed, match="too many requests"):
-        await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
-    assert node.revision == 1 + rivals, "nothing of it was applied"
-
-
-async def test_a_busy_key_costs_one_log_entry_from_format_8_on() -> None:
-    rivals = (Put(f"r{number}", b"a", b"1") for number in range(2 * ATTEMPTS))
-    node = at_level(Contended(*rivals), ETCD_TXN_LEVEL)
+async def test_a_busy_key_costs_one_log_entry() -> None:
+    rivals = (Put(f"r{number}", b"a", b"1") for number in range(2))
+    node = Contended(*rivals)
     node.append(Put("1", b"a", b"1"))
     response = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"b")]))
     assert (response.succeeded, response.header.revision) == (True, 3)
@@ -569,49 +526,13 @@ def nested(ops: Iterable[pb.RequestOp]) -> pb.RequestOp:
     return pb.RequestOp(request_txn=pb.TxnRequest(success=ops))
 
 
-async def test_thousands_of_nested_writes_require_format_8(node: FakeService, level: int) -> None:
+async def test_thousands_of_nested_writes_are_one_command(node: FakeService) -> None:
     inner = [nested(put(b"%d-%d" % (one, n)) for n in range(64)) for one in range(64)]
-    if level < ETCD_TXN_LEVEL:
-        with pytest.raises(CallFailed, match="the limit is 512"):
-            await carried_out(node, pb.TxnRequest(success=inner))
-        assert not node.machine.key_count
-    else:
-        await carried_out(node, pb.TxnRequest(success=inner))
-        assert node.machine.key_count == 64 * 64
+    await carried_out(node, pb.TxnRequest(success=inner))
+    assert node.machine.key_count == 64 * 64
 
 
 async def test_the_operations_of_all_levels_are_limited(node: FakeService) -> None:
     inner = [nested([nested([range_op(b"a")] * 26)] * 26)] * 26
     with pytest.raises(CallFailed, match=r"at most 16384 .* ETCD_MAX_TXN_OPS"):
         await carried_out(node, pb.TxnRequest(success=inner))
-
-
-async def test_a_failed_retry_lets_the_next_one_start() -> None:
-    node = Contended(Put("r1", b"a", b"2"))
-    node.append(Put("1", b"a", b"1"))
-    node.failures = [None, Rejected("x")]
-    request = pb.PutRequest(key=b"a", ignore_value=True)
-    send = partial(ask, node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
-    with pytest.raises(CallFailed, match="UNAVAILABLE"):
-        await send()
-    node.failure, node.rivals = None, [Put("r2", b"a", b"3")]
-    assert (await send()).header.revision == 4
-
-
-async def test_a_cancelled_transaction_is_not_retried() -> None:
-    """The transaction loses a race, and its client leaves before the node learns of that."""
-    node = Contended(Put("r1", b"a", b"2"))
-    node.append(Put("1", b"a", b"1"))
-    node.held = []
-    call = Client(node).begin("Put", pb.PutRequest(key=b"a", ignore_value=True))
-    while node.rivals:
-        node.release()
-        node.held = []
-        await asyncio.sleep(0)
-    call.give_up()
-    node.release()
-    for _ in range(20):
-        await asyncio.sleep(0)
-    with pytest.raises(CallFailed, match="CANCELLED"):
-        call.result.result()
-    assert node.revision == 2

@@ -63,7 +63,7 @@ async def test_leases_whose_requests_wait_are_renewed_together_and_once() -> Non
         await grant(node, 60, number)
     node.held = []
     renewing = asyncio.ensure_future(renew(node, *numbers))
-    await soon(lambda: len(node.held or ()) == 3)
+    await soon(lambda: len(node.held or ()) == 1)
     node.release()
     assert await renewing == [60] * 6
 

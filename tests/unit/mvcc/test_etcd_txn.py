@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import (
     UpdateOp,
 )
 from kvorum.mvcc.event_history import SWEEP_EVENTS
-from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
+from kvorum.mvcc.format_level import WHOLE_LEASES_LEVEL
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.state_machine import StateMachine
@@ -43,7 +43,7 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def filled(count: int = KEYS) -> StateMachine:
     """Return a store with ``count`` keys on the lease ``l``, and one deleted key."""
-    machine = StateMachine(level=ETCD_TXN_LEVEL)
+    machine = StateMachine(level=WHOLE_LEASES_LEVEL)
     puts = (Put(f"p{n}", b"k%05d" % n, b"1", lease="l") for n in range(count))
     run(machine, LeaseGrant("g", "l", 1000), Put("p", b"gone", b"0"), *puts)
     run(machine, Txn("d", (), (DeleteOp(b"gone"),)))
@@ -107,7 +107,9 @@ def test_a_snapshot_replaces_a_partly_applied_entry() -> None:
 
 
 @pytest.mark.usefixtures("small_steps")
-@pytest.mark.parametrize(("level", "revisions"), [(ETCD_TXN_LEVEL - 1, 7), (ETCD_TXN_LEVEL, 4)])
+@pytest.mark.parametrize(
+    ("level", "revisions"), [(WHOLE_LEASES_LEVEL - 1, 7), (WHOLE_LEASES_LEVEL, 4)]
+)
 def test_leases_that_expire_together_are_split_only_below_format_8(
     level: int, revisions: int
 ) -> None:

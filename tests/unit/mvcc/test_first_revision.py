@@ -19,7 +19,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.format_level import NEWEST_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import BEGIN_LEVEL, NEWEST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome, Status
 from tests.support.mvcc.frozen_blocks import blocks_of, restored
@@ -76,7 +76,9 @@ def test_a_snapshot_has_it(commands: tuple[Command, ...]) -> None:
 
 
 def test_a_snapshot_of_a_lower_level_cannot_have_it() -> None:
-    first, *rest = blocks_of(machine_of(Begin("b"), *PUTS))
+    machine = StateMachine(level=BEGIN_LEVEL)
+    apply(machine, Begin("b"), *PUTS)
+    first, *rest = blocks_of(machine)
     with pytest.raises(SnapshotDamaged, match="events are not in order"):
         restored([bytes((USERS_LEVEL,)) + first[1:], *rest])
 

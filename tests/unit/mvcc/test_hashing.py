@@ -127,12 +127,14 @@ def test_every_bit_of_the_outcome_counters_affects_the_digest(field: str) -> Non
 
 
 def test_batch_digests_equal_the_individual_ones() -> None:
-    ids = ["a", "bc", "2a599fd1f6949ec5-1f"]
+    ids = {"a": 0, "bc": 7, "2a599fd1f6949ec5-1f": (1 << 32) - 1}
     outcomes = [
-        Outcome(request_id, Status.SUCCESS, SUCCESS_MESSAGE, revision, 3_600_000, 1)
-        for revision, request_id in enumerate(ids, 1 << 40)
+        Outcome(
+            request_id, Status.SUCCESS, SUCCESS_MESSAGE, revision, 3_600_000, 1, None, fingerprint
+        )
+        for revision, (request_id, fingerprint) in enumerate(ids.items(), 1 << 40)
     ]
-    row = success_digests(ids, 1 << 40, 9, 3_600_000)
+    row = success_digests(list(ids), list(ids.values()), 1 << 40, 9, 3_600_000)
     assert row == [outcome_digest(outcome, 9) for outcome in outcomes]
     assert list(event_factors(5, 3, 77)) == [
         event_factor(revision, 0, 77) for revision in (5, 6, 7)

@@ -15,7 +15,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.mvcc.format_level import FINGERPRINTS_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.keys import READ_ITEMS, FrozenMap, OrderedKeys
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store, StoreReads
@@ -30,9 +30,9 @@ LEASES = ("", "", "one", "two")
 NO_LIMIT = 1 << 30
 
 
-def with_history(random: Random) -> StateMachine:
+def with_history(random: Random, level: int = NEWEST_LEVEL) -> StateMachine:
     """Return a state whose keys were overwritten, deleted and re-created, some with leases."""
-    machine = StateMachine(level=NEWEST_LEVEL)
+    machine = StateMachine(level=level)
     machine.use_thresholds(Thresholds(delete_keys_max=3, step_keys=4))
     run(machine, LeaseGrant("1", "one", 10**6), LeaseGrant("2", "two", 10**6))
     for number in range(200):
@@ -95,7 +95,8 @@ def test_no_read_is_affected_by_a_partly_applied_revision(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(8))
 def test_deleting_a_range_equals_deleting_its_keys_one_by_one(seed: int) -> None:
-    together, singly = with_history(Random(seed)), with_history(Random(seed))
+    level = FINGERPRINTS_LEVEL - 1  # Fingerprints would tell the two commands apart.
+    together, singly = with_history(Random(seed), level), with_history(Random(seed), level)
     keys = [key for key, _ in together.store if key >= b"a/10"]
     run(together, EtcdTxn("delete", (), (DeleteOp(b"a/10", b""),)))
     run(singly, EtcdTxn("delete", (), tuple(map(DeleteOp, keys))))

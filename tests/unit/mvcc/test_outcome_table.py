@@ -115,9 +115,9 @@ def test_puts_are_kept_like_single_outcomes() -> None:
     assert together.are_new(some)
     for index, part in enumerate((some[:1_000], some[1_000:]), start=2):
         first = 1_000 * index
-        outcomes = together.add_puts(part, first, index)
+        outcomes = together.add_puts(part, [9] * len(part), first, index)
         assert outcomes == [
-            Outcome(request_id, Status.SUCCESS, "success", revision, 7, 1)
+            Outcome(request_id, Status.SUCCESS, "success", revision, 7, 1, fingerprint=9)
             for revision, request_id in enumerate(part, first)
         ]
         for outcome in outcomes:

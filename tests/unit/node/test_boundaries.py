@@ -6,7 +6,7 @@ from pathlib import Path
 import kvorum
 
 SOURCE = Path(kvorum.__file__).parent
-ALLOWED = ("raft/", "node/consensus/", "testing/")
+ALLOWED = ("raft/", "node/consensus/")
 
 
 def uses_of_the_core(source: str) -> list[int]:

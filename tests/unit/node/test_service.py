@@ -147,12 +147,13 @@ async def test_a_stale_read_is_local_and_reports_its_staleness() -> None:
     log = [entry(1, 1, batch("a")), entry(1, 2, batch("b"))]
     bench = ServiceBench(log, commit=2, applied=1)
     bench.core.state.log.take_committed(1, 1 << 30)
-    assert bench.service.get_stale("r", b"k").staleness == Staleness(None, 1, 2)
+    result = bench.service.get_stale("r", b"k")
+    assert (result.record, result.staleness) == (Record(b"1", 1, 1, 1), Staleness(None, 1, 2))
     bench.leadership.on_leader_message()
     bench.clock.advance(0.25)
-    result = bench.service.get_stale("r", b"k")
-    assert result.record == Record(b"1", 1, 1, 1)
-    assert result.staleness == Staleness(250, 1, 2)
+    assert bench.service.staleness() == Staleness(250, 1, 2)
+    with pytest.raises(Rejected, match="has not caught up"):
+        bench.service.get_stale("r", b"k")
     bench.leadership.report(SELF)
     assert bench.service.staleness() == Staleness(0, 1, 2, None), "no quorum has confirmed it"
 

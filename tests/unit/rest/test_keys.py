@@ -134,10 +134,11 @@ async def test_a_repeated_idempotency_key_gets_the_first_outcome(
     app: ASGIApp, service: FakeService
 ) -> None:
     first = await put(app, b"k", b"1", (b"idempotency-key", b'"order 1"'.replace(b" ", b"-")))
-    again = await put(app, b"k", b"2", (b"idempotency-key", b"order-1"))
+    await put(app, b"k", b"2")
+    again = await put(app, b"k", b"1", (b"idempotency-key", b"order-1"))
     assert first.json["requestId"] == "order-1"
     assert (again.status, again.body) == (first.status, first.body)
-    assert service.value(b"k") == b"1"
+    assert service.value(b"k") == b"2"
 
 
 async def test_respond_async_returns_202_before_the_outcome(
@@ -536,7 +537,10 @@ async def test_the_idempotent_replayed_header_is_documented(
     assert "Idempotent-Replayed" in resolved(responses[str(status)])["headers"]
 
 
-async def test_reusing_an_idempotency_key_for_another_write_is_reported(app: ASGIApp) -> None:
+async def test_a_reused_idempotency_key_is_reported_without_fingerprints(
+    app: ASGIApp, service: FakeService
+) -> None:
+    service.stop_fingerprints()
     await send(app, *PUT)
     other = await send(app, "PUT", b"/key/b", b'{"value":1}')
     assert (other.status, other.headers[b"idempotent-replayed"]) == (200, b"true")

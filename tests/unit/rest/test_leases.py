@@ -198,6 +198,7 @@ async def test_failures_are_problems(
 
 
 async def test_the_id_of_another_request_is_a_conflict(app: ASGIApp, service: FakeService) -> None:
+    service.stop_fingerprints()
     compare = Compare(b"k", Field.VERSION, Relation.GREATER, 0)
     assert service.append(Txn("used", (compare,), ()))[0].status is Status.OTHERWISE
     await grant(app)

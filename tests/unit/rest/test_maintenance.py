@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import (
     Relation,
     Txn,
 )
-from kvorum.mvcc.store import KEY_BYTES
+from kvorum.mvcc.store import KEY_BYTES, LEASE_BYTES
 from kvorum.node.consensus.snapshots import Backup
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
@@ -221,7 +221,7 @@ async def test_cluster_info_describes_the_store(app: ASGIApp, service: FakeServi
     store = (await call(app, "GET", b"/cluster/info")).json["store"]
     assert {name: store[name] for name in ("keys", "sizeBytes", "isFull", "revision")} == {
         "keys": 1,
-        "sizeBytes": KEY_BYTES + 2,
+        "sizeBytes": KEY_BYTES + 2 + LEASE_BYTES,
         "isFull": False,
         "revision": 3,
     }

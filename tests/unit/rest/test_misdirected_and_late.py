@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from kvorum.mvcc.format_level import INCREMENT_LEVEL
 from tests.support.net.http1_wire import connected
 from tests.support.rest.connections import fast_path, framework_app
 from tests.support.rest.fake_service import FakeService
@@ -26,7 +25,6 @@ WRITES = [
 class FrontEnd:
     def __init__(self, *, is_fast: bool) -> None:
         self.service = FakeService()
-        self.service.machine._level = INCREMENT_LEVEL
         self.fast_path = fast_path(self.service)
         self._is_fast = is_fast
 

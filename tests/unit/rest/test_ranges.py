@@ -281,7 +281,7 @@ async def delete(app: ASGIApp, query: bytes) -> Reply:
         (b"?start=a1", ["a"]),
         (b"?prefix=a&limit=2", ["a2", "b"]),
         (b"?all=true", []),
-        (b"?prefix=&all=true", []),
+        (b"?all=true&limit=9", []),
         (b"?prefix=x", ["a", "a1", "a2", "b"]),
     ],
 )
@@ -325,7 +325,7 @@ async def test_the_whole_store_is_not_deleted_by_mistake(app: ASGIApp, query: by
     await fill(app, "a")
     reply = await delete(app, query)
     assert reply.status == 400
-    assert "all=true" in reply.json["detail"]
+    assert "for every key" in reply.json["detail"]
     assert await names(app) == ["a"]
 
 
@@ -334,15 +334,10 @@ async def test_a_delete_with_an_empty_end_is_rejected(app: ASGIApp, query: bytes
     await fill(app, "a", "b", "c")
     reply = await delete(app, query)
     assert reply.status == 400
-    assert "omit end to select all later keys" in reply.json["detail"]
+    assert "end is empty" in reply.json["detail"]
     assert await names(app) == ["a", "b", "c"]
     assert (await delete(app, b"?start=b")).status == 200
     assert await names(app) == ["a"]
-
-
-async def test_all_confirms_a_delete_with_empty_bounds(app: ASGIApp) -> None:
-    await fill(app, "a")
-    assert (await delete(app, b"?start=&end=&all=true")).json["deleted"] == 1
 
 
 async def test_conflicting_delete_parameters_are_rejected(app: ASGIApp) -> None:

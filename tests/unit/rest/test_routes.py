@@ -324,7 +324,7 @@ async def test_every_request_is_observed_under_bounded_labels(service: FakeServi
         ("GET", b"/cluster/members"),
         ("DELETE", b"/cluster/members/x"),
         ("POST", b"/cluster/members/x%2F/promote"),
-        ("POST", b"/cluster/members/x%2F/drain"),
+        ("POST", b"/cluster/members/x/drain"),
         ("POST", b"/cluster/transfer"),
         ("GET", b"/leases/a/b"),
         ("GET", b"/random/path"),

@@ -28,7 +28,7 @@ from kvorum.restore.load import (
 )
 from kvorum.storage.datadir import DataDirectory, open_storage
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
-from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
+from tests.simulator.memory_fs import MemoryFileSystem, no_fault
 from tests.support.backup.sample_state import STAMP, a_machine, ignore
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import PowerCut, cut_after, flipped
@@ -303,11 +303,12 @@ def test_progress_is_reported() -> None:
 # --- Restore ids ----------------------------------------------------------------------------------
 
 _MADE = datetime(2026, 1, 31, 23, 59, 59, 123456, UTC)
-_TEXT = "20260131T235959.123456-000000ff"
+_TEXT = "20260131T235959.123456-000000ff-9a8b7c6d"
 
 
 def test_a_restore_id_is_the_time_and_random_bits() -> None:
     made = new_restore_id(int(_MADE.timestamp()) * 1_000_000 + 123456, 255)
+    made = made.pinned("9a8b7c6d", None)
     assert made.text == _TEXT
     assert parse_restore_id(_TEXT) == made
 
@@ -316,7 +317,7 @@ def test_a_restore_id_is_the_time_and_random_bits() -> None:
 def test_a_restore_id_round_trips_through_its_text(time_us: int, random_bits: int) -> None:
     made = new_restore_id(time_us, random_bits)
     assert made.time_us == time_us < 2**53
-    assert parse_restore_id(made.text) == made
+    assert parse_restore_id(f"{made.text}-9a8b7c6d").time_us == time_us
 
 
 @pytest.mark.parametrize(
@@ -324,6 +325,7 @@ def test_a_restore_id_round_trips_through_its_text(time_us: int, random_bits: in
     [
         "",
         "00f6d36cc4e07076",
+        _TEXT.rpartition("-")[0],
         _TEXT + "0",
         _TEXT + "\n",
         _TEXT.upper().replace("FF", "FG"),

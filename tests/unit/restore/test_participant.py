@@ -2,7 +2,6 @@
 
 import pytest
 
-from kvorum.restore.deprecated_values import CLAIM_WITHIN_S
 from kvorum.restore.lineage import (
     Failure,
     NodeSwitch,
@@ -17,15 +16,15 @@ from kvorum.restore.request import RestoreRequest
 from kvorum.schemas.restore_origin import RestoreOrigin
 
 NOW_S = 1_800_000_000
-REQUEST = RestoreRequest.parse("1/point")
 COMMAND = RestoreRequest.parse("1a2b@uid.0a-old-20270115T0800Z/command")
+OTHER = RestoreRequest.parse("3c4d@uid.0a-old-20270115T0800Z/command")
 
 
 class Node:
     """A participant, and its volume."""
 
-    def __init__(self, *, has_leader: bool = True) -> None:
-        self.history, self.staged, self.has_leader = frozenset[str](), "", has_leader
+    def __init__(self) -> None:
+        self.history, self.staged = frozenset[str](), ""
         self.restart()
 
     def write_history(self, history: frozenset[str]) -> None:
@@ -44,39 +43,38 @@ class Node:
     def restart(self) -> None:
         self.participant = Participant(self, lambda: NOW_S)
         self.participant.recover(self.history, "old")
-        self.participant.update(NodeState(cluster_id="old", has_leader=self.has_leader))
+        self.participant.update(NodeState(cluster_id="old", has_leader=True))
 
-    def is_open(self, now_s: float, operation: str = "2-0") -> bool:
-        self.participant.see(REQUEST, operation, now_s)
+    def is_open(self, now_s: float) -> bool:
+        self.participant.expire(now_s)
         self.participant.save()
-        return REQUEST.digest not in parse_history(self.history).closed
+        return COMMAND.digest not in parse_history(self.history).closed
 
 
 def claimed() -> Node:
     node = Node()
-    assert node.is_open(0)
-    node.participant.claim(REQUEST, "job", 0)
-    node.staged = REQUEST.new_cluster_id()
+    node.participant.claim(COMMAND, "job", 0)
+    node.staged = COMMAND.new_cluster_id()
     return node
 
 
 def test_a_request_stays_open_only_while_its_holder_renews_it() -> None:
     node = claimed()
-    node.participant.admit(REQUEST, "2-0", "job", LEASE_S)
-    node.participant.admit(REQUEST, "2-0", "another job", 2 * LEASE_S)
+    node.participant.admit(COMMAND, "job", LEASE_S)
+    node.participant.admit(COMMAND, "another job", 2 * LEASE_S)
 
     assert node.is_open(2 * LEASE_S)
     assert not node.is_open(2 * LEASE_S + 1)
     assert not node.staged
-    assert "its Job has stopped" in node.participant.state(REQUEST).failure
+    assert "its Job has stopped" in node.participant.state(COMMAND).failure
 
 
 def test_a_holder_that_was_paused_cannot_switch() -> None:
     node = claimed()
-    node.participant.admit(REQUEST, "2-0", "job", LEASE_S + 1)
+    node.participant.admit(COMMAND, "job", LEASE_S + 1)
 
     with pytest.raises(ParticipantUnavailable, match="has finished"):
-        node.participant.switch(REQUEST, "new")
+        node.participant.switch(COMMAND, "new")
 
 
 def test_a_request_gets_no_second_holder_even_after_a_restart() -> None:
@@ -85,90 +83,52 @@ def test_a_request_gets_no_second_holder_even_after_a_restart() -> None:
 
     assert node.is_open(1000)
     with pytest.raises(ParticipantUnavailable, match="another Job"):
-        node.participant.claim(REQUEST, "another job", 1000)
+        node.participant.claim(COMMAND, "another job", 1000)
     for caller in ("another job", ""):
         with pytest.raises(ParticipantUnavailable, match="does not hold"):
-            node.participant.require_holder(REQUEST, caller)
-    node.participant.require_holder(REQUEST, "job")
+            node.participant.require_holder(COMMAND, caller)
+    node.participant.require_holder(COMMAND, "job")
 
 
-@pytest.mark.parametrize("has_leader", [True, False])
-def test_an_unclaimed_request_expires_while_writes_are_possible(has_leader: bool) -> None:
-    node = Node(has_leader=has_leader)
+@pytest.mark.parametrize("ending", ["", ".2-47", ".2-47+job"])
+def test_a_stored_request_that_is_no_command_is_not_open(ending: str) -> None:
+    stored, node = RestoreRequest.parse("1/point"), Node()
+    node.history, node.staged = (
+        frozenset({f"open-{stored.digest}{ending}"}),
+        stored.new_cluster_id(),
+    )
+    node.restart()
+
+    node.participant.save()
+
+    assert (node.participant.open_requests(), node.staged) == ([], "")
+    node.participant.claim(COMMAND, "job", 0)
+
+
+def test_a_command_outlasts_restarts_but_not_its_job() -> None:
+    node = claimed()
+    node.restart()
 
     assert node.is_open(0)
-    assert node.is_open(CLAIM_WITHIN_S)
-    assert node.is_open(CLAIM_WITHIN_S + 1) != has_leader
-
-
-def test_a_request_belongs_to_the_operation_that_introduces_it() -> None:
-    assert not claimed().is_open(1, "3-0")
-    assert not Node().is_open(0, "kept")
-    with pytest.raises(ParticipantUnavailable, match="another install or upgrade"):
-        claimed().participant.admit(REQUEST, "3-0", "job", 1)
-
-
-def test_a_request_that_release_0_7_has_seen_is_closed() -> None:
-    node = Node()
-    node.history, node.staged = frozenset({f"open-{REQUEST.digest}"}), REQUEST.new_cluster_id()
-    node.restart()
-
-    assert not node.is_open(0, "2-0")
-    assert not node.staged
-
-
-@pytest.mark.parametrize("failed", ["1@old/point", "1@uid-old-20270115T0800Z/point"])
-def test_dropping_replaces_does_not_start_a_request_again(failed: str) -> None:
-    node = Node()
-    node.participant.see(RestoreRequest.parse(failed), "2-0", 0)
-
-    assert not node.is_open(1, "3-0")
-
-
-def commanded() -> Node:
-    node = Node()
-    node.participant.claim(COMMAND, "job", 0)
-    node.staged = COMMAND.new_cluster_id()
-    return node
-
-
-def test_a_command_outlasts_upgrades_and_restarts_but_not_its_job() -> None:
-    node = commanded()
-    node.restart()
-
-    for now_s, operation in enumerate(("2-0", "3-0", "kept")):
-        node.is_open(now_s, operation)
-        node.participant.require_holder(COMMAND, "job")
+    node.participant.require_holder(COMMAND, "job")
     assert node.staged
-    node.is_open(LEASE_S + 1)
+    assert not node.is_open(LEASE_S + 1)
     assert (node.staged, "has stopped" in node.participant.state(COMMAND).failure) == ("", True)
 
 
 def test_a_node_takes_part_in_one_restore_at_a_time() -> None:
-    node = commanded()
-    assert node.is_open(1)
+    node = claimed()
 
     with pytest.raises(ParticipantUnavailable, match="takes part in restore 1a2b"):
-        node.participant.claim(REQUEST, "hook", 1)
-    node.participant.close(REQUEST, "it timed out")
+        node.participant.claim(OTHER, "another job", 1)
+    node.participant.close(OTHER, "it timed out")
     assert node.staged
-    with pytest.raises(ParticipantUnavailable, match="takes part in restore 1"):
-        claimed().participant.claim(COMMAND, "job", 1)
-
-
-def test_a_command_closes_a_configured_request_that_no_job_has_claimed() -> None:
-    node = Node(has_leader=False)
-    assert node.is_open(0)
-
-    node.participant.claim(COMMAND, "job", 0)
-
-    assert not node.is_open(1)
 
 
 def test_a_node_with_data_does_not_switch_for_a_bootstrap() -> None:
     for cluster_id in ("new", ""):
         with pytest.raises(ParticipantUnavailable, match="it has data"):
-            commanded().participant.switch(RestoreRequest.bootstrap("job"), cluster_id)
+            claimed().participant.switch(RestoreRequest.bootstrap("job"), cluster_id)
 
 
 def test_the_stored_records_keep_their_form() -> None:
@@ -201,14 +161,13 @@ def test_the_records_of_outcomes_keep_their_form() -> None:
 
 
 def test_a_node_remembers_how_a_restore_ended() -> None:
-    failed, deleted, killed, withdrawn = commanded(), commanded(), commanded(), claimed()
+    failed, deleted, killed = claimed(), claimed(), claimed()
     failed.participant.close(COMMAND, "the backup is missing")
     deleted.participant.close(COMMAND, COMMAND.cancellation("its Job was deleted"))
     deleted.participant.close(COMMAND, "its saved manifest has ended earlier")
-    killed.participant.see(None, "", LEASE_S + 1)
-    withdrawn.participant.see(None, "", 1)
+    killed.participant.expire(LEASE_S + 1)
 
-    for node in (failed, deleted, killed, withdrawn):
+    for node in (failed, deleted, killed):
         node.participant.save()
         node.restart()
         (failure,) = node.participant.history.failures
@@ -216,7 +175,7 @@ def test_a_node_remembers_how_a_restore_ended() -> None:
 
 
 def test_a_node_that_has_switched_records_when_and_no_later_failure() -> None:
-    node = commanded()
+    node = claimed()
     participant, new = node.participant, node.staged
     participant.update(NodeState(cluster_id="old", revision=42))
 

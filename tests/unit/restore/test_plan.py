@@ -4,11 +4,11 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences
-from kvorum.restore.deprecated_values import warning
 from kvorum.restore.lineage import Replacement, RestoreHistory, first_history, parse_history
-from kvorum.restore.manifest import VALID_S, new_request
+from kvorum.restore.manifest import new_request
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.plan import next_step
+from kvorum.restore.replace_token import VALID_S, ReplaceToken
 from kvorum.restore.request import RestoreRequest
 from kvorum.restore.steps import (
     Abort,
@@ -18,18 +18,16 @@ from kvorum.restore.steps import (
     Load,
     Progress,
     Repeated,
-    Role,
     Stage,
     Step,
     Switch,
     Wait,
 )
 from kvorum.restore.survey import Survey
-from kvorum.schemas.replace_token import ReplaceToken
 
 NOW_S = 1_800_000_000
-REQUEST = RestoreRequest.parse("1/point")
-NEW, LATER = REQUEST.new_cluster_id(), RestoreRequest.parse("2/point").new_cluster_id()
+REQUEST = RestoreRequest.command("1", ReplaceToken.issue("uid", "old", NOW_S))
+NEW, LATER = REQUEST.new_cluster_id(), RestoreRequest.parse("2/command").new_cluster_id()
 OLD = NodeState(
     cluster_id="old",
     cluster_uid="uid",
@@ -50,16 +48,6 @@ SUPERSEDED = NodeState(
 )
 
 
-def attempt(request: str = REQUEST.text, role: Role = Role.START, survivor: str = "") -> Attempt:
-    return Attempt(
-        request=RestoreRequest.parse(request),
-        role=role,
-        name="job",
-        started_s=NOW_S,
-        survivor=survivor,
-    )
-
-
 def survey(*nodes: NodeState | None) -> Survey:
     """Describe the voters a, b and c, and the read replica d. None is a node that is down."""
     named = dict(zip("abcd", nodes, strict=False))
@@ -71,14 +59,17 @@ def step(
     *nodes: NodeState | None,
     survivor: str = "",
     request: str = REQUEST.text,
-    role: Role = Role.START,
+    only_waits: bool = False,
     **progress: object,
 ) -> Step:
-    return next_step(attempt(request, role, survivor), survey(*nodes), Progress(**progress))
-
-
-def naming(uid: str, cluster_id: str, issued_s: float = NOW_S) -> str:
-    return f"1@{ReplaceToken.issue(uid, cluster_id, issued_s)}/point"
+    attempt = Attempt(
+        request=RestoreRequest.parse(request),
+        name="job",
+        started_s=NOW_S,
+        only_waits=only_waits,
+        survivor=survivor,
+    )
+    return next_step(attempt, survey(*nodes), Progress(**progress))
 
 
 def command(node: NodeState, issued_s: float = NOW_S) -> str:
@@ -129,7 +120,7 @@ def test_replaced_volumes_never_cause_a_second_restore() -> None:
     assert isinstance(step(EMPTY, EMPTY, ALONE), Wait)
 
 
-def test_a_rollback_to_an_earlier_request_changes_nothing() -> None:
+def test_an_earlier_request_changes_nothing() -> None:
     joined_later = replace(SUPERSEDED, history=parse_history(frozenset({LATER})))
 
     assert isinstance(step(SUPERSEDED, joined_later, joined_later), Finished)
@@ -144,40 +135,8 @@ def test_an_earlier_request_does_not_finish_a_later_one() -> None:
     assert "is on a minority: c." in consequences(REQUEST, survey(*nodes), (), is_untouched=False)
 
 
-def test_a_second_restore_needs_a_new_id() -> None:
-    assert isinstance(step(RESTORED, RESTORED, RESTORED, request="1/another point"), Abort)
-    assert step(RESTORED, RESTORED, RESTORED, request="2/point") == Claim("a")
-
-
-def test_a_request_applies_only_to_the_cluster_that_it_names() -> None:
-    stale = NodeState(cluster_id="older", holder="job")
-
-    assert step(OLD, OLD, stale, request="1@old/point") == Load()
-    assert step(EMPTY, EMPTY, EMPTY, request="1@old/point") == Load()
-    assert isinstance(step(OLD, OLD, stale, request="1@older/point"), Abort)
-    assert isinstance(step(EMPTY, EMPTY, EMPTY, stale, request="1@old/point"), Abort)
-
-
-@pytest.mark.parametrize(
-    ("request_text", "objection"),
-    [
-        (naming("staging", "old"), "is for another cluster, with the UID staging"),
-        (naming("", "old"), "is for another cluster"),
-        (naming("uid", "older"), "is for cluster older, but this is cluster old"),
-        (naming("uid", "old", NOW_S - 7260), "expired at 2027-01-15 07:59 UTC"),
-        (naming("uid", "old", NOW_S + 3600), "more than two hours from now"),
-    ],
-)
-def test_a_token_names_one_generation_of_one_cluster_for_two_hours(
-    request_text: str, objection: str
-) -> None:
-    for node in (OLD, LEADERLESS):
-        assert step(node, node, node, request=naming("uid", "old", NOW_S - 7100)) == Load()
-        assert objection in step(node, node, node, request=request_text).why
-
-
-def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> None:
-    request = RestoreRequest.parse(naming("uid", "old", 0))
+def test_a_completed_restore_is_recognized_after_its_manifest_has_expired() -> None:
+    request = RestoreRequest.parse(command(OLD, 0))
     cluster_id = request.new_cluster_id()
     record = Replacement(cluster_id, "old", 0, 1, "job", "a backup")
     history = first_history(request, RestoreHistory(), record).records() | {cluster_id}
@@ -185,39 +144,13 @@ def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> 
 
     assert isinstance(step(done, done, done, request=request.text), Finished)
     assert isinstance(step(EMPTY, None, None, request=request.text), Wait), "a new pod"
-    assert isinstance(step(done, done, done, request="1/point"), Abort)
 
 
-def test_a_token_does_not_match_data_whose_uid_is_unknown() -> None:
-    damaged = replace(LEADERLESS, cluster_uid="")
-
-    assert "cannot be checked" in step(damaged, damaged, EMPTY, request=naming("uid", "old")).why
-
-
-def test_released_values_get_a_warning() -> None:
-    for text in ("1/point", "1@old/point"):
-        assert "do not expire" in warning(RestoreRequest.parse(text), survey(OLD, OLD, OLD))
-        assert "do not expire" not in warning(
-            RestoreRequest.parse(text), survey(EMPTY, EMPTY, EMPTY)
-        )
-    assert "deprecated" in warning(
-        RestoreRequest.parse(naming("uid", "old")), survey(OLD, OLD, OLD)
-    )
-    assert not warning(RestoreRequest.parse(command(OLD)), survey(OLD, OLD, OLD))
-
-
-def test_only_the_hook_starts_a_restore_of_a_cluster_with_a_leader() -> None:
-    idle = [UNCLAIMED] * 3
-    stopped = [replace(UNCLAIMED, has_leader=False)] * 3
-    fallback = Role.START_WITHOUT_LEADER
+def test_a_closed_request_does_not_run_again() -> None:
+    closed = replace(UNCLAIMED, history=RestoreHistory(closed=frozenset({REQUEST.digest})))
 
     assert step(UNCLAIMED, None, None) == Claim("a")
-    for role in (fallback, Role.FINISH, Role.FOLLOW):
-        assert isinstance(step(*idle, role=role, is_settled=True), Finished)
-    assert isinstance(step(*stopped, role=fallback), Wait), "an election"
-    assert step(*stopped, role=fallback, is_settled=True) == Claim("a")
-    assert isinstance(step(*stopped, role=Role.FINISH, is_settled=True), Wait)
-    assert isinstance(step(STAGED, STAGED, STAGED, role=fallback, loaded=NEW), Abort)
+    assert "has ended earlier" in step(closed, UNCLAIMED, UNCLAIMED).why
 
 
 def test_a_job_leaves_the_request_to_its_holder() -> None:
@@ -225,8 +158,11 @@ def test_a_job_leaves_the_request_to_its_holder() -> None:
 
     assert isinstance(step(held, UNCLAIMED, UNCLAIMED), Wait)
     assert isinstance(step(held, OLD, UNCLAIMED), Abort)
-    assert step(ALONE, STAGED, STAGED, role=Role.FINISH) == Switch("b", NEW)
-    assert isinstance(step(ALONE, STAGED, STAGED, role=Role.FOLLOW), Wait)
+
+
+def test_a_job_that_only_waits_changes_nothing() -> None:
+    assert isinstance(step(UNCLAIMED, UNCLAIMED, UNCLAIMED, only_waits=True), Wait)
+    assert isinstance(step(ALONE, STAGED, STAGED, only_waits=True), Wait)
 
 
 def test_a_restore_is_complete_only_when_its_empty_voters_have_joined() -> None:
@@ -252,11 +188,10 @@ def test_a_recovery_needs_a_survivor_of_a_cluster_without_a_leader(
 
 
 def test_the_next_pod_of_a_job_reports_what_the_job_has_done() -> None:
-    for request in (REQUEST.text, command(OLD)):
-        done = restored_by(request, "job")
-        finished = step(done, done, done, request=request)
+    done = restored_by(REQUEST.text, "job")
+    finished = step(done, done, done)
 
-        assert ("is complete" in finished.message, finished.replaced) == (True, "old")
+    assert ("is complete" in finished.message, finished.replaced) == (True, "old")
 
 
 def test_a_saved_manifest_fails_if_it_has_run() -> None:
@@ -278,6 +213,9 @@ UNREADABLE = NodeState(holder="job")
             (UNCLAIMED, UNCLAIMED, None),
             "(UID staging), but a has",
         ),
+        (OLD, (OLD, OLD, NodeState(cluster_id="older", holder="job")), ""),
+        (replace(OLD, cluster_id="older"), (OLD, OLD, OLD), "made for the data of cluster older"),
+        (OLD, (replace(LEADERLESS, cluster_uid=""), EMPTY, EMPTY), "(UID unknown)"),
         (OLD, (EMPTY, EMPTY, VOLUME), "but a has the empty volume"),
         (VOLUME, (EMPTY, EMPTY, VOLUME), ""),
         (VOLUME, (EMPTY, EMPTY, EMPTY), "was made for the empty volume volume"),
@@ -300,6 +238,7 @@ def test_a_command_replaces_only_the_data_that_its_pod_has_named(
 def test_a_manifest_expires() -> None:
     assert step(OLD, OLD, OLD, request=command(OLD, NOW_S - VALID_S)) == Load()
     assert "expired" in step(OLD, OLD, OLD, request=command(OLD, NOW_S - VALID_S - 60)).why
+    assert "30 minutes from now" in step(OLD, OLD, OLD, request=command(OLD, NOW_S + 3600)).why
 
 
 def test_only_an_unfinished_restore_names_the_cluster_that_it_has_left() -> None:

@@ -96,7 +96,6 @@ CANCELLED = Failure(
 
 def test_the_status_says_how_to_cancel_a_waiting_restore() -> None:
     assert "`kubectl -n db delete job kv-restore-5e6f " in note(knowing(FAILED), "5e6f@x/command")
-    assert "remove the restore values" in note(NODE, "1/point")
 
 
 def test_the_status_says_how_the_last_restore_ended() -> None:

@@ -10,6 +10,7 @@ from kvorum.schemas.health_issues import (
     Kind,
     check_cluster,
     check_margin,
+    check_members,
     check_peers,
     check_releases,
     check_stores,
@@ -30,7 +31,21 @@ STATES: dict[str, dict[str, Any]] = {
 
 
 def store(size_bytes: int, quota_bytes: int, *, is_full: bool = False) -> MemberStoreItem:
-    return MemberStoreItem(1, size_bytes, quota_bytes, is_full)
+    return MemberStoreItem(1, size_bytes, quota_bytes, is_full, reserved_bytes=0)
+
+
+@pytest.mark.parametrize(
+    ("free", "size", "kinds"),
+    [
+        *((15, 100, []), (14, 100, [Kind.DISK_NEARLY_FULL]), (4, 100, [Kind.DISK_FULL])),
+        *((0, 100, [Kind.DISK_FULL]), (0, 0, []), (0, None, []), (None, None, [])),
+    ],
+)
+def test_a_disk_is_an_issue_at_the_thresholds_of_the_alert(
+    free: int | None, size: int | None, kinds: list[Kind]
+) -> None:
+    found = check_members([member(1, disk_free_bytes=free, disk_size_bytes=size)])
+    assert [issue.kind for issue in found] == kinds
 
 
 @pytest.mark.parametrize("kind", Kind)

@@ -384,7 +384,8 @@ class TestFile:
     @pytest.mark.parametrize("line", ["SELF_ID", "what is this", "=5", "SELF_ID='open"])
     def test_syntax_error_has_its_line(self, write_env: WriteEnv, line: str) -> None:
         text = file_complaint(write_env(f"# first\nLOG_LEVEL=info\n{line}\n"))
-        assert f"line 3 cannot be read: {line}" in text
+        assert "line 3 cannot be read: expected NAME=value" in text
+        assert line not in text
 
 
 class TestAddresses:
@@ -481,7 +482,7 @@ class TestVariablesOfEtcd:
     def test_each_one_in_the_environment_names_its_replacement(self) -> None:
         settings = load(
             ETCD_INITIAL_CLUSTER="a=https://a:2380",
-            ETCD_CLIENT_CERT_AUTH="true",
+            ETCD_CLIENT_CERT_AUTH="false",
             ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL="5s",
             ETCD_DISCOVERY_PASSWORD="hunter2",
         )
@@ -493,6 +494,26 @@ class TestVariablesOfEtcd:
             ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL", "use ETCD_PROGRESS_INTERVAL_S"],
             ["ETCD_INITIAL_CLUSTER", "use OTHER_NODES"],
         ]
+
+    @pytest.mark.parametrize(
+        ("name", "ours"),
+        [
+            ("ETCD_CLIENT_CERT_AUTH", "TLS_CLIENT_CERT_REQUIRED"),
+            ("ETCD_CERT_FILE", "TLS_CERT_FILE"),
+            ("ETCD_AUTO_TLS", "TLS_CERT_FILE"),
+            ("ETCD_TRUSTED_CA_FILE", "TLS_CLIENT_CA_FILE"),
+            ("ETCD_CLIENT_CRL_FILE", "TLS_CLIENT_CA_FILE"),
+            ("ETCD_PEER_KEY_FILE", "PEER_TLS_KEY_FILE"),
+            ("ETCD_PEER_CLIENT_CERT_AUTH", "PEER_TLS_CA_FILE"),
+            ("ETCD_PEER_CERT_ALLOWED_CN", "PEER_TLS_CA_FILE"),
+            ("ETCD_HOST_WHITELIST", "ALLOWED_HOSTS"),
+            ("ETCD_ROOT_PASSWORD", "AUTH_SETUP_DIR"),
+        ],
+    )
+    def test_one_for_security_stops_the_start(self, name: str, ours: str) -> None:
+        with pytest.raises(ConfigurationError, match=f"(?s){name} is a security.*{ours}") as error:
+            load(**{name: "hunter2"})
+        assert "hunter2" not in str(error.value)
 
     def test_one_in_the_env_file_is_a_warning_but_a_typo_is_an_error(
         self, write_env: WriteEnv

@@ -108,7 +108,7 @@ def test_urls_for_http(variables: dict[str, str], url: str) -> None:
     [
         ("2500", 2.5, ""),
         ("0", 0, ""),
-        ("30", 30, "is read as 30 seconds, but its unit is milliseconds: set it to 30000"),
+        ("30", 0.03, ""),
         ("10s", 10, "it is ignored"),
         ("-1", 10, "it is ignored"),
     ],
@@ -122,66 +122,23 @@ def test_timeouts(value: str, timeout_s: float, warning: str) -> None:
 @pytest.mark.parametrize(
     ("variables", "url"),
     [
-        ({"INSECURE": "false"}, "https://c:4317"),
-        (
-            {"INSECURE": "true", "TRACES_INSECURE": "False", "ENDPOINT": "http://c"},
-            "https://c:4317",
-        ),
+        ({"INSECURE": "false", "ENDPOINT": "https://c:1"}, "https://c:1"),
         ({"INSECURE": "TRUE"}, "http://c:4317"),
         ({"INSECURE": "true", "ENDPOINT": "https://c:1"}, "https://c:1"),
         ({"INSECURE": "false", "PROTOCOL": "http/protobuf"}, "http://c:4317/v1/traces"),
     ],
 )
-def test_insecure_false_selects_tls_for_grpc(variables: dict[str, str], url: str) -> None:
+def test_the_scheme_selects_tls(variables: dict[str, str], url: str) -> None:
     options, warnings = exporting(**variables)
-    assert options.url == url
-    assert len(warnings) == (url == "https://c:4317")
+    assert (options.url, warnings) == (url, ())
 
 
-def test_the_variables_of_the_python_exporter_cause_a_warning() -> None:
-    name = "OTEL_PYTHON_EXPORTER_OTLP_GRPC_CREDENTIAL_PROVIDER"
-    [warning] = load(OTEL_EXPORTER_OTLP_ENDPOINT="https://c", **{name: "gcp"}).warnings
-    assert warning.startswith(name)
-
-
-@pytest.mark.parametrize("protocol", ["grpc", "http/protobuf"])
 @pytest.mark.parametrize(
-    ("name", "why"),
-    [
-        ("OTEL_BSP_MAX_QUEUE_SIZE", "are fixed"),
-        ("OTEL_BSP_SCHEDULE_DELAY", "are fixed"),
-        ("OTEL_PROPAGATORS", "W3C Trace Context"),
-        ("OTEL_METRICS_EXPORTER", "/metrics"),
-        ("OTEL_PYTHON_ID_GENERATOR", "Python SDK"),
-        ("OTEL_EXPORTER_OTLP_LOGS_HEADERS", "only traces"),
-        ("OTEL_LOGRECORD_ATTRIBUTE_COUNT_LIMIT", "only traces"),
-        ("OTEL_TRACE_SAMPLER", "kvorum variables"),
-    ],
+    "variables", [{"INSECURE": "false"}, {"INSECURE": "true", "TRACES_INSECURE": "False"}]
 )
-def test_a_variable_without_effect_causes_a_warning(name: str, why: str, protocol: str) -> None:
-    tracing = {"OTEL_EXPORTER_OTLP_ENDPOINT": "http://c", "OTEL_EXPORTER_OTLP_PROTOCOL": protocol}
-    [warning] = load(**tracing, **{name: "secret"}).warnings
-    assert warning.startswith(f"{name} has no effect: ")
-    assert why in warning
-    assert "secret" not in warning
-    assert load(**{name: "secret"}).warnings == (), "without tracing, it is for another program"
-
-
-def test_variables_that_apply_or_that_kubernetes_sets_cause_no_warning() -> None:
-    settings = load(
-        OTEL_EXPORTER_OTLP_ENDPOINT="http://overridden",
-        OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="http://c",
-        OTEL_EXPORTER_OTLP_TRACES_COMPRESSION="gzip",
-        OTEL_TRACES_EXPORTER="otlp",
-        OTEL_LOGS_EXPORTER="none",
-        OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT="100",
-        OTEL_SPAN_LINK_COUNT_LIMIT="1",
-        OTEL_BSP_MAX_QUEUE_SIZE="",
-        OTEL_COLLECTOR_SERVICE_HOST="c",
-        OTEL_COLLECTOR_PORT_4317_TCP_PROTO="tcp",
-        OTEL_RESOURCE_ATTRIBUTES_POD_NAME="kv-0",
-    )
-    assert settings.warnings == ()
+def test_asking_for_tls_with_an_http_endpoint_fails_the_start(variables: dict[str, str]) -> None:
+    with pytest.raises(ConfigurationError, match=r"INSECURE.* asks for TLS"):
+        exporting(**variables)
 
 
 def test_an_unknown_compression_is_ignored() -> None:

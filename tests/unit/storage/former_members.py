@@ -7,7 +7,7 @@ from kvorum.raft.types import HardState
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.layout import Identity, read_identity
 from kvorum.storage.recovery import recover
-from kvorum.testing.memory_fs import Keep, MemoryFileSystem
+from tests.simulator.memory_fs import Keep, MemoryFileSystem
 from tests.support.storage.logs import state
 from tests.support.storage.opening import directory, opened, with_entries
 from tests.support.storage.snaps import at

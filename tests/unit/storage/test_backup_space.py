@@ -16,8 +16,8 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.segment import crc32c
 from kvorum.storage.snapshot_store import open_snapshots
 from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
-from kvorum.testing.memory_fs import nothing
 from tests.faults.file_errors.injector import Fault, Injector, Lasting
+from tests.simulator.memory_fs import nothing
 from tests.support.storage.snaps import (
     CLUSTER,
     MEMBERSHIP,

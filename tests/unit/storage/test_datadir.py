@@ -17,7 +17,7 @@ from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import PowerCut, append, batch, cut_after, entry, power_cuts, state
 from tests.support.storage.snaps import fails_with
 

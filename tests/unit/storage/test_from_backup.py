@@ -13,11 +13,11 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.layout import FORMAT_VERSION, Identity
-from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.snapshot_file import Head
-from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
+from tests.simulator.memory_fs import MemoryFileSystem, no_fault
 from tests.support.storage.logs import PowerCut, cut_after, entry, power_cuts, state
 from tests.support.storage.opening import Opened, directory, opened, with_entries
+from tests.support.storage.recovering import force_recovery
 from tests.support.storage.snaps import BLOCKS, DATA, SNAPSHOTS, at, fails_with, snaps
 
 MEMBERS = Membership((NodeId("localhost:8001"), NodeId("localhost:8002")))
@@ -121,7 +121,7 @@ async def test_an_interrupted_restore_cannot_be_recovered() -> None:
         restored(fs)
     fs.fault = lambda _operation, _path: None
     with pytest.raises(DataDirectoryError, match="was interrupted"):
-        force_new_cluster(fs, DATA, cluster_id="c3", uid="u3")
+        force_recovery(fs, DATA)
     restored(fs)
     await check_restored(fs)
 

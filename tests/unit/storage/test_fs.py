@@ -19,7 +19,7 @@ from kvorum.storage.fs import (
     file_system_type,
     write_file,
 )
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 
 # --- Basic operations -------------------------------------------------------------------
 

@@ -22,7 +22,7 @@ from kvorum.storage.inspection import (
 from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
 from kvorum.storage.wal import LogWriter, continue_log
-from kvorum.testing.memory_fs import Fault, MemoryFileSystem
+from tests.simulator.memory_fs import Fault, MemoryFileSystem
 from tests.support.storage.logs import entry, flipped, overwritten, state
 from tests.support.storage.opening import WAL_PATH, opened, segments, with_entries
 from tests.support.storage.snaps import DATA, SNAPSHOTS, at, bad_sector, fails_with, snaps, taken

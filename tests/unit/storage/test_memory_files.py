@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.storage.fs import File
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.snaps import fails_with
 
 D = Path("/d")

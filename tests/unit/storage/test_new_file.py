@@ -16,7 +16,7 @@ from kvorum.storage.new_file import (
     write_advice,
     written,
 )
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.snaps import fails_with
 
 PLACE = Path("/place")

@@ -9,7 +9,7 @@ from kvorum.errors import CorruptLog
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.recovery import recover
 from kvorum.storage.segment import ALIGNMENT, HEADER_BYTES, RECORDS_OFFSET, SECTOR_BYTES
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import (
     FIRST,
     WAL,

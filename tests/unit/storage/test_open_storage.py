@@ -14,7 +14,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.recovery import recover, salvage
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.worker import Worker
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, flipped, state
 from tests.support.storage.opening import (

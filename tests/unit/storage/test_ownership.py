@@ -13,11 +13,12 @@ from kvorum.storage.inspection import predict_start
 from kvorum.storage.layout import IDENTITY, PARTS, read_identity, write_identity, write_record
 from kvorum.storage.own_copy import OwnCopy
 from kvorum.storage.ownership import OWNER, ForeignPart, data_files, mark_parts
-from kvorum.storage.recover_cluster import force_new_cluster, surviving_data
+from kvorum.storage.recover_cluster import surviving_data
 from kvorum.storage.recovery import MissingLog
-from kvorum.testing.memory_fs import no_fault
+from tests.simulator.memory_fs import no_fault
 from tests.support.storage.logs import power_cuts
 from tests.support.storage.opening import WAL_PATH, directory, opened, with_entries
+from tests.support.storage.recovering import force_recovery
 from tests.support.storage.snaps import DATA, SNAPSHOTS, fails_with
 
 LAST = 12
@@ -62,7 +63,7 @@ async def rejection(fs):
     with pytest.raises(ForeignPart) as error:
         await opened(fs)
     with pytest.raises(ForeignPart):
-        force_new_cluster(fs, DATA, cluster_id="c9", uid="u9")
+        force_recovery(fs, DATA)
     with pytest.raises(ForeignPart):
         surviving_data(fs, DATA, is_last_copy=True)
     assert predict_start(fs, DATA, [], read_identity(fs, DATA)).start_error == str(error.value)
@@ -92,13 +93,6 @@ async def test_a_log_without_a_mark_is_rejected_until_an_operator_vouches_for_it
 async def test_snapshots_without_a_mark_are_marked_again(fs):
     fs.remove(SNAPSHOTS / OWNER)
     await assert_starts_and_is_marked(fs)
-
-
-async def test_the_log_from_before_a_recovery_is_rejected(fs):
-    mark = fs.read(WAL_PATH / OWNER)
-    force_new_cluster(fs, DATA, cluster_id="c2", uid="u2")
-    fs.replace(WAL_PATH / OWNER, mark)
-    assert "in cluster c1" in await rejection(fs)
 
 
 @pytest.mark.parametrize("keep", [True, False])

@@ -12,7 +12,7 @@ from kvorum.raft.types import ORIGIN, EntryId
 from kvorum.storage import segment
 from kvorum.storage.recovery import SegmentScan, recover
 from kvorum.storage.segment import RECORD_BYTES_MIN, RECORDS_OFFSET, SECTOR_BYTES, crc32c
-from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
+from tests.simulator.memory_fs import MemoryFileSystem, no_fault
 from tests.support.storage.logs import (
     FIRST,
     LONG,

@@ -8,9 +8,9 @@ import pytest
 from kvorum.errors import DataDirectoryError
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import Identity
-from kvorum.storage.recover_cluster import force_new_cluster
 from tests.support.storage.logs import PowerCut, cut_after, power_cuts
 from tests.support.storage.opening import directory, opened
+from tests.support.storage.recovering import force_recovery
 from tests.support.storage.snaps import DATA, fails_with
 from tests.unit.storage.former_members import (
     NEW,
@@ -122,7 +122,7 @@ async def test_a_half_reinitialized_directory_cannot_be_recovered() -> None:
         reinitialize(fs)
     after = fs.after_crash(lambda: True)
     with pytest.raises(DataDirectoryError, match=f"is in former-{OLD}"):
-        force_new_cluster(after, DATA, cluster_id="c2", uid="u9")
+        force_recovery(after, DATA)
 
 
 def test_on_a_real_disk(tmp_path: Path) -> None:

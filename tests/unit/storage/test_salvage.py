@@ -10,7 +10,7 @@ from kvorum.errors import DataDirectoryError
 from kvorum.storage.layout import FormerIdentity, PendingArchive, read_identity, write_identity
 from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.segment import RECORDS_OFFSET
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import entry, flipped, state
 from tests.support.storage.opening import WAL_PATH, opened, segments, with_entries
 from tests.support.storage.snaps import DATA, SNAPSHOTS, at, fails_with, snaps

@@ -16,7 +16,7 @@ from kvorum.storage.segment import crc32c
 from kvorum.storage.snapshot_file import ForeignFile, snapshot_name
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
 from kvorum.storage.worker import SpaceReclaimer, Worker
-from kvorum.testing.memory_fs import no_fault
+from tests.simulator.memory_fs import no_fault
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import flipped, overwritten
 from tests.support.storage.snaps import (

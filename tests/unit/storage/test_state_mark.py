@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.raft.types import Index
 from kvorum.storage.repair import RepairFiles
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.opening import opened, with_entries
 from tests.support.storage.snaps import DATA, fails_with

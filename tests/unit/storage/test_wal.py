@@ -16,7 +16,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.recovery import recover
 from kvorum.storage.wal import LogWriteError, Wal, continue_log, create_log, open_log
 from kvorum.storage.worker import Worker
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import (
     FIRST,
     SEGMENT_BYTES,

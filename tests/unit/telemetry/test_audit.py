@@ -23,6 +23,15 @@ def lines(file: Path) -> list[Any]:
     return [json.loads(line) for line in file.read_text().splitlines()]
 
 
+def test_control_characters_are_escaped(tmp_path: Path) -> None:
+    file, key = tmp_path / "audit.jsonl", "a\x1b\x7f\x9b\u202e\u2028"
+    log = AuditLog(str(file), "Node-1", AuditMetrics(CollectorRegistry()))
+    log.tell(event(key))
+    log.close()
+    assert file.read_text().removesuffix("\n").isprintable()
+    assert lines(file)[0]["keys"] == [key]
+
+
 def test_a_line_records_the_user_operation_and_keys(tmp_path: Path) -> None:
     file = tmp_path / "audit.jsonl"
     log = AuditLog(str(file), "Node-1", AuditMetrics(CollectorRegistry()), now_s=lambda: 1.25)

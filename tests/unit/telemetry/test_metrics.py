@@ -17,6 +17,7 @@ from kvorum.raft.messages import Event, EventKind
 from kvorum.raft.types import Term
 from kvorum.rest.middleware import OTHER, RestObserver, method_label
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
+from kvorum.telemetry.metrics.meters import Label, Topic
 from kvorum.telemetry.metrics.process import GcPauses, LoopLag, ProcessMetrics
 from kvorum.telemetry.metrics.raft import (
     Follower,
@@ -157,6 +158,15 @@ def test_node_gauges_are_read_at_each_scrape(registry: CollectorRegistry) -> Non
     numbers = msgspec.structs.asdict(SAMPLE) | {"leader": 1}
     assert first == {f"kvorum_{name}": float(number) for name, number in numbers.items()}
     assert (second["kvorum_term"], second["kvorum_is_leader"]) == (4, 0)
+
+
+def test_control_characters_in_labels_are_escaped(registry: CollectorRegistry) -> None:
+    class Prefixes(Topic):
+        def _declare(self) -> None:
+            self.counters("own_total", "Own.", Label("prefix", "any")).inc("a\x1b\r\u202e/")
+
+    Prefixes(registry)
+    assert registry.get_sample_value("own_total", {"prefix": r"a\x1b\r\u202e/"}) == 1
 
 
 def test_raft_counters(registry: CollectorRegistry) -> None:

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
@@ -150,17 +150,17 @@ def test_text_from_the_wire_is_bounded_and_printable(one: Party, hello: Hello) -
         assert len(rejection.text) < 1500
 
 
-def test_a_release_without_the_clusters_format_is_rejected(one: Party) -> None:
+def test_a_release_without_the_clusters_format_is_rejected() -> None:
     """The receiver checks it, the caller checks it, and open streams are checked again."""
-    old = Party(TWO, level_max=FIRST_LEVEL)
+    one, old = Party(ONE, level_max=NEWEST_LEVEL + 1), Party(TWO)
     hello = old.hello(ONE)
     assert one.check(hello) is None
     assert dial(one, old) is None
-    one.own_node.format_level = NEWEST_LEVEL
+    one.own_node.format_level = NEWEST_LEVEL + 1
     rejection = one.check(hello)
     assert kind_of(rejection) == RejectionKind.PROTOCOL_VERSION, "which the first release heeds"
     assert rejection is not None
-    assert f"up to 3, but the cluster uses level {NEWEST_LEVEL}" in rejection.text
+    assert f"up to {NEWEST_LEVEL}, but the cluster uses level {NEWEST_LEVEL + 1}" in rejection.text
     assert kind_of(dial(one, old)) == RejectionKind.PROTOCOL_VERSION
     assert one.handshake.recheck(hello) is not None
 
@@ -245,9 +245,10 @@ def test_a_node_left_out_of_a_restore_must_be_removed_first() -> None:
     assert rejection is not None
     assert rejection.kind == RejectionKind.OTHER_CLUSTER
     (reported,) = three.own_node.refused
-    for text in (rejection.text, reported, three.known.exclusion):
+    to_member = emptied(THREE).answer(one.hello(THREE)).reason
+    for text in (rejection.text, reported, three.known.exclusion, to_member):
         assert f"run `kvorum member remove {THREE}`, then `kvorum member add {THREE}`" in text
-        assert "with the same `--restore-id`" in text
+        assert "--restore-id" not in text, "it may have acknowledged writes since the restore"
     one.known.set(Index(0xA), (ONE, TWO))
     one.known.set(Index(0xB), (ONE, TWO, NodeId(f"{THREE}#b")))
     one.own_node.commit = 0xB
@@ -386,7 +387,7 @@ def test_only_a_node_whose_cluster_was_replaced_starts_over(replaced: str) -> No
 
 def test_a_restored_node_without_a_quorum_makes_no_node_start_over() -> None:
     one, two = member(), Party(TWO, cluster_id="cluster-b")
-    one.own_node.replaced.add("cluster-b")  # as release 0.8.0 claims just after its start
+    one.own_node.replaced.add("cluster-b")
 
     assert kind_of(dial(two, one)) == RejectionKind.OTHER_CLUSTER
     assert two.own_node.assigned == []

@@ -171,7 +171,7 @@ def test_an_unconfirmed_leader_opens_no_link_to_an_empty_node() -> None:
     one, two = member_one(uids={}), fresh(TWO)
     one.own_node.is_confirmed = False
     assert "once a quorum has confirmed" in rejected(dial(one, two), RejectionKind.NOT_READY).text
-    assert one.own_node.empty_directories == [(TWO, two.options.uid)]
+    assert one.own_node.empty_processes == [(TWO, two.own_node.incarnation())]
     assert dial(two, one) is None, "the empty node's own link gives it no term"
     assert dial(one, Party(THREE)) is None
     one.own_node.is_confirmed = True

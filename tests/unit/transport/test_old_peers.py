@@ -1,12 +1,11 @@
-"""A peer of a release before 0.8.0 is rejected, and its statements change nothing."""
+"""A peer of a release before 0.14.0 is rejected, and its statements change nothing."""
 
 import pytest
 from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.restrictions import Cause
 from kvorum.raft.types import ORIGIN, EntryId
-from kvorum.transport.hello import RejectionKind, decode_hello, encode_hello
+from kvorum.transport.hello import RejectionKind
 from tests.support.transport.parties import (
     ONE,
     THREE,
@@ -18,8 +17,8 @@ from tests.support.transport.parties import (
     rejected,
 )
 
-UPGRADE_PATH = "Node-2 (localhost:8002) must run release 0.8.0 or later to work with Node-1"
-OLD = {"causes": (), "last_entry": None}
+UPGRADE_PATH = "Node-2 (localhost:8002) must run release 0.14.0 or later to work with Node-1"
+OLD = {"level_max": 9, "last_entry": None}
 AHEAD = (MemberProgress("uid-1", 7, Position(3, 50)),)
 
 
@@ -29,21 +28,25 @@ def changes_of(party: Party) -> list[object]:
     return [*filter(None, (*changes, node.asked_to_join, node.is_excluded))]
 
 
-@pytest.mark.parametrize(
-    ("causes", "quarantine_cause", "last_entry", "is_too_old"),
-    [
-        pytest.param((), "", None, True, id="0.7"),
-        pytest.param((), Cause.OUTDATED, EntryId(1, 5), True, id="0.7 on an old copy"),
-        pytest.param((), Cause.LOG_DAMAGED, None, True, id="0.7 with a damaged log"),
-        pytest.param((), "", EntryId(1, 5), False, id="0.8"),
-        pytest.param((), "", ORIGIN, False, id="0.8 with an empty log"),
-        pytest.param((Cause.OUTDATED,), Cause.OUTDATED, ORIGIN, False, id="0.8 on an old copy"),
-        pytest.param((Cause.LOG_DAMAGED,), Cause.LOG_DAMAGED, None, False, id="0.8, damaged log"),
-    ],
-)
-def test_a_release_is_recognized_on_the_wire(causes, quarantine_cause, last_entry, is_too_old):
-    fields = {"causes": causes, "quarantine_cause": quarantine_cause, "last_entry": last_entry}
-    assert decode_hello(encode_hello(Party(TWO).hello(ONE, **fields))).is_too_old == is_too_old
+@pytest.mark.parametrize("release", ["0.7.0", "0.11.0", "0.13.2", "0.14.0-dev"])
+def test_an_old_release_is_recognized_by_its_reply_until_it_is_upgraded(release):
+    one, old = member_one(), Party(TWO, release=release)
+    hello = old.hello(ONE, incarnation=7)
+    reply = replace(old.handshake.reply(None), incarnation=7)
+    rejections = (
+        one.handshake.check_reply(TWO, reply),
+        one.check(hello),
+        one.handshake.recheck(hello),
+    )
+    for rejection in rejections:
+        assert UPGRADE_PATH in rejected(rejection, RejectionKind.PROTOCOL_VERSION).text
+    assert one.check(replace(hello, incarnation=8)) is None
+
+
+@pytest.mark.parametrize("release", ["0.14.0", "0.14.1", "0.15.0-dev", "0.100.0", "1.0.0"])
+def test_a_supported_release_is_accepted(release):
+    reply = Party(TWO, release=release).handshake.reply(None)
+    assert Party(ONE).handshake.check_reply(TWO, reply) is None
 
 
 @pytest.mark.parametrize(
@@ -60,7 +63,7 @@ def test_an_old_caller_changes_nothing(statement):
     assert not one.own_node.conditions
     for rejection in (unverified, one.check(hello)):
         assert UPGRADE_PATH in rejected(rejection, RejectionKind.PROTOCOL_VERSION).text
-    assert one.own_node.conditions[TWO].is_too_old
+    assert not one.own_node.conditions[TWO].is_empty
     assert not changes_of(one)
 
 
@@ -95,15 +98,11 @@ def test_an_old_receiver_changes_nothing(statement):
 
 
 @pytest.mark.parametrize(
-    ("statement", "is_empty"),
-    [
-        ({}, False),
-        ({"has_empty_log": True}, True),
-        ({"has_empty_log": True, "refusal": RejectionKind.QUARANTINED}, False),
-    ],
+    ("last_entry", "is_empty"), [(None, False), (EntryId(1, 5), False), (ORIGIN, True)]
 )
-def test_an_empty_node_learns_whether_an_old_peer_may_have_data(statement, is_empty):
-    one, reply = fresh(ONE), replace(Party(TWO).handshake.reply(None), **OLD, **statement)
+def test_an_empty_node_learns_whether_an_old_peer_may_have_data(last_entry, is_empty):
+    one, old = fresh(ONE), Party(TWO, release="0.13.0")
+    reply = replace(old.handshake.reply(None), last_entry=last_entry)
     one.handshake.check_reply(THREE, reply)
     assert not one.own_node.conditions, "another node has responded at that address"
     one.handshake.check_reply(TWO, reply)

@@ -137,6 +137,41 @@ prefix).
 {{- toYaml $problems -}}
 {{- end -}}
 
+{{/*
+Clients and pods need their credentials before new pods require them. Without cluster access, the
+pre-upgrade hook checks that (service/kvorum/rollout/lockout.py).
+*/}}
+{{- define "kvorum.authSteps" -}}
+{{- $problems := list -}}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .) -}}
+{{- $live := .data | default dict -}}
+{{- $stage := include "kvorum.authStage" $ -}}
+{{- $peers := include "kvorum.peerStage" $ -}}
+{{- $isOpen := not (hasKey $live "AUTH_SETUP_DIR") -}}
+{{- $file := get $live "CLUSTER_SECRET_FILE" -}}
+{{- $choice := cat
+  "To keep it open, set auth.enabled=false. To secure it, first upgrade with auth.stage=optional,auth.peers=optional."
+  "See \"Secure a running release\" in the chart's README" -}}
+{{- if and $isOpen (eq $stage "required") -}}
+{{- $problems = append $problems (cat "this release is open, and auth.enabled=true, the default, would lock out its clients." $choice) -}}
+{{- else if and $isOpen (eq $stage "off") (not (hasKey $live "ALLOW_ANONYMOUS")) (ne (toString $.Values.auth.stage) "required") -}}
+{{- $problems = append $problems (cat
+  "this release is open, and --reuse-values cannot show whether you chose that. Use --reset-then-reuse-values." $choice) -}}
+{{- else if ne (include "kvorum.tlsModeOf" (list $live "PEER_")) "required" -}}
+{{- if and (eq $peers "required") (not $file) -}}
+{{- $problems = append $problems (cat
+  "the running pods have no peer secret, so new pods would reject them."
+  "Upgrade with auth.peers=optional, then with auth.peers=required") -}}
+{{- else if and (eq $peers "off") (eq $file (printf "%s/required" (include "kvorum.peersDirectory" $))) -}}
+{{- $problems = append $problems (cat
+  "the running pods require the chart's peer secret, so they would reject new pods without it."
+  "First upgrade with auth.enabled=true,auth.peers=optional") -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $problems -}}
+{{- end -}}
+
 {{/* The name of the certificate Secret that the running pods mount, or empty. */}}
 {{- define "kvorum.liveCertificateSecret" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "kvorum.fullname" .) -}}
@@ -164,7 +199,7 @@ it.
 {{/*
 Reject a CA change while TLS is required: old and new pods would reject each other's certificates,
 and the pre-upgrade hook those of all pods. A template cannot check who signed a certificate, but a
-CA that Helm generated cannot have signed any other.
+CA that the chart generated cannot have signed any other.
 */}}
 {{- define "kvorum.authorityProblems" -}}
 {{- $problems := list -}}
@@ -206,15 +241,6 @@ CA that Helm generated cannot have signed any other.
   "Delete it together with its Certificate, or cert-manager recreates it:"
   "kubectl -n %s delete certificate/%s secret/%s")
   $to .Release.Namespace (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next) $to) -}}
-{{- end -}}
-{{- /* Older chart versions created the Secret without the keep annotation. */ -}}
-{{- $isOwn := eq $to (printf "%s-tls" (include "kvorum.fullname" .)) -}}
-{{- if and (eq $mode "existing") $isOwn (eq $maker "generated") (ne "keep" (dig "metadata" "annotations" "helm.sh/resource-policy" "" $next)) -}}
-{{- $problems = append $problems (printf (cat
-  "certificates.existingSecret is %s, which tls.mode=generated created,"
-  "so Helm would delete it when the mode changes."
-  "To keep it, run: kubectl -n %s annotate secret %s helm.sh/resource-policy=keep")
-  $to .Release.Namespace $to) -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

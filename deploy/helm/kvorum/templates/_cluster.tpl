@@ -39,9 +39,9 @@ record, none of the PVCs exists, or there is no cluster access.
 {{ include "kvorum.fullname" . }}-{}.{{ include "kvorum.peerDomain" . }}:8001
 {{- end -}}
 
-{{/* PEER_ALIAS, or empty if peerServices is false. The value is missing after an upgrade with --reuse-values. */}}
+{{/* PEER_ALIAS, or empty if peerServices is false. */}}
 {{- define "kvorum.peerAlias" -}}
-{{- if ne (toString .Values.peerServices) "false" -}}
+{{- if .Values.peerServices -}}
 {}-peer.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}.
 {{- end -}}
 {{- end -}}

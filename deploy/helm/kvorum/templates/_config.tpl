@@ -47,7 +47,8 @@ do not mark requests as same-origin.
 {{- end -}}
 
 {{/*
-The host names added to a non-empty ALLOWED_HOSTS, because the Jobs and the Ingress use them.
+The host names that the Jobs and the Ingress use. Nodes need them in ALLOWED_HOSTS to serve anonymous
+clients, or if that setting has other names.
 */}}
 {{- define "kvorum.hosts" -}}
 {{- $inner := include "kvorum.withoutPatterns" (include "kvorum.certificateNames" . | fromYamlArray) | fromYamlArray -}}
@@ -71,9 +72,7 @@ The settings of all pods, except OTHER_NODES. They do not depend on replicaCount
 {{- $_ := set $data "ETCD_ADDRESS" (printf "%s:2379" .Values.bindAddress) -}}
 {{- end -}}
 {{- $data = merge $data (include "kvorum.tlsData" . | fromYaml) (include "kvorum.oidcData" . | fromYaml) -}}
-{{- if .Values.auth.enabled -}}
-{{- $_ := set $data "AUTH_SETUP_DIR" (include "kvorum.usersDirectory" .) -}}
-{{- end -}}
+{{- $data = merge $data (include "kvorum.authData" . | fromYaml) -}}
 {{- with include "kvorum.origins" . -}}
 {{- $_ := set $data "ALLOWED_ORIGINS" . -}}
 {{- end -}}
@@ -82,8 +81,9 @@ The settings of all pods, except OTHER_NODES. They do not depend on replicaCount
 {{- $_ := set $data $name (include "kvorum.settingText" (list $ $name $value)) -}}
 {{- end -}}
 {{- end -}}
-{{- with get $data "ALLOWED_HOSTS" | trim -}}
-{{- $_ := set $data "ALLOWED_HOSTS" (printf "%s,%s" (include "kvorum.hosts" $) .) -}}
+{{- $hosts := get $data "ALLOWED_HOSTS" | trim -}}
+{{- if or $hosts (ne (include "kvorum.authStage" .) "required") -}}
+{{- $_ := set $data "ALLOWED_HOSTS" (list (include "kvorum.hosts" .) $hosts | compact | join ",") -}}
 {{- end -}}
 {{- toYaml $data -}}
 {{- end -}}

@@ -1,8 +1,7 @@
 {{/*
 A hook Job that also works as an ordinary Job, which is what `kubectl apply` makes of it. Takes a
 dict: root, name, component, hook, weight, timeoutSeconds, backoffLimit, and either pod (the dict
-for kvorum.commandPod, without root) or spec (a pod spec). Optional: podAnnotations, and isRestore
-for the hook that runs or checks a restore.
+for kvorum.commandPod, without root) or spec (a pod spec).
 
 A Job is immutable and runs once, so its name has a hash of the values. After a change back to earlier
 values, that Job exists already, so a rendering with cluster access takes the next name that is free.
@@ -33,8 +32,8 @@ kind: Job
 metadata:
   name: {{ $name }}
   {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default 0 | toString) }}
-  {{- /* A failed Job is kept for its logs, but a restore must not outlive its operation. */}}
-  {{- $_ := set $hook "helm.sh/hook-delete-policy" (print "before-hook-creation,hook-succeeded" (empty .isRestore | ternary "" ",hook-failed")) }}
+  {{- /* A failed Job is kept for its logs. */}}
+  {{- $_ := set $hook "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
   {{- /* Not by default, because Flux's helm-controller crashes on this annotation. */}}
   {{- if $root.Values.hookLogs }}
   {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
@@ -44,16 +43,13 @@ spec:
   backoffLimit: {{ .backoffLimit }}
   ttlSecondsAfterFinished: {{ $root.Values.ttlSecondsAfterFinished | default 86400 | int }}
   activeDeadlineSeconds: {{ add .timeoutSeconds 20 ($waiter.timeoutSeconds | default 0) }}
-  {{- if .isRestore }}
-  {{- include "kvorum.restoreFailurePolicy" $root | nindent 2 }}
-  {{- end }}
   template:
     metadata:
       labels:
         {{- include "kvorum.jobPodLabels" (list $root .component) | nindent 8 }}
         {{- toYaml $labels | nindent 8 }}
       annotations:
-        {{- include "kvorum.podAnnotations" (list .podAnnotations $root.Values.jobPodAnnotations) | nindent 8 }}
+        {{- include "kvorum.podAnnotations" (list $root.Values.jobPodAnnotations) | nindent 8 }}
     spec:
       {{- if .spec }}
       {{- toYaml .spec | nindent 6 }}
@@ -61,7 +57,7 @@ spec:
       {{- $pod := merge (dict "root" $root "precedesRelease" (hasPrefix "pre-" .hook)) .pod }}
       {{- $spec := include "kvorum.commandPod" $pod }}
       {{- if $waiter }}
-      {{- /* Without hook ordering, the Job would otherwise change the cluster that is being replaced. */}}
+      {{- /* Without hook ordering, the Job would otherwise change the cluster that is being filled. */}}
       {{- $own := fromYaml $spec }}
       {{- $_ := set $own "initContainers" $waiter.spec.containers }}
       {{- $spec = set $own "volumes" (concat $own.volumes $waiter.spec.volumes) | toYaml }}

@@ -153,6 +153,11 @@ that refers to it, or one that overrides a value which it takes from the ConfigM
   mountPath: {{ include "kvorum.usersDirectory" . }}
   readOnly: true
 {{- end }}
+{{- if ne (include "kvorum.peerStage" .) "off" }}
+- name: kvorum-peers
+  mountPath: {{ include "kvorum.peersDirectory" . }}
+  readOnly: true
+{{- end }}
 {{- if include "kvorum.usesApiServer" . }}
 - name: oidc
   mountPath: /etc/kvorum/oidc
@@ -189,6 +194,12 @@ that refers to it, or one that overrides a value which it takes from the ConfigM
 - name: users
   secret:
     secretName: {{ include "kvorum.usersSecret" . | quote }}
+    defaultMode: 0440
+{{- end }}
+{{- if ne (include "kvorum.peerStage" .) "off" }}
+- name: kvorum-peers
+  secret:
+    secretName: {{ include "kvorum.peersSecret" . }}
     defaultMode: 0440
 {{- end }}
 {{- if include "kvorum.usesApiServer" . }}

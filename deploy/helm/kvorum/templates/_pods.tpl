@@ -116,7 +116,7 @@ httpGet:
 The spec of a pod that runs one kvorum command. Takes a dict: root, name (of the
 container), args, resources, and optionally endpoint (default: the client Service),
 user (default: jobs), precedesRelease (its Secrets may not exist yet), restartPolicy,
-serviceAccountName, env, volumes and volumeMounts.
+serviceAccountName, env, envFrom, volumes and volumeMounts.
 */}}
 {{- define "kvorum.commandPod" -}}
 {{- $root := .root -}}
@@ -136,6 +136,10 @@ containers:
       {{- toYaml .args | nindent 6 }}
     env:
       {{- include "kvorum.uniqueVariables" (include "kvorum.commandVariables" . | fromYamlArray) | nindent 6 }}
+    {{- with .envFrom }}
+    envFrom:
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
     {{- with .resources }}
     resources:
       {{- toYaml . | nindent 6 }}
@@ -190,7 +194,7 @@ volumes:
   - {{ include "kvorum.clientTlsVolume" (list $root "tls.crt" "tls.key") | nindent 4 | trim }}
   {{- end }}
   {{- if $root.Values.auth.enabled }}
-  - {{ include "kvorum.jobsVolume" $login | nindent 4 | trim }}
+  - {{ include "kvorum.jobsVolume" (append $login .precedesRelease) | nindent 4 | trim }}
   {{- end }}
   {{- with .volumes }}
   {{- toYaml . | nindent 2 }}

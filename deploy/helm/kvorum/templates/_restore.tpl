@@ -1,12 +1,11 @@
 {{/* Restores. service/kvorum/restore/plan.py explains how the Job and the nodes work together. */}}
 
 {{/*
-The bootstrap or restore values with their defaults, which `helm upgrade --reuse-values` leaves out.
-Takes (list $ values).
+The bootstrap values, completed with their defaults and those of the backups. Takes (list $ values).
 */}}
 {{- define "kvorum.sourceValues" -}}
 {{- $root := index . 0 -}}
-{{- $values := merge (deepCopy (index . 1 | default dict)) (dict "users" "backup" "timeoutSeconds" 3600) -}}
+{{- $values := merge (deepCopy (index . 1 | default dict)) (dict "users" "latest" "timeoutSeconds" 3600) -}}
 {{- $_ := set $values "s3" (merge ($values.s3 | default dict) $root.Values.backup.s3) -}}
 {{- with $root.Values.backup.persistence -}}
 {{- if and .enabled (not $values.existingClaim) -}}
@@ -22,7 +21,6 @@ Takes (list $ values).
 {{- $args := list -}}
 {{- $options := dict
   "--from" $restore.from
-  "--from-node" $restore.fromPod
   "--until" $restore.until
   "--until-revision" $restore.untilRevision
   "--chain" $restore.chain
@@ -37,8 +35,7 @@ Takes (list $ values).
 
 {{/*
 The spec of a pod that runs `kvorum rollout restore` with the settings and credentials of a node, and
-a scratch directory in place of its volume. Takes a dict: root, args, timeoutSeconds, resources, and
-optionally env.
+a scratch directory in place of its volume. Takes a dict: root, args, timeoutSeconds and resources.
 */}}
 {{- define "kvorum.restorePod" -}}
 {{- $root := .root -}}
@@ -62,7 +59,7 @@ optionally env.
 {{- $container := merge (include "kvorum.containerBasics" $root | fromYaml) (dict
   "name" "restore"
   "args" (concat $args .args)
-  "env" (concat $env (.env | default list))
+  "env" $env
   "envFrom" (include "kvorum.nodeEnvFrom" $root | fromYamlArray)
   "volumeMounts" $mounts
   "resources" (.resources | default dict)) -}}
@@ -76,7 +73,7 @@ optionally env.
 
 {{/*
 The pod template of a Job that can read a backup. Takes a dict: root, source (the result of
-kvorum.sourceValues), args, and optionally env and isForCommand, if the backup is chosen later.
+kvorum.sourceValues), args, and optionally isForCommand, if the backup is chosen later.
 */}}
 {{- define "kvorum.restoreTemplate" -}}
 {{- $root := .root -}}
@@ -114,7 +111,6 @@ kvorum.sourceValues), args, and optionally env and isForCommand, if the backup i
 {{- $spec := include "kvorum.restorePod" (dict
   "root" $root
   "args" $args
-  "env" .env
   "timeoutSeconds" $restore.timeoutSeconds
   "resources" ($restore.resources | default $backup.resources)) | fromYaml -}}
 {{- range $field, $value := $fields }}{{ if $value }}{{ $_ := set $spec $field $value }}{{ end }}{{ end -}}
@@ -182,15 +178,11 @@ default avoids every number in the other containers, such as those in arguments 
 {{- end -}}
 
 {{/*
-The spec of a pod that waits until the bootstrap or restore values have been carried out, and its
+The spec of a pod that waits until the bootstrap values have been carried out, and its
 timeoutSeconds, as a YAML dict. It is empty without such values.
 */}}
 {{- define "kvorum.restoreWaiter" -}}
-{{- if include "kvorum.restoreRequest" . -}}
-{{- $seconds := (include "kvorum.restoreValues" . | fromYaml).timeoutSeconds -}}
-{{- $spec := include "kvorum.requestWaiter" (list . (list "--standby")) | fromYaml -}}
-{{- toYaml (dict "spec" $spec "timeoutSeconds" $seconds) -}}
-{{- else if include "kvorum.hasBootstrap" . -}}
+{{- if include "kvorum.hasBootstrap" . -}}
 {{- $seconds := (include "kvorum.sourceValues" (list . .Values.bootstrap) | fromYaml).timeoutSeconds -}}
 {{- $pod := dict "root" . "args" (list "--bootstrap" "--wait") "timeoutSeconds" $seconds "resources" .Values.rollout.resources -}}
 {{- toYaml (dict "spec" (include "kvorum.restorePod" $pod | fromYaml) "timeoutSeconds" $seconds) -}}
@@ -211,32 +203,22 @@ podFailurePolicy:
 {{/* The problems of the bootstrap values, as a YAML list. */}}
 {{- define "kvorum.bootstrapProblems" -}}
 {{- $source := include "kvorum.sourceValues" (list . .Values.bootstrap) | fromYaml -}}
-{{- $problems := include "kvorum.sourceProblems" (list "bootstrap" $source) | fromYamlArray -}}
-{{- if and $source.from (include "kvorum.restoreRequest" .) -}}
-{{- $problems = append $problems "bootstrap.from conflicts with the deprecated restore values. Remove those" -}}
-{{- end -}}
-{{- toYaml $problems -}}
-{{- end -}}
-
-{{/* The problems of the values that select a backup, as a YAML list. Takes (list name values). */}}
-{{- define "kvorum.sourceProblems" -}}
-{{- $name := index . 0 -}}
-{{- $source := index . 1 -}}
 {{- $problems := list -}}
 {{- $hasRevision := not (kindIs "invalid" $source.untilRevision) -}}
-{{- if and (not $source.from) (or $source.until $hasRevision $source.chain (eq $source.users "latest")) -}}
-{{- $problems = append $problems (printf (cat
-  "%[1]s.until, untilRevision, chain and users=latest select a point of a continuous backup."
-  "Set %[1]s.from, or remove them") $name) -}}
+{{- if and (not $source.from) (or $source.until $hasRevision $source.chain) -}}
+{{- $problems = append $problems (cat
+  "bootstrap.until, untilRevision and chain select a point of a continuous backup."
+  "Set bootstrap.from, or remove them") -}}
 {{- else if and $source.until $hasRevision -}}
-{{- $problems = append $problems (printf "%[1]s.until conflicts with %[1]s.untilRevision. Choose one" $name) -}}
+{{- $problems = append $problems "bootstrap.until conflicts with bootstrap.untilRevision. Choose one" -}}
 {{- end -}}
 {{- if and $source.until (toDate "2006-01-02T15:04:05Z07:00" $source.until).IsZero -}}
-{{- $problems = append $problems (printf "%s.until is %q, but it must be a time with a zone, such as 2026-11-23T14:30:00Z" $name $source.until) -}}
+{{- $problems = append $problems (printf "bootstrap.until is %q, but it must be a time with a zone, such as 2026-11-23T14:30:00Z" $source.until) -}}
 {{- end -}}
 {{- if and (regexMatch "^/backups(/|$)" ($source.from | default "")) (not $source.existingClaim) -}}
-{{- $problems = append $problems (printf
-  "%[1]s.from is on the backup volume, but there is none. Set %[1]s.existingClaim to the PVC with the backups" $name) -}}
+{{- $problems = append $problems (cat
+  "bootstrap.from is on the backup volume, but there is none."
+  "Set bootstrap.existingClaim to the PVC with the backups") -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

@@ -153,7 +153,7 @@ pod. Takes (list rules givenSettings name).
 {{- if not (or .Values.existingSecret .Values.extraEnvFrom) -}}
 {{- $conflicts = list "kvorum.timeoutConflicts" "kvorum.sizeConflicts" "kvorum.portConflicts" "kvorum.tlsConflicts" "kvorum.oidcConflicts" -}}
 {{- else -}}
-{{- /* Even so, timeouts in config must fit together, as they had to in earlier charts. */ -}}
+{{- /* Even so, timeouts in config must fit together. */ -}}
 {{- $conflicts = list "kvorum.timeoutConflicts" -}}
 {{- range .Values.extraEnv -}}
 {{- if hasKey $given .name }}{{ $_ := set $given .name nil }}{{ end -}}

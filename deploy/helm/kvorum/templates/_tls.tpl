@@ -90,13 +90,13 @@ because a generated certificate is not reissued when replicas are added.
 
 {{/*
 The CA volume of a Job, without the private key. Takes (list $ isOptional): a pre-upgrade hook may run
-before the Secret exists, and other pods wait for it.
+before a Secret exists that the chart does not generate, and other pods wait for it.
 */}}
 {{- define "kvorum.authorityVolume" -}}
 name: authority
 secret:
   secretName: {{ include "kvorum.certificateSecret" (first .) | quote }}
-  {{- if last . }}
+  {{- if and (last .) (ne (include "kvorum.tlsMode" (first .)) "generated") }}
   optional: true
   {{- end }}
   items:

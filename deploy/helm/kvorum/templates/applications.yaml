@@ -24,7 +24,7 @@ data:
 ---
 # This Job may start before the nodes have a leader or users, so it waits and is retried.
 {{- $pod := dict "name" "auth" "user" "root" "resources" .Values.rollout.resources "serviceAccountName" (include "kvorum.serviceAccountName" .) }}
-{{- $_ := set $pod "args" (list "auth" "apply" (printf "%s/applications.yaml" $directory) "--timeout" "120s") }}
+{{- $_ := set $pod "args" (list "auth" "apply" (printf "%s/applications.yaml" $directory) "--remove-unlisted" "--timeout" "120s") }}
 {{- $_ := set $pod "volumes" (list (dict "name" "applications" "projected" (dict "defaultMode" 0440 "sources" $sources))) }}
 {{- $_ := set $pod "volumeMounts" (list (dict "name" "applications" "mountPath" $directory "readOnly" true)) }}
 {{- include "kvorum.hookJob" (dict "root" . "name" "auth" "component" "auth"

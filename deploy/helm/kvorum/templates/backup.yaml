@@ -1,7 +1,7 @@
 {{- with .Values.backup }}
 {{- if .enabled }}
 {{- $fullname := include "kvorum.fullname" $ }}
-{{- $follow := .follow | default dict }}
+{{- $follow := .follow }}
 {{- $toClaim := .persistence.enabled }}
 {{- $destination := "/backups" }}
 {{- $pod := dict "root" $ "name" "backup" "resources" .resources }}

@@ -19,10 +19,8 @@ metadata:
   name: {{ include "kvorum.desiredName" . }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 data:
-  restore: {{ include "kvorum.restoreRequest" . | quote }}
-  {{- if include "kvorum.restoreRequest" . }}
-  restore-operation: {{ include "kvorum.restoreOperation" . | quote }}
-  {{- end }}
+  {{- /* Pods of 0.14.0 fail to start without this entry, and run until an upgrade has replaced them. */}}
+  restore: ""
   {{- if include "kvorum.hasBootstrap" . }}
   restore-bootstrap: "true"
   {{- end }}

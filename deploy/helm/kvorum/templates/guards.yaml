@@ -28,8 +28,8 @@ Checks of value combinations that the schema cannot express. All problems are re
   $pattern .members) }}
 {{- end }}
 {{- end }}
-{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps"
-  "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.bootstrapProblems" "kvorum.restoreProblems" }}
+{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authSteps"
+  "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.bootstrapProblems" }}
 {{- $problems = concat $problems (include $found $ | fromYamlArray) }}
 {{- end }}
 
@@ -102,7 +102,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- if hasKey $config $name }}
 {{- $problems = append $problems (printf (cat
   "config.%s is set by the chart, from the pod name, replicaCount, readReplicas, clusterDomain, bindAddress,"
-  "persistence, restore and restorePort. Remove it")
+  "persistence and restorePort. Remove it")
   $name) }}
 {{- end }}
 {{- end }}
@@ -149,7 +149,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $users := ternary (list "users") list $values.auth.enabled }}
 {{- $clientTls := ternary list (list "client-tls") (empty $values.tls.clientSecret) }}
 {{- range $values.extraVolumes }}
-{{- if has .name (concat (list "data" "tmp" "tls" "kvorum-desired") $users $clientTls) }}
+{{- if has .name (concat (list "data" "tmp" "tls" "kvorum-desired" "kvorum-peers") $users $clientTls) }}
 {{- $problems = append $problems (printf "extraVolumes contains a volume named %s, which is reserved by the chart. Rename it" .name) }}
 {{- end }}
 {{- end }}
@@ -243,23 +243,6 @@ not a rename, but another aliased dependency of a parent chart.
   "auth.enabled conflicts with monitoring.serviceMonitor.namespace,"
   "because a ServiceMonitor can read the password only from its own namespace."
   "Unset the namespace, and let Prometheus select ServiceMonitors in the release namespace") }}
-{{- end }}
-{{- end }}
-
-{{- /* Generated Secrets are kept by looking them up. A cluster returns a list even if it is empty or the namespace
-does not exist yet; without a cluster, lookup returns nothing. */}}
-{{- if not (or $values.allowOfflineSecrets $live (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
-{{- $risk := "but the chart is rendered without a cluster to look up the existing one, so each apply would replace it and lock out clients" }}
-{{- $otherwise := "render with --dry-run=server --take-ownership, or set allowOfflineSecrets=true if this output is applied at most once" }}
-{{- if eq $tlsMode "generated" }}
-{{- $problems = append $problems (printf
-  "tls.mode=generated creates the Secret %s, %s. Set tls.mode to existing or cert-manager, %s"
-  (include "kvorum.certificateSecret" .) $risk $otherwise) }}
-{{- end }}
-{{- if and $values.auth.enabled (not $values.auth.existingSecret) }}
-{{- $problems = append $problems (printf
-  "auth.enabled creates the Secret %s, %s. Set auth.existingSecret, %s"
-  (include "kvorum.usersSecret" .) $risk $otherwise) }}
 {{- end }}
 {{- end }}
 

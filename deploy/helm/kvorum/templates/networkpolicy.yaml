@@ -147,8 +147,8 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "kvorum.releaseLabels" . | nindent 14 }}
-              {{- /* With the bootstrap or restore values, the other hooks wait for them. */}}
-              {{- if not (include "kvorum.restoreWaiter" .) }}
+              {{- /* With the bootstrap values, the other hooks wait for them. */}}
+              {{- if not (include "kvorum.hasBootstrap" .) }}
               app.kubernetes.io/component: restore
               {{- end }}
 {{- /* A restore command can name any bucket, whatever the values say. */}}

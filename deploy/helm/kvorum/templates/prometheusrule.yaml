@@ -22,7 +22,7 @@ spec:
           labels:
             namespace: {{ $.Release.Namespace | quote }}
             job: {{ include "kvorum.fullname" $ | quote }}
-        {{- if and $.Values.backup.enabled ($.Values.backup.follow | default dict).enabled }}
+        {{- if and $.Values.backup.enabled $.Values.backup.follow.enabled }}
         {{- $own := printf "{namespace=%q, job=%q}" $.Release.Namespace (include "kvorum.fullname" $) }}
         # A process that has never reached the cluster leaves no metric for the general rule.
         - alert: KvorumContinuousBackupBehind

@@ -43,18 +43,10 @@ them too. Takes (list $ text).
   | replace (printf "k8s.statefulset.name=%s," (include "kvorum.fullname" $root)) (printf "k8s.statefulset.name=%s," $name) -}}
 {{- end -}}
 
-{{/*
-The read replica arguments of `kvorum rollout`. They are omitted if the release has no read replicas
-before or after the upgrade, so that older images still work.
-*/}}
+{{/* The read replica arguments of `kvorum rollout`. */}}
 {{- define "kvorum.readArguments" -}}
-{{- $name := include "kvorum.readName" . -}}
-{{- if or .Values.readReplicas (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
 - --read-replicas
 - {{ .Values.readReplicas | int | toString | quote }}
 - --read-members
 - {{ include "kvorum.readPattern" . | quote }}
-{{- else -}}
-[]
-{{- end -}}
 {{- end -}}

@@ -31,23 +31,23 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}
 {{- $readiness := $root.Values.probes.readiness }}
 {{- $drain := add (mul $readiness.periodSeconds $readiness.failureThreshold) (int $root.Values.preStopSeconds) }}
-{{- if and (eq .phase "before") (gt $drain 10) }}{{/* versions that drain wait 10 s by default */}}
-{{- $args = concat $args (list "--drain" (printf "%ds" $drain)) }}
+{{- if eq .phase "before" }}
+{{- $args = concat $args (list "--drain" (printf "%ds" (max $drain 10))) }}
 {{- end }}
 {{- $args = concat $args (.extraArgs | default list) ($options.extraArgs | default list) }}
-{{- /* Variables, because older images would reject new options. */}}
 {{- $env := list (dict "name" "KVORUM_ROLLOUT_WANTED" "value" (include "kvorum.podsChecksum" $root)) }}
+{{- $envFrom := list }}
 {{- if eq .phase "before" }}
+{{- /* For service/kvorum/rollout/lockout.py. */}}
+{{- $required := list }}
+{{- if eq (include "kvorum.authStage" $root) "required" }}{{ $required = append $required "users" }}{{ end }}
+{{- if eq (include "kvorum.peerStage" $root) "required" }}{{ $required = append $required "secret" }}{{ end }}
+{{- $env = append $env (dict "name" "KVORUM_ROLLOUT_REQUIRES" "value" (join " " $required)) }}
+{{- $envFrom = list (dict "prefix" "RUNNING_" "configMapRef" (dict "name" (include "kvorum.fullname" $root) "optional" true)) }}
 {{- $applied := dict "name" (include "kvorum.desiredName" $root) "key" "pods" "optional" true }}
 {{- $env = append $env (dict "name" "KVORUM_ROLLOUT_APPLIED" "valueFrom" (dict "configMapKeyRef" $applied)) }}
-{{- if and (eq .hook "upgrade") (include "kvorum.restoreRequest" $root) }}
-{{- $env = append $env (dict "name" "KVORUM_ROLLOUT_RESTORE_WANTED" "value" (include "kvorum.restoreRequest" $root)) }}
-{{- $env = append $env (include "kvorum.releaseVariable" (list $root "KVORUM_ROLLOUT_RESTORE_APPLIED" "desired" "restore") | fromYaml) }}
 {{- end }}
-{{- else }}
-{{- $env = append $env (dict "name" "KVORUM_ROLLOUT_READ_MEMBERS" "value" (include "kvorum.readPattern" $root)) }}
-{{- end }}
-{{- $pod := dict "name" "rollout" "endpoint" (include "kvorum.podEndpoints" $root) "args" $args "env" $env
+{{- $pod := dict "name" "rollout" "endpoint" (include "kvorum.podEndpoints" $root) "args" $args "env" $env "envFrom" $envFrom
   "resources" $root.Values.rollout.resources "serviceAccountName" .serviceAccountName }}
 {{- include "kvorum.hookJob" (dict "root" $root "name" $hook "component" "rollout" "hook" (print $hook (.also | default ""))
   "timeoutSeconds" $options.timeoutSeconds "backoffLimit" $options.backoffLimit "pod" $pod) }}

@@ -53,5 +53,17 @@ spec:
       metricRelabelings:
         {{- include "kvorum.filledIn" (list . (dict "action" "replace")) | nindent 8 }}
       {{- end }}
+{{- if $.Values.auth.enabled }}
+---
+# A ServiceMonitor also reads the user name from a Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "kvorum.fullname" $ }}-scrape
+  {{- include "kvorum.metadata" (list $ "monitoring") | nindent 2 }}
+type: Opaque
+data:
+  username: {{ b64enc "prometheus" }}
+{{- end }}
 {{- end }}
 {{- end }}

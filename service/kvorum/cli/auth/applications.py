@@ -10,16 +10,29 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from kvorum.cli.parsers.retention import age_s, budget_bytes, short_age_warning
-from kvorum.cli.wildcards import prefix_warning
+from kvorum.cli.parsers.retention import age_s, budget_bytes
+from kvorum.cli.shell_commands import separator_problem
 from kvorum.client.model import Access
+from kvorum.schemas.limits import ROLES_MAX
 from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
+from kvorum.schemas.verdicts import RECORDS, record_folder
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import decoded
+from kvorum.util.text import ends_in_separator, printable
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _SERVICE_ACCOUNT = re.compile(r"[a-z0-9-]+/[a-z0-9.-]+")
 _FILE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,47}")  # It is part of role names.
+_LOCKS = ("_locks/", "_elections/")
+
+FILE_BYTES_MAX = 1 << 20
+_NODES_MAX = 100_000
+"""The most values in a file, counting each alias as what it stands for."""
+_QUOTED_TEXT = re.compile(r""" (['"])(?!<|.\1).*\1""")
+"""Text from the file in an error of PyYAML, unlike ``'<scalar>'`` and ``']'``."""
+
+ALL_KEYS = "*"
+"""The entry of ``readWrite`` or ``read`` that selects every key."""
 
 
 class RetentionLimits(Struct, frozen=True, forbid_unknown_fields=True):
@@ -54,39 +67,42 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
 
     @property
     def prefixes(self) -> list[str]:
-        return list(dict.fromkeys((*self.read_write, *self.read)))
+        given = dict.fromkeys((*self.read_write, *self.read))
+        return [prefix for prefix in given if prefix != ALL_KEYS]
 
-    def warnings(self) -> Iterator[str]:
-        """Yield a warning for each prefix or age limit that is probably not what was intended."""
-        for prefix in dict.fromkeys((*self.prefixes, *self.retention)):
-            if re.search(r"[\s,;]", prefix):
-                yield f"{prefix!r} is one prefix; write a list as [a/, b/]"
-            elif re.search(r"[${]", prefix):
-                yield f"{prefix!r} is used literally, not expanded"
-            elif "*" in prefix:
-                yield prefix_warning(prefix)
-            elif prefix and not prefix.endswith("/"):
-                yield f"{prefix!r} does not end in /, so it also covers {prefix}-admin/"
-        for prefix, limits in self.retention.items():
-            seconds, _ = limits.parse()
-            if warning := short_age_warning(seconds):
-                yield f"retention of {prefix!r}: {warning}"
-
-    @property
-    def access_by_prefix(self) -> dict[str, Access]:
+    def access_by_prefix(self, name: str) -> dict[str, Access]:
+        """Return the access to grant for each prefix. The prefix "" stands for every key."""
         writable = [*self.read_write]
         if self.locks:
             writable += (
-                lock_prefix for prefix in self.read_write for lock_prefix in lock_prefixes(prefix)
+                lock_prefix
+                for prefix in self.read_write
+                if prefix != ALL_KEYS
+                for lock_prefix in lock_prefixes(prefix)
             )
+        writable += self._record_prefixes(name)
         access: dict[str, Access] = dict.fromkeys(self.read, "read")
         access.update(dict.fromkeys(writable, "both"))
-        return access
+        return {"" if prefix == ALL_KEYS else prefix: each for prefix, each in access.items()}
+
+    def _record_prefixes(self, name: str) -> Iterator[str]:
+        """Yield the prefixes below ``_mirrors/`` in which the application's mirrors keep records.
+
+        A record holds the settings that an application falls back to, so it gets only its own. It
+        may mirror any part of the folder that has its name, so it gets all records of that folder.
+        """
+        for given in dict.fromkeys((*self.read_write, *self.read)):
+            prefix = "" if given == ALL_KEYS else given
+            if prefix.startswith((RECORDS, *_LOCKS)):
+                continue
+            is_owner = prefix in self.read_write and prefix.startswith(f"{name}/")
+            own = record_folder(prefix, name)
+            yield own.rpartition("@")[0] if is_owner else own
 
 
 def lock_prefixes(prefix: str) -> list[str]:
     """Return the key prefixes of the locks and elections whose names start with ``prefix``."""
-    return [kind + quote(prefix, safe="") for kind in ("_locks/", "_elections/")]
+    return [kind + quote(prefix, safe="") for kind in _LOCKS]
 
 
 class _File(Struct, forbid_unknown_fields=True):
@@ -106,6 +122,11 @@ def parse_applications(raw: bytes, source: Path) -> tuple[str, dict[str, Applica
     if isinstance(file.name, str) and not _FILE_NAME.fullmatch(file.name):
         raise InvalidOption(
             f"{source}: name has 1 to 48 letters, digits, dots, underscores or dashes"
+        )
+    if len(file.applications) > ROLES_MAX:
+        raise InvalidOption(
+            f"{source}: each of its {len(file.applications):,} applications needs a role, but the "
+            f"limit is {ROLES_MAX:,} roles"
         )
     found: dict[str, Application] = {}
     for name, entry in file.applications.items():
@@ -130,7 +151,7 @@ def _problems(
     if account and application.subject:
         yield "give serviceAccount or subject, not both"
     if account and not _SERVICE_ACCOUNT.fullmatch(account):
-        yield f"serviceAccount must be NAMESPACE/NAME, not {account!r}"
+        yield "serviceAccount must be NAMESPACE/NAME"
     if len(role) > len(OIDC) + SUBJECT_CHARACTERS_MAX or not role.isprintable():
         yield f"a subject has at most {SUBJECT_CHARACTERS_MAX} printable characters"
     if "*" in application.subject:
@@ -139,10 +160,22 @@ def _problems(
         yield f"{same[0]!r} has the same service account or subject, which can be only one user"
     if application.locks and not application.read_write:
         yield "locks requires readWrite, whose prefixes select the names of the locks"
-    prefixes = (*application.prefixes, *application.retention)
-    if patterns := [prefix for prefix in prefixes if prefix.endswith("*")]:
-        yield f"{patterns[0]!r} is a prefix, not a pattern; remove the *"
+    yield from _prefix_problems(application)
     yield from _retention_problems(application, others)
+
+
+def _prefix_problems(application: Application) -> Iterator[str]:
+    if "" in application.prefixes:
+        yield f'a prefix is empty; to select every key, write "{ALL_KEYS}"'
+    for prefix in filter(None, (*application.prefixes, *application.retention)):
+        if re.search(r"/[\s,;]", prefix):
+            yield f"{prefix!r} would be one prefix; write a list as [a/, b/]"
+        elif re.search(r"\$[\w{(]|\{\{", prefix):
+            yield f"{prefix!r} has a variable, but the file is not expanded"
+        elif "*" in prefix:
+            yield f"{prefix!r} is a prefix, not a pattern; remove the *"
+        elif prefix in application.prefixes and not ends_in_separator(prefix):
+            yield separator_problem(prefix)
 
 
 def _retention_problems(
@@ -167,24 +200,49 @@ def _parse_yaml(raw: bytes, source: Path) -> object:
     except ModuleNotFoundError as error:
         raise ToolError("reading YAML requires PyYAML: run `pip install pyyaml`") from error
 
-    class Loader(yaml.SafeLoader):
-        def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
-            """Reject a repeated key, of which PyYAML would silently keep the last."""
-            node, seen = super().compose_mapping_node(anchor), set()
-            for key, _ in node.value:
-                if str(key.value) in seen:
-                    problem = f"{key.value} appears twice"
-                    raise yaml.MarkedYAMLError(problem=problem, problem_mark=key.start_mark)
-                seen.add(str(key.value))
-            return node
-
     try:
-        return Loader(decoded(raw)).get_single_data()
+        return _load(decoded(raw))
     except UnicodeDecodeError as error:
         raise InvalidOption(f"{source} is not UTF-8; save it as UTF-8") from error
     except yaml.MarkedYAMLError as error:
         line = f", line {error.problem_mark.line + 1}" if error.problem_mark else ""
         reason = ", ".join(filter(None, (error.context, error.problem)))
-        raise InvalidOption(f"{source}{line}: {reason}") from error
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise InvalidOption(f"{source} is not valid YAML: {error}") from error
+        raise InvalidOption(f"{source}{line}: {_QUOTED_TEXT.sub('', reason)}") from None
+    except RecursionError:
+        raise InvalidOption(f"{source} is nested too deeply") from None
+    except (yaml.YAMLError, ValueError, LookupError, AttributeError):  # They quote the value.
+        raise InvalidOption(
+            f"{source} has a control character, or an invalid date, number or tagged value"
+        ) from None
+
+
+def _load(text: str) -> object:
+    import yaml  # noqa: PLC0415  # not in kvorum-client
+
+    sizes: dict[int, int] = {}  # of each complete node, by its id
+
+    class Loader(yaml.SafeLoader):
+        count = 0
+
+        def compose_node(self, parent: Any, index: Any) -> Any:
+            """Reject a file that grows too large, before its aliases are expanded."""
+            before, is_alias = self.count, self.check_event(yaml.AliasEvent)
+            node = super().compose_node(parent, index)
+            self.count += sizes.get(id(node), _NODES_MAX) if is_alias else 1
+            sizes[id(node)] = self.count - before
+            if self.count > _NODES_MAX:
+                problem = f"with its aliases, it exceeds the limit of {_NODES_MAX:,} values"
+                raise yaml.MarkedYAMLError(problem=problem)
+            return node
+
+        def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
+            """Reject a repeated key, of which PyYAML would silently keep the last."""
+            node, seen = super().compose_mapping_node(anchor), set()
+            for key, _ in node.value:
+                if str(key.value) in seen:
+                    problem = f"{printable(str(key.value))} appears twice"
+                    raise yaml.MarkedYAMLError(problem=problem, problem_mark=key.start_mark)
+                seen.add(str(key.value))
+            return node
+
+    return Loader(text).get_single_data()

@@ -13,14 +13,15 @@ older file, as a Helm rollback does, discards no history.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from functools import partial
+from itertools import accumulate
 from pathlib import Path
 from typing import NamedTuple
 
-from kvorum.cli.auth.applications import Application, parse_applications
+from kvorum.cli.auth.applications import FILE_BYTES_MAX, Application, parse_applications
 from kvorum.cli.auth.commands import UNENFORCED, permission_text
 from kvorum.cli.changes.retention import Limits, budget_warnings, retained_prefixes
-from kvorum.cli.credentials import first_line
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
@@ -28,11 +29,14 @@ from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console
 from kvorum.client import Users
-from kvorum.client.errors import NotSignedIn
+from kvorum.client.environment import read_secret
+from kvorum.client.errors import InvalidRequest, NotSignedIn
 from kvorum.client.model import Permission, User
 from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.limits import DECLARATIONS_MAX, PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
 from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.saved_text import read_at_most
 from kvorum.util.shell import positionals, shell_line
 
 _PASSWORD_CHARACTERS_MIN = 12
@@ -45,8 +49,10 @@ class Step(NamedTuple):
     run: Callable[[], object]
     removed_user: str = ""
     check: Callable[[], object] = lambda: None
-    """What a dry run does instead."""
+    """Raises if the cluster would reject the request."""
     readded: "Readded | None" = None
+    added_users: int = 0
+    added_roles: int = 0
 
 
 class Readded(NamedTuple):
@@ -77,9 +83,14 @@ class Planner:
         self._check(wanted)
         steps = list(self._removals(wanted))  # first, because a subject may move to another user
         for name, application in wanted.items():
-            steps += self._role_changes(self._prefix + name, application)
+            steps += self._role_changes(name, application)
             steps += self._user_changes(name, application.oidc_role, passwords.get(name))
             steps += map(self._role_deletion, self._other_owners(name))
+        users = accumulate((step.added_users for step in steps), initial=len(self._users))
+        _check_limit(max(users), USERS_MAX, "users")
+        stored = sum(not role.is_fixed for role in self._roles.values())
+        roles = accumulate((step.added_roles for step in steps), initial=stored)
+        _check_limit(max(roles), ROLES_MAX, "roles")
         return steps
 
     def _other_owners(self, name: str) -> list[str]:
@@ -90,7 +101,7 @@ class Planner:
         ]
 
     def _role_deletion(self, role: str) -> Step:
-        return Step(f"- role {role}", partial(self._api.roles.delete, role))
+        return Step(f"- role {role}", partial(self._api.roles.delete, role), added_roles=-1)
 
     def _check(self, wanted: Mapping[str, Application]) -> None:
         if "root" not in self._users:  # A node ignores AUTH_SETUP_DIR once any user exists.
@@ -143,32 +154,41 @@ class Planner:
                     deleted.add(role)
                     yield self._role_deletion(role)
             if name not in wanted:
-                yield Step(f"- user {name}", partial(api.delete, name), removed_user=name)
+                yield Step(
+                    f"- user {name}", partial(api.delete, name), removed_user=name, added_users=-1
+                )
         for role in self._roles:
             if role.startswith(self._prefix) and role.removeprefix(self._prefix) not in wanted:
                 yield self._role_deletion(role)
 
-    def _role_changes(self, role: str, application: Application) -> Iterator[Step]:
+    def _role_changes(self, user: str, application: Application) -> Iterator[Step]:
         """Grant before revoking, so that keys in both the old and new prefixes stay accessible."""
-        api, wanted = self._api.roles, application.access_by_prefix
+        api, role = self._api.roles, self._prefix + user
+        wanted = application.access_by_prefix(user)
         for name in (role, application.oidc_role):
             if name and name not in self._roles:
-                yield Step(f"+ role {name}", partial(api.add, name))
+                yield Step(f"+ role {name}", partial(api.add, name), added_roles=1)
         held = self._roles[role].permissions if role in self._roles else ()
+        revoked = sum(permission.prefix not in wanted for permission in held)
+        _check_limit(len(wanted) + revoked, PERMISSIONS_MAX, f"permissions for {user}")
         for prefix, access in wanted.items():
             if (permission := Permission(access, prefix=prefix)) not in held:
                 sign = "~" if any(permission.prefix == prefix for permission in held) else "+"
                 text = f"{sign} role {role}: {permission_text(permission)}"
-                yield Step(text, partial(api.grant, role, access, prefix=prefix))
+                grant = partial(
+                    api.grant, role, access, prefix=prefix or None, everything=not prefix
+                )
+                yield Step(text, grant)
         for granted in held:
             if granted.prefix not in wanted:
                 revoke = partial(
                     api.revoke,
                     role,
                     key=granted.key,
-                    prefix=granted.prefix,
-                    start=granted.start,
+                    prefix=granted.prefix or None,
+                    start=granted.start or None,
                     end=granted.end,
+                    everything=granted.prefix == "",
                 )
                 yield Step(f"- role {role}: {permission_text(granted)}", revoke)
 
@@ -176,7 +196,9 @@ class Planner:
         api, user = self._api, self._owned.get(name)
         roles = [role for role in (self._prefix + name, oidc_role) if role]
         if user is None:
-            yield Step(f"+ user {name}", partial(api.add, name, password, roles=roles))
+            yield Step(
+                f"+ user {name}", partial(api.add, name, password, roles=roles), added_users=1
+            )
         elif password is None and user.has_password:
             kept = [role for role in user.roles if not role.startswith(OIDC)]
             others = [role for role in kept if not is_applied_role(role, name)]
@@ -198,6 +220,13 @@ class Planner:
             return False
         self._api.tokens.revoke(token.id)
         return True
+
+
+def _check_limit(needed: int, limit: int, what: str) -> None:
+    if needed > limit:
+        raise ToolError(
+            f"this needs {needed:,} {what}, but the limit is {limit:,}; nothing was changed"
+        )
 
 
 class _ApplyRun(MultiWrite):
@@ -259,22 +288,17 @@ def _retention_steps(
             write = partial(limits.write, client, prefix, only_raise=True)
             steps.append(Step(text, write, check=partial(write, dry_run=True)))
             planned[prefix] = limits
+    _check_limit(len(planned), DECLARATIONS_MAX, "retained prefixes")
     if steps:
         for warning in budget_warnings(client, planned.values()):
             warn(f"warning: {warning}")
     return steps
 
 
-def _warn_of_applications(wanted: Mapping[str, Application], warn: Callable[[str], None]) -> None:
-    for name, application in wanted.items():
-        for warning in application.warnings():
-            warn(printable(f"warning: application {name}: {warning}"))
-
-
 class ApplyArguments(ClientArguments):
     file: str
     dry_run: bool
-    yes: bool
+    remove_unlisted: bool
 
 
 @with_client
@@ -286,22 +310,21 @@ def run_apply(client: ToolClient, arguments: ApplyArguments, console: Console) -
     file_name, wanted = parse_applications(_read(arguments.file, console), file)
     deferred: list[str] = []  # A JSON error must be alone on stderr.
     warn = deferred.append if arguments.output == "json" else console.warn
-    _warn_of_applications(wanted, warn)
     passwords = {
-        name: _read_password(file.parent / application.password_file)
+        name: _read_password(name, file.parent, application.password_file)
         for name, application in wanted.items()
         if application.password_file
     }
     with run.running(is_enabled=not arguments.dry_run):
         mode = client.users.mode().mode
         steps = Planner(client.users, file_name).plan(wanted, passwords)
-        steps += _retention_steps(client, wanted, warn)  # last, because they need format level 10
-        if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
-            _confirm_removals(steps, console)
+        steps += _retention_steps(client, wanted, warn)
+        if not (file_name or arguments.remove_unlisted):
+            _reject_removals(steps)
         for step in steps:
-            if arguments.dry_run:
-                step.check()
-            else:
+            step.check()
+        for step in steps:
+            if not arguments.dry_run:
                 run.make(step)
             if arguments.output != "json":
                 console.say(printable(step.text))
@@ -322,23 +345,31 @@ def run_apply(client: ToolClient, arguments: ApplyArguments, console: Console) -
 
 def _read(file: str, console: Console) -> bytes:
     try:
-        return console.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
+        with nullcontext(console.stdin.buffer) if file == "-" else Path(file).open("rb") as stream:
+            return read_at_most(stream, FILE_BYTES_MAX)
     except OSError as error:
         raise InvalidOption(f"{file} cannot be read: {error.strerror}") from error
 
 
-def _confirm_removals(steps: list[Step], console: Console) -> None:
-    removed = ", ".join(step.removed_user for step in steps if step.removed_user)
-    question = f"Remove {printable(removed)}, not listed in this file, with all tokens? [y/N]"
-    if removed and not console.confirm(question):
-        hint = "Give the file a `name`, so that it removes only the users that it created."
-        raise ToolError("nothing was changed", hint=hint)
-
-
-def _read_password(file: Path) -> str:
-    password = first_line(file)
-    if len(password) < _PASSWORD_CHARACTERS_MIN:
+def _reject_removals(steps: list[Step]) -> None:
+    """Keep a file without a name from removing users, which another such file may have created."""
+    if removed := ", ".join(step.removed_user for step in steps if step.removed_user):
         raise InvalidOption(
-            f"the password in {file} has fewer than {_PASSWORD_CHARACTERS_MIN} characters"
+            f"this file would remove {printable(removed)}, but without a `name` it cannot be told "
+            "from the file that created them; nothing was changed",
+            hint="Give this file a `name`. If it is the only one without, add --remove-unlisted.",
         )
+
+
+def _read_password(name: str, directory: Path, file: str) -> str:
+    """Read an application's password. Errors omit ``file``, which may be the password itself."""
+    path, shown = directory / file, f"the passwordFile of application {name}"
+    try:
+        password = read_secret(path)
+    except InvalidRequest as error:
+        reason = str(error).removeprefix(str(path))
+        hint = f"A relative path starts at {directory.absolute()}."
+        raise InvalidOption(shown + reason, hint=hint) from None
+    if len(password) < _PASSWORD_CHARACTERS_MIN:
+        raise InvalidOption(f"{shown} has fewer than {_PASSWORD_CHARACTERS_MIN} characters")
     return password

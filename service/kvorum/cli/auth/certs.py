@@ -9,7 +9,6 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
-from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -211,17 +210,17 @@ def make_node(
         names = (
             tuple(hosts) or former or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
         )
+        if dropped := _dropped_hosts(former, names):  # Running nodes would reload it at once.
+            every = option_text("--host", ",".join([*dropped, *names]))
+            raise InvalidOption(
+                f"the new certificate would not be valid for {printable(', '.join(dropped))}; "
+                "nothing was changed",
+                hint=f"To drop hosts, first move {NODE}.crt and {NODE}.key away. To add hosts, run "
+                f"this command with {every}",
+            )
         ca = _load_or_create_ca(directory, NODES, "kvorum authority")
         validity = _check_validity(ca, directory / f"{NODES}.crt", days, warn)
         pair = for_node(ca, names, days)
-        if dropped := _dropped_hosts(former, names):
-            copy = _keep_node_files(directory)
-            every = option_text("--host", ",".join([*dropped, *names]))
-            warn(
-                f"kvorum: the new certificate is not valid for {printable(', '.join(dropped))}. "
-                f"The previous one is kept as {printable(str(copy))}. If the nodes share one "
-                f"certificate, run this command again with {every}"
-            )
         certificate = _write(directory, NODE, pair)
     return f"{printable(str(certificate))}: for {', '.join(names)}, {validity}"
 
@@ -235,20 +234,6 @@ def _owning(directory: Path) -> AbstractContextManager[None]:
 def _dropped_hosts(former: Sequence[str], hosts: Sequence[str]) -> list[str]:
     kept = {_host(host.lower()) for host in hosts}
     return [host for host in former if _host(host.lower()) not in kept]
-
-
-def _keep_node_files(directory: Path) -> Path:
-    """Copy the node certificate and its key to ``tls.crt.N`` and ``tls.key.N``. Return the first.
-
-    Such names match neither a user's files nor a script's ``*.crt`` and ``*.key``.
-    """
-    number = next(number for number in count(1) if not any(directory.glob(f"{NODE}.*.{number}")))
-    certificate, key = directory / f"{NODE}.crt", directory / f"{NODE}.key"
-    if key.exists():  # A script may have moved it to its machine.
-        _replace(Path(f"{key}.{number}"), key.read_bytes(), _SECRET)
-    copy = Path(f"{certificate}.{number}")
-    _replace(copy, certificate.read_bytes(), _PUBLIC)
-    return copy
 
 
 def _make_users(

@@ -7,15 +7,20 @@ from math import inf
 from typing import TypedDict
 
 from kvorum.cli.auth.applications import lock_prefixes
-from kvorum.cli.auth.passwords import reading_passwords
+from kvorum.cli.auth.passwords import (
+    check_password_source,
+    current_password,
+    login_password,
+    new_password,
+)
 from kvorum.cli.credentials import Connection, Logins
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import columns, counted, json_block, printable, printable_key
+from kvorum.cli.output import LISTED_MAX, columns, counted, json_block, printable, printable_key
 from kvorum.cli.session import connection_of, reports_errors, with_client
+from kvorum.cli.shell_commands import check_separator
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import key_warning, prefix_warning, warning_if_missing
 from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import Access, Me, NewToken, Permission, Role, Token, User, UsersMode
@@ -24,35 +29,33 @@ from kvorum.util.reporting import InvalidOption, ToolError
 # --- Text output -----------------------------------------------------------------------------
 
 _MODES = {
-    "off": "authentication is disabled: all clients have full access",
-    "optional": "authentication is optional: all requests are allowed, and violations are listed "
-    "here",
+    "off": "authentication is disabled: clients that need no credentials have full access",
+    "optional": "authentication is optional: clients that need no credentials are not denied, and "
+    "their violations are listed here",
     "on": "authentication is enabled",
 }
-UNENFORCED = {"off": _MODES["off"], "optional": "authentication is optional: nothing is denied"}
+UNENFORCED = {
+    "off": _MODES["off"],
+    "optional": "authentication is optional: clients that need no credentials are not denied",
+}
 _DAY_S = 86_400
 
 
 def status_text(found: UsersMode) -> str:
     """Describe the authentication mode, and list the clients that would be rejected."""
     lines = [f"{_MODES[found.mode]} ({counted(found.users, 'user')})"]
-    if found.has_open_peers and found.mode != "off":
-        lines.append(
-            "warning: the peer port is not authenticated, so it can be used to bypass permissions"
-        )
     if found.visitors:
         rows = [("USER", "ADDRESS", "REQUESTS", "LAST", "REASON")]
-        for visitor in found.visitors:
-            seen = "-" if visitor.last_seen_s is None else f"{_time(visitor.last_seen_s)} ago"
-            rows.append(
-                (
-                    visitor.user or "-",
-                    visitor.address or "-",
-                    str(visitor.requests),
-                    seen,
-                    visitor.reason,
-                )
+        rows += [
+            (
+                visitor.user or "-",
+                visitor.address or "-",
+                str(visitor.requests),
+                f"{_time(visitor.last_seen_s)} ago",
+                visitor.reason,
             )
+            for visitor in found.visitors
+        ]
         lines += ["", *columns(rows)]
     return "\n".join(lines)
 
@@ -120,11 +123,6 @@ def _time(seconds: float) -> str:
     return f"{seconds:.0f}s"
 
 
-_OPEN_PEERS = (
-    "authentication was not enabled: the peer port is not authenticated, so it could be used to "
-    "bypass permissions. On all nodes, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE "
-    "without a `-` line. If only the nodes can reach that port, pass --open-peers"
-)
 _ONE_FORMER = (
     "an older secret was still valid and has now been revoked, because a token keeps only one "
     "previous secret. Give the new secret to applications that still use the older one"
@@ -133,9 +131,6 @@ _LASTS_S = 90 * 86_400
 """The default lifetime of a token."""
 _SPARE_S = 60
 """How much earlier than requested a token may expire without a warning, to allow for latency."""
-_CURRENT_FIRST = (
-    ": when you authenticate by token or certificate, give two lines, the current password first"
-)
 
 
 # --- auth ------------------------------------------------------------------------------------
@@ -143,7 +138,6 @@ _CURRENT_FIRST = (
 
 class EnableArguments(ClientArguments):
     optional: bool
-    open_peers: bool
 
 
 @with_client
@@ -155,19 +149,19 @@ def run_enable(client: Client, arguments: EnableArguments, console: Console) -> 
         )
         _show(client.users.set_mode("optional"), arguments, console, text)
         return
-    if not arguments.open_peers and client.users.mode().has_open_peers:
-        raise ToolError(_OPEN_PEERS)
     connection = arguments.connection
     is_root_by_password = connection.user == "root" and not connection.token_file
-    password = connection.password if is_root_by_password else None
-    with reading_passwords(arguments, console) as passwords:
-        done = client.users.set_mode("on", root_password=password or passwords.current("root"))
+    if is_root_by_password:
+        password = connection.password
+    else:
+        password = current_password("root", connection, console)
+    done = client.users.set_mode("on", root_password=password)
     _show(done, arguments, console, "authentication enabled")
 
 
 @with_client
 def run_disable(client: Client, arguments: ClientArguments, console: Console) -> None:
-    text = "authentication disabled: all clients have full access"
+    text = "authentication disabled: clients that need no credentials have full access"
     _show(client.users.set_mode("off"), arguments, console, text)
 
 
@@ -193,13 +187,16 @@ class NameArguments(ClientArguments):
 class AddUserArguments(NameArguments):
     role: list[str]
     no_password: bool
+    password_stdin: bool
 
 
 @with_client
 def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> None:
-    with reading_passwords(arguments, console) as passwords:
-        password = None if arguments.no_password else passwords.new(arguments.name)
-        added = client.users.add(arguments.name, password, roles=arguments.role)
+    password = None
+    if not arguments.no_password:
+        check_password_source(console, password_stdin=arguments.password_stdin)
+        password = new_password(arguments.name, console)
+    added = client.users.add(arguments.name, password, roles=arguments.role)
     _show(added, arguments, console, f"added user {arguments.name}")
 
 
@@ -213,14 +210,18 @@ class OptionalNameArguments(ClientArguments):
     name: str | None
 
 
+class SetPasswordArguments(OptionalNameArguments):
+    password_stdin: bool
+
+
 @with_client
-def run_set_password(client: Client, arguments: OptionalNameArguments, console: Console) -> None:
+def run_set_password(client: Client, arguments: SetPasswordArguments, console: Console) -> None:
     name = _named_user(client, arguments)
     needs_current = _needs_current_password(client, name, arguments.connection)
-    with reading_passwords(arguments, console) as passwords:
-        current = passwords.current(name) if needs_current else None
-        password = passwords.new(name, _CURRENT_FIRST if current else "")
-        done = client.users.set_password(name, password, current_password=current)
+    check_password_source(console, password_stdin=arguments.password_stdin)
+    current = current_password(name, arguments.connection, console) if needs_current else None
+    password = new_password(name, console, follows_current=needs_current)
+    done = client.users.set_password(name, password, current_password=current)
     _show(done, arguments, console, f"changed the password of {name}, who must log in again")
 
 
@@ -300,6 +301,7 @@ class PermissionArguments(NameArguments):
     prefix: str | None
     start: str | None
     end: str | None
+    all: bool
     with_locks: bool
 
 
@@ -311,6 +313,9 @@ class GrantPermissionArguments(PermissionArguments):
 def run_grant_permission(
     client: Client, arguments: GrantPermissionArguments, console: Console
 ) -> None:
+    check_separator(arguments.prefix)
+    if arguments.key and arguments.key.endswith("*"):
+        raise InvalidOption("KEY is a single key, not a pattern; use --prefix, without the *")
     prefixes = _lock_prefixes(arguments)
     grant = partial(client.users.roles.grant, arguments.name, arguments.access)
     run = _PermissionsRun(arguments.invocation, console, as_json=arguments.output == "json")
@@ -318,8 +323,6 @@ def run_grant_permission(
         role = run.send(partial(grant, **_keys(arguments)))
         for prefix in prefixes:
             role = run.send(partial(grant, prefix=prefix))
-    if warning := prefix_warning(arguments.prefix) or key_warning(arguments.key):
-        console.warn(f"warning: {warning}")
     _show(role, arguments, console, role_text(role))
 
 
@@ -334,8 +337,7 @@ def run_revoke_permission(client: Client, arguments: PermissionArguments, consol
             held = client.users.roles.show(arguments.name).permissions
             if any(permission.prefix == prefix for permission in held):
                 run.send(partial(revoke, prefix=prefix))
-        with warning_if_missing(arguments.prefix, console, as_json=as_json):
-            role = run.send(partial(revoke, **_keys(arguments)))
+        role = run.send(partial(revoke, **_keys(arguments)))
     _show(role, arguments, console, role_text(role))
 
 
@@ -353,15 +355,15 @@ class _Keys(TypedDict):
     prefix: str | None
     start: str | None
     end: str | None
+    everything: bool
 
 
 def _keys(arguments: PermissionArguments) -> _Keys:
     """Return the keyword arguments that select the keys of a permission."""
-    if arguments.end is not None and arguments.start is None:
-        raise InvalidOption("--end requires --start")
-    return _Keys(
-        key=arguments.key, prefix=arguments.prefix, start=arguments.start, end=arguments.end
-    )
+    key, prefix, start, end = arguments.key, arguments.prefix, arguments.start, arguments.end
+    if (key is not None) + bool(prefix) + bool(start or end) + arguments.all != 1:
+        raise InvalidOption("give exactly one of: KEY, --prefix, --start and --end, or --all")
+    return _Keys(key=key, prefix=prefix, start=start, end=end, everything=arguments.all)
 
 
 # --- token -----------------------------------------------------------------------------------
@@ -381,21 +383,21 @@ def run_create_token(client: Client, arguments: CreateTokenArguments, console: C
 
 
 class RotateTokenArguments(ClientArguments):
-    id: str
+    token: str
+    owner: str | None
     overlap: float | None
     lasts: float | None
 
 
 @with_client
 def run_rotate_token(client: Client, arguments: RotateTokenArguments, console: Console) -> None:
-    former = next((token for token in _tokens(client) if token.id == arguments.id), None)
+    former = _find_token(client, arguments.token, arguments.owner)
     lasts_s = _whole_seconds(arguments.lasts)
     overlap_s = round(arguments.overlap or 0)
-    made = client.users.tokens.rotate(arguments.id, overlap_s=overlap_s, lasts_s=lasts_s or 0)
-    if former is not None:
-        if former.has_two_secrets and overlap_s:
-            console.warn(f"kvorum: {_ONE_FORMER}")
-        _warn_of_early_expiry(made, lasts_s or former.ends_in_s or inf, console)
+    made = client.users.tokens.rotate(former.id, overlap_s=overlap_s, lasts_s=lasts_s or 0)
+    if former.has_two_secrets and overlap_s:
+        console.warn(f"kvorum: {_ONE_FORMER}")
+    _warn_of_early_expiry(made, lasts_s or former.ends_in_s or inf, console)
     _show(made, arguments, console, made.text)
 
 
@@ -411,26 +413,39 @@ def run_list_tokens(client: Client, arguments: ListTokensArguments, console: Con
 
 
 class RevokeTokenArguments(ClientArguments):
-    id: str | None
+    token: str | None
     owner: str | None
     all: bool
 
 
 @with_client
 def run_revoke_token(client: Client, arguments: RevokeTokenArguments, console: Console) -> None:
-    if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
-        raise InvalidOption("give exactly one of: a token ID, --for USER, or --all")
+    if bool(arguments.token or arguments.owner) == arguments.all:
+        raise InvalidOption("give a TOKEN, --for USER or both, or else --all")
     tokens = client.users.tokens
-    if not arguments.id:
+    if arguments.token:
+        done = tokens.revoke(_find_token(client, arguments.token, arguments.owner).id)
+    else:
         done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
-        _show(done, arguments, console, "revoked")
-        return
-    done = tokens.revoke(arguments.id)
-    if done.ended == 0:
-        hint = "Run `kvorum token list` to see the existing tokens."
-        raise CommandFailed(Exit.NOT_FOUND, f"token not found: {arguments.id}", hint=hint)
-    text = "revoked" if done.ended else "the token no longer exists"
+    text = f"revoked {done.ended} tokens" if (done.ended or 0) > 1 else "revoked"
     _show(done, arguments, console, text)
+
+
+def _find_token(client: Client, word: str, owner: str | None) -> Token:
+    """Return the token with this ID, or else the only one with this name."""
+    tokens = _tokens(client, owner)
+    found = [token for token in tokens if token.id == word]
+    found = found or [token for token in tokens if token.name == word]
+    if not found:  # The word is not shown, because it may be the token's secret.
+        hint = "Run `kvorum token list` to see the existing tokens."
+        raise CommandFailed(Exit.NOT_FOUND, "token not found by that name or ID", hint=hint)
+    if len(found) > 1:
+        listed = ", ".join(f"{token.id} of {token.user}" for token in found[:LISTED_MAX])
+        raise InvalidOption(
+            printable(f"{len(found)} tokens have the name {word}: {listed}. Nothing was changed"),
+            hint="Give the ID, or add --for USER.",
+        )
+    return found[0]
 
 
 def _whole_seconds(seconds: float | None) -> int | None:
@@ -506,17 +521,16 @@ def run_login(arguments: OptionalNameArguments, console: Console) -> None:
     user = arguments.name or arguments.connection.user
     if not user:
         raise InvalidOption("a user name is required: kvorum login NAME")
-    with reading_passwords(arguments, console) as passwords:
-        password = passwords.for_login(user)
-        with Client(**connection_of(arguments.connection)) as client:
-            token = client.users.tokens.login(user, password, name="kvorum login")
+    password = login_password(user, arguments.connection, console)
+    with Client(**connection_of(arguments.connection)) as client:
+        token = client.users.tokens.login(user, password, name="kvorum login")
     logins = Logins()
     logins.keep(arguments.connection.endpoints, token.text, arguments.connection.cert_file)
     if logins.problem:
         console.warn(f"warning: {logins.problem}. It was replaced, and now has only this login")
     console.say(f"logged in as {user}")
     other = arguments.connection.password_owner
-    if other not in (None, "", user) and not arguments.connection.token_file:
+    if other not in (None, user) and not arguments.connection.token_file:
         console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
 
 

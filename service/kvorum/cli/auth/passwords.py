@@ -1,13 +1,14 @@
 """The passwords that `login`, `auth enable`, `user add` and `user passwd` ask for.
 
-They come from a prompt, or else from the lines of standard input. In ``bash <<EOF`` and
-``while read``, standard input is also the script or its data, and the command consumes it.
+In ``bash < script``, ``bash <<EOF`` and ``while read``, standard input is the rest of the script or
+of its data. So an existing password consumes only its own line. A new one comes from standard input
+only if that is meant for this command: with --password-stdin, or as a file that nothing has read.
 """
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-from io import BufferedIOBase
-from typing import cast
+import os
+import stat
+from contextlib import suppress
+from typing import TextIO
 
 from kvorum.cli.credentials import (
     Connection,
@@ -16,88 +17,72 @@ from kvorum.cli.credentials import (
     password_of,
     prompt_password,
 )
-from kvorum.cli.declarations import ClientArguments
-from kvorum.cli.output import json_line
+from kvorum.cli.keys.values import read_stdin, text_of
 from kvorum.cli.stdio import Console
+from kvorum.client.environment import SECRET_FILE_BYTES_MAX
 from kvorum.util.reporting import InvalidOption
 
-_FURTHER_LINES = (
-    "the password was read from standard input, which has further lines; they are discarded. If "
-    "they are the rest of a script or a loop's input, give this command its own input, as in "
-    "`< password.txt`"
-)
+_NO_PASSWORD = "no password on standard input; nothing was changed"
 
 
-class Passwords:
-    """The source of one command's passwords."""
+def login_password(user: str, connection: Connection, console: Console) -> str:
+    """Read a password from the password file, from redirected standard input, or a prompt."""
+    if password_file_of(user, connection) or console.stdin.isatty():
+        return password_of(user, connection)
+    return _next_line(console.stdin) or password_of(user, connection)
 
-    def __init__(self, connection: Connection, console: Console) -> None:
-        self._connection = connection
-        self._stdin = console.stdin
-        self._rest = b""  # What has arrived on standard input after the last password.
 
-    @property
-    def has_further_lines(self) -> bool:
-        """Whether more text arrived with the last password. Later text is never waited for."""
-        return bool(self._rest.strip())
+def current_password(user: str, connection: Connection, console: Console) -> str:
+    """Read an existing user's password from the password file, a prompt or standard input."""
+    if not connection.user and (file := password_file_of(user, connection)):
+        return first_line(file)
+    if console.stdin.isatty():
+        return prompt_password(f"Password for {user}: ")
+    if not (password := _next_line(console.stdin)):
+        raise InvalidOption(_NO_PASSWORD)
+    return password
 
-    def for_login(self, user: str) -> str:
-        """Read a password from the password file, from redirected standard input, or a prompt."""
-        if password_file_of(user, self._connection) or self._stdin.isatty():
-            return password_of(user, self._connection)
-        return self._line() or password_of(user, self._connection)
 
-    def current(self, user: str) -> str:
-        """Read an existing user's password from the password file, a prompt or standard input."""
-        if not self._connection.user and (file := password_file_of(user, self._connection)):
-            return first_line(file)
-        if self._stdin.isatty():
-            return prompt_password(f"Password for {user}: ")
-        return self._required_line()
+def check_password_source(console: Console, *, password_stdin: bool) -> None:
+    """Reject a standard input that may belong to a script. Call this before reading from it."""
+    if not (password_stdin or console.stdin.isatty() or _is_unread_file(console.stdin)):
+        raise InvalidOption(
+            "a new password needs a terminal or a file; nothing was changed",
+            hint="Add `< FILE`, or --password-stdin to read it from a pipe.",
+        )
 
-    def new(self, user: str, advice: str = "") -> str:
-        """Prompt twice for a new password, or read it from stdin if that is not a terminal.
 
-        ``advice`` is appended to the error message if stdin has no password.
-        """
-        if not self._stdin.isatty():
-            return self._required_line(advice)
+def new_password(user: str, console: Console, *, follows_current: bool = False) -> str:
+    """Prompt twice for a new password, or read the only remaining line of standard input."""
+    if console.stdin.isatty():
         password = prompt_password(f"New password for {user}: ")
         if prompt_password("Repeat the password: ") != password:
             raise InvalidOption("the passwords do not match; nothing was changed")
         return password
-
-    def _required_line(self, advice: str = "") -> str:
-        if not (password := self._line()):
-            raise InvalidOption(f"no password on standard input{advice}; nothing was changed")
-        return password
-
-    def _line(self) -> str:
-        """Read a line of stdin, decoded like a password file so that one file serves for both."""
-        stream = cast("BufferedIOBase", self._stdin.buffer)
-        parts = [self._rest]
-        while b"\n" not in parts[-1] and (part := stream.read1()):
-            parts.append(part)
-        line, _, rest = b"".join(parts).partition(b"\n")
-        try:
-            password = line.decode("utf-8-sig").rstrip("\r")
-        except UnicodeDecodeError as error:
-            raise InvalidOption("the password is not UTF-8; nothing was changed") from error
-        self._rest = rest
-        return password
+    text = text_of(read_stdin(console, SECRET_FILE_BYTES_MAX), " of the password")
+    password, _, rest = text.partition("\n")
+    if rest.strip():
+        raise InvalidOption(
+            "standard input has further lines after the new password; nothing was changed",
+            hint="Give the command only the password, for example through `head -n 1`.",
+        )
+    if not (password := password.rstrip("\r")):
+        two_lines = "With a token or a certificate, give two lines: the current password first."
+        raise InvalidOption(_NO_PASSWORD, hint=two_lines if follows_current else "")
+    return password
 
 
-@contextmanager
-def reading_passwords(arguments: ClientArguments, console: Console) -> Iterator[Passwords]:
-    """Provide the passwords for a block that uses them, and then warn of discarded input.
+def _is_unread_file(stdin: TextIO) -> bool:
+    with suppress(OSError):  # a stream in memory
+        number = stdin.fileno()
+        return stat.S_ISREG(os.fstat(number).st_mode) and os.lseek(number, 0, os.SEEK_CUR) == 0
+    return False
 
-    With ``-o json``, an error must be alone on stderr, so only a success gets the warning.
-    """
-    passwords, as_json = Passwords(arguments.connection, console), arguments.output == "json"
+
+def _next_line(stdin: TextIO) -> str:
+    """Read one line without a buffer, which would also take the lines after it."""
+    line: bytes = getattr(stdin.buffer, "raw", stdin.buffer).readline(SECRET_FILE_BYTES_MAX)
     try:
-        yield passwords
-    finally:
-        if passwords.has_further_lines and not as_json:
-            console.warn(f"warning: {_FURTHER_LINES}")
-    if passwords.has_further_lines and as_json and not console.shares_json(arguments.output):
-        console.warn(json_line({"warning": _FURTHER_LINES}))
+        return line.decode("utf-8-sig").rstrip("\r\n")
+    except UnicodeDecodeError as error:
+        raise InvalidOption("the password is not UTF-8; nothing was changed") from error

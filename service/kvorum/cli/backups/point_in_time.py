@@ -96,14 +96,14 @@ def load(
             as_json=as_json,
             takes_only_keys=takes_only_keys,
         )
-    if (revision, time_ms) != (None, None) or selection.chain or users is Users.LATEST:
+    if (revision, time_ms) != (None, None) or selection.chain:
         if isinstance(where, Path) and not where.exists():
             raise ToolError(f"{where} does not exist")
         if selection.uses_to:
             raise InvalidOption(f"{where} is not a continuous backup. To use its state, omit --to")
         raise InvalidOption(
             f"{where} is not a continuous backup (`kvorum backup --follow`), which --until, "
-            "--until-revision, --chain and --latest-users require"
+            "--until-revision and --chain require"
         )
     backup = load_single(selection, console, scratch)
     if backup.damage and not allow_incomplete:
@@ -142,7 +142,7 @@ def _load_point(
         text = f"{error} from {selection.source}, which has:"
         raise ToolError(text, hint="\n  ".join(lines)) from error
     revision, time = point.backup.machine.revision, time_text(point.time_ms)
-    options = ["--chain", point.full.name, *["--latest-users"] * (users is Users.LATEST)]
+    options = ["--chain", point.full.name]
     if request.time_ms is None:
         options += ["--until-revision", str(revision)]
     else:

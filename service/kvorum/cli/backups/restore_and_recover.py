@@ -13,6 +13,7 @@ from kvorum.backup.archive import Users
 from kvorum.backup.location import S3Location
 from kvorum.cli.backups.point_in_time import Loaded, load
 from kvorum.cli.backups.selection import BackupSelection, PointArguments
+from kvorum.cli.backups.snapshot import load_single
 from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, printable
@@ -32,19 +33,30 @@ from kvorum.restore.load import (
     new_restore_id,
     restore_backup,
 )
-from kvorum.restore.stopped_node import OldData, RestoreRecord, StoppedNode, stopped_node
+from kvorum.restore.recovery import Recovery, recover_directory
+from kvorum.restore.stopped_node import (
+    START_HERE,
+    OldData,
+    RestoreRecord,
+    StoppedNode,
+    stopped_node,
+)
+from kvorum.restore.users import KnownUsers, check_stays_secured, newer_users, with_users_of
 from kvorum.settings import Settings
+from kvorum.storage import staging
 from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.layout import IDENTITY
-from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
-from kvorum.util.reporting import InvalidOption
+from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.shell import option, path_word, shell_line
 
 # --- snapshot restore ------------------------------------------------------------------------
 
-_USERS = """\
-Restored {}. Passwords and tokens that were revoked since the backup are valid again.
+_REVIVED = """\
+Restored {} from the backup. Passwords and tokens that were revoked since then are valid again.
 Once the cluster is running, you can revoke all tokens with `kvorum token revoke --all`."""
+_KEPT = "Kept {} from {}, with their roles and tokens."
+_SAME_USERS = """\
+A node that lacks these users needs --users-from FILE, with a copy of the undo file below."""
 _SAME_DIRECTORY = """\
 The other nodes need this very data, from which their own directories may differ. To give them one
 file instead, run `kvorum snapshot save FILE --from DIR`, and restore FILE here and on them."""
@@ -67,7 +79,8 @@ class RestoreArguments(PointArguments):
     bump_revision: int
     restore_id: RestoreId | None
     allow_incomplete: bool
-    latest_users: bool
+    backup_users: bool
+    users_from: Path | None
     without_users: bool
 
 
@@ -95,7 +108,7 @@ def _replace_voter(
     console: Console,
 ) -> None:
     path = settings.data_dir
-    restore = _Restore(arguments, settings, console, scratch=path, replaced_revision=node.revision)
+    restore = _Restore(arguments, settings, console, scratch=path, node=node)
     _announce(node.current, path, console)
     with node.replacing() as staged:
         restored = restore.write(fs, staged)
@@ -152,12 +165,13 @@ class _Restore:
         console: Console,
         *,
         scratch: Path,
-        replaced_revision: int = 0,
+        node: StoppedNode | None = None,
     ) -> None:
         self._arguments, self._settings, self._console = arguments, settings, console
         restore_id = _restore_id(arguments, console)
-        users = Users.LATEST if arguments.latest_users else Users.AT_POINT
+        users = Users.AT_POINT if arguments.backup_users or arguments.users_from else Users.LATEST
         users = Users.NONE if arguments.without_users else users
+        known = self._known_users(node) if users is Users.LATEST or arguments.users_from else None
         self._loaded = loaded = load(
             BackupSelection.at_point(arguments.source, arguments),
             console,
@@ -169,13 +183,60 @@ class _Restore:
         )
         self.backup = loaded.backup
         self._was_secured = self.backup.machine.users.mode is Mode.ON
+        is_ahead = False  # whether this node's data is later than the source of the pinned users
+        if restore_id.users_ms is not None:
+            is_ahead = known is not None and known.time_ms > restore_id.users_ms
+            known = known and replace(known, time_ms=restore_id.users_ms)
+        elif users is Users.LATEST:
+            known = self._newer_users(known)
+        self._keeps_users = known is not None
+        if known is not None:
+            self.backup = with_users_of(self.backup, known)
         fingerprint = fingerprint_of(
             self.backup, bump_revision=arguments.bump_revision, with_users=users is not Users.NONE
         )
         if arguments.restore_id is None:
-            self.id = restore_id.pinned(fingerprint, loaded.revisions, replaced_revision)
+            replaced_revision = node.revision if node else 0
+            users_ms = known.time_ms if known else None
+            self.id = restore_id.pinned(fingerprint, loaded.revisions, replaced_revision, users_ms)
         else:
-            self.id = checks.check_pin(restore_id, fingerprint, loaded.revisions)
+            if is_ahead and not arguments.users_from and fingerprint != restore_id.fingerprint:
+                raise ToolError(
+                    f"{settings.data_dir} has newer users than the first node has kept, or the "
+                    "backup or the options differ. Its data is unchanged",
+                    hint=START_HERE,
+                )
+            checks.check_pin(restore_id, fingerprint)
+            self.id = restore_id
+
+    def _known_users(self, node: StoppedNode | None) -> KnownUsers | None:
+        """Read the users of --users-from, or else those of the replaced data."""
+        if (source := self._arguments.users_from) is not None:
+            selection = BackupSelection.of(source, self._arguments)
+            return KnownUsers.in_backup(load_single(selection, self._console))
+        return node.last_users(ConsoleReporter(self._console)) if node else None
+
+    def _newer_users(self, replaced: KnownUsers | None) -> KnownUsers | None:
+        has_setup_dir = self._was_secured and self._settings.auth_setup_dir is not None
+        kept = newer_users(self.backup, replaced, has_setup_dir=has_setup_dir)
+        if kept is not None and self._arguments.restore_id is not None:
+            raise ToolError(
+                f"{self._settings.data_dir} has newer users than the first node has restored. Its "
+                "data is unchanged",
+                hint=START_HERE,
+            )
+        check_stays_secured(self.backup, replaced, keeps=kept is not None)
+        return kept
+
+    def _users_text(self, restored: Restored) -> str:
+        users, source = counted(restored.users, "user"), self._arguments.users_from
+        if not self._keeps_users:
+            is_end = self._loaded.revisions and not self._arguments.backup_users
+            if is_end:
+                return _KEPT.format(users, "the end of the backup")
+            return _REVIVED.format(users)
+        kept = _KEPT.format(users, source or "the replaced data")
+        return f"{kept}\n{_SAME_USERS}" if len(restored.members) > 1 and not source else kept
 
     def write(self, fs: FileSystem, directory: Path) -> Restored:
         settings = self._settings
@@ -208,6 +269,8 @@ class _Restore:
         console.say(
             _summary(restored, self.backup, settings, _command(self._loaded, arguments, self.id))
         )
+        if restored.users or self._keeps_users:
+            console.say(self._users_text(restored))
         if self.backup.log_end is not None and len(restored.members) > 1:
             console.say(_SAME_DIRECTORY)
         if replaced is not None:
@@ -264,6 +327,8 @@ def _command(loaded: Loaded, arguments: RestoreArguments, restore_id: RestoreId)
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
     options += ["--replace"] if arguments.replace else []
     options += ["--without-users"] if arguments.without_users else []
+    options += ["--backup-users"] if arguments.backup_users else []
+    options += option("--users-from", str(arguments.users_from)) if arguments.users_from else []
     options += ["--skip-hash-check"] if arguments.skip_hash_check else []
     options += [word for file in arguments.identity for word in option("--identity", str(file))]
     options += [*loaded.options, "--restore-id", restore_id.text]
@@ -278,8 +343,6 @@ def _summary(restored: Restored, backup: Backup, settings: Settings, command: st
         f"{restored.keys} keys; revision {was} of the backup is now revision {now}.",
         *describe_declarations(backup),
     ]
-    if restored.users:
-        lines.append(_USERS.format(counted(restored.users, "user")))
     if others := [member for member in restored.members if member != settings.self_address]:
         lines += [
             f"Before you start any node, restore {', '.join(others)} too, with their own settings:",
@@ -306,11 +369,10 @@ so that the cluster can never accept a write again.
 
   May be lost        acknowledged writes that {node} had not received
   May be applied     writes that got a 504 response, or no response
-  May be reused      the revisions of lost writes, which can invalidate clients' ETags,
-                     fencing tokens and watches
+  Ends               the history of keys, also of retained prefixes, and every login
   Must stay stopped  all other nodes of the old cluster: their data cannot be merged
 
-If several nodes survived, use the one with the most up-to-date log, and copy its directory first.
+If several nodes survived, use the one with the most up-to-date log.
 See docs/how-to/restore.md for the procedure.
 """
 
@@ -319,10 +381,7 @@ Start this node as usual: it will lead a single-node cluster. Keep the others st
 because with empty data directories they could form a separate cluster. Then add each of them:
   kvorum member add HOST:PORT       (its SELF_ADDRESS)
   set its data aside (see docs/how-to/manage-members.md), and only then start it
-  kvorum member promote HOST:PORT
-If clients rely on revisions (ETags, fencing tokens, watches), keep them disconnected for now. Start
-this node, run `kvorum snapshot save`, stop it, and run `kvorum snapshot restore` for all nodes.
-The restored cluster's revisions are higher than any earlier ones."""
+  kvorum member promote HOST:PORT"""
 
 _AFTER_QUARANTINE = """\
 This data differed from a majority's. If those nodes or their disks still exist, keep them as they
@@ -338,26 +397,27 @@ class RecoverArguments(CommandArguments):
 
 
 def run_recover(arguments: RecoverArguments, console: Console) -> int:
-    return recover(ChownFileSystem(), arguments.data_dir, confirmed=arguments.yes, console=console)
+    fs = ChownFileSystem(like=arguments.data_dir / IDENTITY)
+    return recover(fs, arguments.data_dir, confirmed=arguments.yes, console=console)
 
 
 def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console) -> int:
     """Turn a data directory into a single-node cluster. Return 0, 1 (failed) or 2 (declined)."""
     try:
+        staging.finish_switch(fs, data_dir)
         identity = checks.check_stopped(fs, data_dir)
         console.warn(
             _WARNING.format(node=identity.node_id, directory=data_dir, cluster=identity.cluster_id)
         )
         _warn(console, checks.survivor_warnings(fs, data_dir))
-        afterwards = _AFTERWARDS
-        if checks.was_quarantined(fs, data_dir):
-            afterwards = _AFTER_QUARANTINE.format(rescue=checks.rescue_command(data_dir))
+        was_quarantined = checks.was_quarantined(fs, data_dir)
         if not confirmed and not _confirms(identity.node_id, console):
             return Exit.USAGE
-        report = force_new_cluster(
-            fs, data_dir, cluster_id=secrets.token_hex(8), uid=secrets.token_hex(8)
+        restore_id = new_restore_id(time.time_ns() // 1000, secrets.randbits(32))
+        done = recover_directory(
+            fs, data_dir, restore_id, uid=secrets.token_hex(8), bump_revision=BUMP
         )
-    except KvorumError as error:
+    except (KvorumError, ValueError) as error:  # The latter is for a clock that is far off.
         console.warn(f"kvorum: {error}")
         return Exit.FAILED
     except OSError as error:
@@ -366,8 +426,9 @@ def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console
             f"kvorum: {file} cannot be used: {error.strerror}. Fix that and run the command again."
         )
         return Exit.FAILED
-    _warn(console, report.warnings)
-    console.say(f"{_described(identity.node_id, report)}\n{afterwards}")
+    _warn(console, (*done.source.warnings, *checks.log_warnings(done.source, done.kept)))
+    rescue = _AFTER_QUARANTINE.format(rescue=checks.rescue_command(done.kept))
+    console.say(f"{_described(done)}\n{rescue if was_quarantined else _AFTERWARDS}")
     return Exit.DONE
 
 
@@ -381,11 +442,11 @@ def _confirms(name: str, console: Console) -> bool:
     return True
 
 
-def _described(name: str, report: RecoveryReport) -> str:
-    snapshot = report.snapshot
-    base = "" if snapshot is None else f"the snapshot up to entry {snapshot.index}, and "
+def _described(done: Recovery) -> str:
+    new, last = done.restored, done.source.head.last
     return (
-        f"{name} is the only voter of the new cluster {report.cluster_id}, as {report.member_id}.\n"
-        f"Kept: {base}the log up to entry {report.last.index} of term {report.last.term}. "
-        f"Entries that may not have been committed before, but are now: {report.unconfirmed}."
+        f"{new.node} is the only voter of the new cluster {new.cluster_id}.\n"
+        f"Kept: the log up to entry {last.index} of term {last.term}, with {new.keys} keys; "
+        f"revision {new.former_revision} is now revision {new.revision}.\n"
+        f"The old data is in {done.kept}."
     )

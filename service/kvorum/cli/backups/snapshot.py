@@ -32,7 +32,7 @@ from kvorum.restore.load import Backup, reporting, write_snapshot
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.new_file import rename_unless_taken, resolve_links, write_advice, written
 from kvorum.storage.snapshot_file import SnapshotScan
-from kvorum.util.reporting import InvalidOption, Progress, ToolError
+from kvorum.util.reporting import ClusterUnavailable, InvalidOption, Progress, ToolError
 from kvorum.util.sizes import size_text
 
 # --- snapshot save ---------------------------------------------------------------------------
@@ -58,6 +58,7 @@ class SaveArguments(ClientArguments):
     force: bool
     encrypt_to: list[str]
     source: Path | None
+    stale: bool
     allow_incomplete: bool
 
 
@@ -105,7 +106,7 @@ def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console
     given, recipients = Path(arguments.file), recipients_of(arguments.encrypt_to)
     with (
         graceful_termination(),
-        _download(client, arguments.connection.timeout_s, console) as backup,
+        _download(client, arguments, console) as backup,
     ):
         proposed = (backup.head.name or "kvorum.snapshot") + (SUFFIX if recipients else "")
         path = given
@@ -151,28 +152,23 @@ def _report_saved(
 
 @contextmanager
 def _download(
-    client: ToolClient, timeout_s: float | None, console: Console
+    client: ToolClient, arguments: SaveArguments, console: Console
 ) -> Iterator[SavedBackup]:
-    """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
+    timeout_s = arguments.connection.timeout_s
     _avoid_unresponsive(client, timeout_s or BACKUP_START_TIMEOUT_S)
     with ExitStack() as stack:
-
-        def start(*, stale: bool) -> SavedBackup:
-            with progress(console, "taking a snapshot", None):
-                return stack.enter_context(
-                    client.cluster.snapshot(timeout_s=timeout_s, stale=stale)
-                )
-
         try:
-            backup = start(stale=False)
+            with progress(console, "taking a snapshot", None):
+                download = client.cluster.snapshot(timeout_s=timeout_s, stale=arguments.stale)
+                backup = stack.enter_context(download)
         except DeadlineExceeded as error:
-            if is_unreachable(error):
+            if arguments.stale or is_unreachable(error):
                 raise
-            backup = start(stale=True)
-            console.warn(
-                f"kvorum: could not confirm the latest revision ({error}). Saving the local state "
-                f"of {backup.head.endpoint}; other nodes may have later changes"
-            )
+            raise ClusterUnavailable(
+                f"no node could confirm that it has every acknowledged write: {error}",
+                hint="Nothing was saved. To save one node's data, which may lack the last writes, "
+                "add --from DIR with its DATA_DIR. If that directory is gone, add --stale.",
+            ) from error
         yield backup
 
 

@@ -8,15 +8,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TextIO
 
 from kvorum.bulk.change_set import KINDS, KeyChange, Value
-from kvorum.bulk.differences import WIDTH, Difference, json_differences, text_differences
+from kvorum.bulk.planning.differences import WIDTH, Difference, json_differences, text_differences
 from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import LISTED_MAX, counted, printable, shortened, value_fields, value_text
+from kvorum.cli.stdio import Console
 from kvorum.client.model import KeyValue
+from kvorum.util.reporting import ToolError
 from kvorum.util.text import ELLIPSIS, printable_key
 
 DIFFERENCES_MAX = 20
 """The differences within one value that the text form lists."""
-_SIGNS = {"added": "+", "changed": "~", "deleted": "-"}
+_OF_OTHERS = "of others"
+_SIGNS = {_OF_OTHERS: "!", "added": "+", "changed": "~", "deleted": "-"}
 
 
 class ValuesArguments(CommandArguments):
@@ -28,18 +31,43 @@ def shows_values(arguments: ValuesArguments, stream: TextIO) -> bool:
     return arguments.values or stream.isatty()
 
 
+def show_preview(
+    changes: Iterable[KeyChange],
+    notes: Iterable[str],
+    arguments: ValuesArguments,
+    console: Console,
+    *,
+    asks: bool,
+) -> None:
+    """List the changes that a command will make, and then ``notes`` about the keys it leaves."""
+    # The preview belongs with the question, also if standard output is redirected.
+    say, stream = (console.warn, console.stderr) if asks else (console.log, console.stdout)
+    if asks or arguments.output not in ("json", "raw"):
+        for line in (*change_lines(changes, values=shows_values(arguments, stream)), *notes):
+            say(line)
+
+
+def confirm(question: str, console: Console) -> None:
+    if not console.confirm(f"{question} [y/N]"):
+        raise ToolError("nothing was changed")
+
+
 def change_lines(changes: Iterable[KeyChange], *, values: bool) -> Iterator[str]:
-    """Yield a bounded list of the added, changed and deleted keys."""
+    """Yield a bounded list of the changes: first those that replace another author's."""
     counts = Counter[str]()
-    lines: dict[str, list[str]] = {kind: [] for kind in KINDS}
+    lines: dict[str, list[str]] = {group: [] for group in _SIGNS}
     for change in changes:
-        counts[change.kind] += 1
-        if counts[change.kind] <= LISTED_MAX:
-            lines[change.kind] += describe(change, values=values)
-    for kind in KINDS:
-        yield from lines[kind]
-        if counts[kind] > LISTED_MAX:
-            yield f"{_SIGNS[kind]} {ELLIPSIS} {counts[kind] - LISTED_MAX} more; -o json lists all"
+        group = _OF_OTHERS if change.author else change.kind
+        counts[group] += 1
+        if counts[group] <= LISTED_MAX:
+            first, *details = describe(change, values=values)
+            author = f"  (changed by {printable(change.author)})" if change.author else ""
+            lines[group] += [first + author, *details]
+    for group, sign in _SIGNS.items():
+        yield from lines[group]
+        if counts[group] > LISTED_MAX:
+            whose = " of other authors" if group == _OF_OTHERS else ""
+            yield f"{sign} {ELLIPSIS} {counts[group] - LISTED_MAX} more{whose}; -o json lists all"
 
 
 def describe(change: KeyChange, *, values: bool) -> list[str]:
@@ -123,6 +151,8 @@ def change_counts(changes: Iterable[KeyChange], revisions: Sequence[int] = ()) -
 def change_fields(change: KeyChange, *, values: bool) -> dict[str, object]:
     """Return the JSON fields of a change."""
     fields: dict[str, object] = {"key": change.key, "change": change.kind}
+    if change.author:
+        fields["changedBy"] = change.author
     if values:
         for name, side in (("old", change.old), ("new", change.new)):
             fields[name] = None if side is None else value_fields(_as_item(side))

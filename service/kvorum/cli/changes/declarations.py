@@ -5,7 +5,7 @@ from pathlib import Path
 from kvorum.backup.location import S3Location
 from kvorum.cli.backups.selection import PointArguments
 from kvorum.cli.changes.change_set import ValuesArguments
-from kvorum.cli.declarations import ClientArguments
+from kvorum.cli.declarations import ClientArguments, MessageArguments
 from kvorum.cli.parsers.changes import EtcdAddresses
 
 
@@ -20,7 +20,7 @@ class MigrationArguments(ClientArguments):
     replace: bool
 
 
-class ImportArguments(MigrationArguments, ValuesArguments):
+class ImportArguments(MigrationArguments, MessageArguments, ValuesArguments):
     file: str | None
     format: str | None
     only: str | None
@@ -31,9 +31,8 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     dry_run: bool
     type: list[str] | None
     again: bool
-    undo: int | None
+    exit_code: bool
     yes: bool
-    batched: bool
     batch: int
     parallel: int
 
@@ -46,7 +45,6 @@ class ExportArguments(MigrationArguments, ValuesArguments, PointArguments):
     leased: bool
     revision: int | None
     source: Path | S3Location | None
-    diff: bool
     changes: bool
     take: list[str]
     take_all: bool

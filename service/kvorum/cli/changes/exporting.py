@@ -2,13 +2,11 @@
 
 import os
 import stat
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from itertools import chain
 from pathlib import Path
-
-from msgspec import to_builtins
 
 from kvorum.bulk.exporting import (
     INCOMPLETE_LINE,
@@ -19,29 +17,31 @@ from kvorum.bulk.exporting import (
     marking_failure,
     write_file,
 )
-from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, select, source_side
-from kvorum.bulk.merging import Merge
-from kvorum.bulk.readers import UNSUPPORTED, format_of
+from kvorum.bulk.formats.source import format_of
+from kvorum.bulk.recovery.lost_writes import cluster_side, select, source_side
+from kvorum.bulk.recovery.merging import Merge
 from kvorum.bulk.selection import Scope
 from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.changes.change_set import change_counts, shows_values
 from kvorum.cli.changes.declarations import ExportArguments
 from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
 from kvorum.cli.keys.commands import own_ranges
-from kvorum.cli.output import counted, json_block, printable, printable_key
+from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.changes import Everything
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import STANDARD_OUTPUTS, Console, Exit, Unprintable
-from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import gathered
 from kvorum.util.reporting import InvalidOption
+from kvorum.util.text import printable_json
 
-_OTHERS = {*UNSUPPORTED, ".yaml", ".yml", ".toml", ".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
-"""File extensions of unsupported formats, which cause a warning."""
+_OTHER_FORMATS = (
+    *(".yaml", ".yml", ".toml", ".ini", ".properties", ".xml", ".csv", ".tsv", ".xlsx"),
+    *(".gz", ".bz2", ".xz", ".zst", ".zip"),
+)
 PAGE_S = 60.0
 """The default timeout per page. It is long enough for a node restart and an election."""
 
@@ -66,10 +66,11 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
         raise InvalidOption("--once and --replace require --to-etcd")
     if arguments.strip and not arguments.prefix:
         raise InvalidOption("--strip requires --prefix")
-    if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
-        console.warn(
-            f"kvorum: writing JSON Lines to {printable(arguments.file)} despite its extension; "
-            "use --format json or env for another format"
+    suffix = Path(arguments.file).suffix
+    if suffix.lower() in _OTHER_FORMATS and not arguments.format:
+        raise InvalidOption(
+            f"an export cannot write {printable(suffix)} files. Use a name that ends in .jsonl, "
+            ".json or .env, or set --format"
         )
     reporter = ConsoleReporter(console, as_json=arguments.output == "json")
     export = FileExport(
@@ -100,10 +101,8 @@ def _marking_failure(file: str, console: Console) -> AbstractContextManager[None
 
 
 def _check_comparison(arguments: ExportArguments, form: str) -> None:
-    if arguments.diff and arguments.changes:
-        raise InvalidOption("pass either --changes or --diff; --changes gets lost writes back")
-    if arguments.source is None and (arguments.diff or arguments.changes):
-        raise InvalidOption(f"{'--diff' if arguments.diff else '--changes'} requires --from")
+    if arguments.source is None and arguments.changes:
+        raise InvalidOption("--changes requires --from")
     if (arguments.take or arguments.take_all) and not arguments.changes:
         raise InvalidOption("--take and --take-all require --changes")
     if arguments.changes and form != "jsonl":
@@ -118,7 +117,7 @@ def _export_backup(
     from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
 
     as_json = arguments.output == "json"
-    if not (arguments.diff or arguments.changes):
+    if not arguments.changes:
         keys = keys_of(selection, arguments.prefix, console, as_json=as_json)
         export.is_complete = keys.is_complete
         items = list(keys)
@@ -134,29 +133,8 @@ def _export_backup(
         if keys.has_other_copies:
             last = keys.last_entry
             source_notes.append(other_copies_note(keys.cluster_id, last.term, last.index))
-        if arguments.changes:
-            code = _export_changes(export, merge, source_notes, arguments, console)
-        else:
-            code = _export_differing(export, merge, source_notes, arguments, console)
+        code = _export_changes(export, merge, source_notes, arguments, console)
     return code if keys.is_complete else Exit.FAILED
-
-
-def _export_differing(
-    export: FileExport,
-    merge: Merge,
-    source_notes: list[str],
-    arguments: ExportArguments,
-    console: Console,
-) -> int:
-    if arguments.output != "json":
-        console.warn("warning: --diff includes old values. To get lost writes back, use --changes")
-        for note in source_notes:
-            console.warn(note)
-    items = [step.new for step in merge.differing if step.new is not None]
-    if not items and arguments.output != "json":
-        warn_of_wildcard(export.prefix, console)
-    listing = Listing(merge.source.revision, len(items), items)
-    return _export(export, listing, arguments, console, keys_to_review(merge, export.covers))
 
 
 def _export_changes(
@@ -182,36 +160,15 @@ def _export_changes(
         say(f"exported {counted(len(written), 'change')}{where}: {kinds}{export.skipped.summary}")
         values = shows_values(arguments, console.stderr if is_piped else console.stdout)
         say("\n".join([*merge_lines(selection, values=values), *notes]))
-        if not written:
-            warn_of_wildcard(export.prefix, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
 def _export(
-    export: FileExport,
-    listing: Listing,
-    arguments: ExportArguments,
-    console: Console,
-    review: KeysToReview | None = None,
+    export: FileExport, listing: Listing, arguments: ExportArguments, console: Console
 ) -> int:
     revision = export.run(listing, partial(_write, export, arguments.file, console))
-    if review is None and not export.exported:
-        _warn_of_empty_export(export, arguments, console)
-    _print_result(export, revision, review, arguments, console)
+    _print_result(export, revision, arguments, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
-
-
-def _warn_of_empty_export(export: FileExport, arguments: ExportArguments, console: Console) -> None:
-    if arguments.output == "json" and arguments.file in STANDARD_OUTPUTS:
-        return  # Programs parse stderr, which has the result.
-    if export.skipped.count:
-        reason = "all keys were skipped"
-    elif export.prefix:
-        reason = f"no key starts with {printable(export.prefix)}"
-    else:
-        reason = "no key was found"
-    console.warn(f"warning: the export is empty, because {reason}")
-    warn_of_wildcard(export.prefix, console)
 
 
 def _page_timeout_s(arguments: ExportArguments) -> float:
@@ -246,6 +203,8 @@ def _write(export: FileExport, file: str, console: Console, parts: Iterable[byte
     if not export.is_complete and _is_pipe(file, console):
         parts = chain(parts, [INCOMPLETE_LINE])
     if file in STANDARD_OUTPUTS:
+        if console.stdout.isatty():  # Elsewhere, an import must get each value's exact bytes.
+            parts = (printable_json(part.decode()).encode() for part in parts)
         for part in gathered(parts):
             console.write(part)
     else:
@@ -253,34 +212,14 @@ def _write(export: FileExport, file: str, console: Console, parts: Iterable[byte
 
 
 def _print_result(
-    export: FileExport,
-    revision: int,
-    review: KeysToReview | None,
-    arguments: ExportArguments,
-    console: Console,
+    export: FileExport, revision: int, arguments: ExportArguments, console: Console
 ) -> None:
     """Print how many keys were exported and skipped, to stderr if the keys went to stdout."""
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
         counts = {"exported": export.exported, "leftOut": export.skipped.count}
-        named = {} if review is None else to_builtins(review)
-        say(json_block({**counts, "revision": revision, **named}))
+        say(json_block({**counts, "revision": revision}))
         return
-    keys = counted(export.exported, "key" if review is None else "differing key")
+    keys = counted(export.exported, "key")
     where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"
     say(f"exported {keys} at revision {revision}{where}{export.skipped.summary}")
-    if review is not None:
-        for line in _review_lines(review):
-            say(line)
-
-
-def _review_lines(named: KeysToReview) -> Iterator[str]:
-    for heading, keys in (
-        ("An import overwrites these, whose value in the cluster may be newer:", named.conflicts),
-        ("An import brings these back, which the cluster may have deleted:", named.revived),
-        ("The source has deleted these. An import does not delete them:", named.deleted),
-        ("Only the cluster has these. The source may have deleted them:", named.possibly_deleted),
-    ):
-        if keys:
-            yield heading
-            yield from (f"  {printable_key(key)}" for key in keys)

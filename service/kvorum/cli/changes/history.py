@@ -2,15 +2,17 @@
 
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from itertools import compress, islice
 
 from kvorum.bulk.change_set import KINDS
-from kvorum.bulk.past_states import (
+from kvorum.bulk.history.authors import author_name
+from kvorum.bulk.history.past_states import (
     ChangeHistory,
     DatedChange,
     RevisionSummary,
     merge_bursts,
     summarize,
+    summarize_changesets,
 )
 from kvorum.bulk.selection import Scope, Selection
 from kvorum.cli.changes.change_set import (
@@ -22,39 +24,23 @@ from kvorum.cli.changes.change_set import (
 )
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.keys.commands import prefix_hint
-from kvorum.cli.output import columns, json_block, printable
+from kvorum.cli.output import columns, counted, json_block_from_list, printable, shortened
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.progress import progress
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import positional
 from kvorum.cli.stdio import Console
-from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.history_calls import utc
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import InvalidOption, Progress
-from kvorum.util.shell import option_text
 
 SHOWN_BY_DEFAULT = 50
 _FEW_CHANGES = 10
 """A revision is never summarized if it has at most this many changes, or a fifth of the limit."""
-_AUTHORS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(expired)"}
+_MESSAGE_WIDTH = 50
 
 Row = DatedChange | RevisionSummary
-
-
-def scope_warnings(scope: Selection, keys: Iterable[str]) -> list[str]:
-    """Warn if a prefix ends within a name, and selects one of ``keys`` by a longer name."""
-    if not (isinstance(scope, Scope) and scope.is_prefix and scope.name[-1:].isalnum()):
-        return []
-    rests = (key.removeprefix(scope.name) for key in keys)
-    rest = next((rest for rest in rests if rest[:1] not in ("", "/")), None)
-    if rest is None:
-        return []
-    name, slash, _ = rest.partition("/")
-    other = printable(scope.name + name + slash)
-    folder = option_text("--prefix", f"{scope.name}/")
-    return [f"--prefix {scope} also selects {other}. For only the folder, use {folder}"]
 
 
 def retention_advice(
@@ -64,7 +50,7 @@ def retention_advice(
     page = history.page
     if page is None or not page.oldest_revision:
         return []
-    if page.retention is not None:  # It is retained already, or the node's release cannot do that.
+    if page.retention is not None:  # It is retained already.
         return []
     if page.retained_prefixes:
         names = printable(", ".join(page.retained_prefixes))
@@ -93,6 +79,8 @@ def _prefix_to_retain(client: ToolClient, scope: Selection) -> str:
 class HistoryArguments(ClientArguments, ValuesArguments):
     key: str | None
     prefix: str | None
+    changeset: int | None
+    changesets: bool
     since: int | None
     limit: int | None
 
@@ -102,47 +90,82 @@ def _scope_of(arguments: HistoryArguments) -> Scope:
         return Scope(arguments.key, is_prefix=False)
     if arguments.prefix is not None and arguments.key is None:
         return Scope(arguments.prefix, is_prefix=True)
+    if arguments.key is None and (arguments.changeset or arguments.changesets):
+        return Scope("", is_prefix=True)
     raise InvalidOption("give either a KEY or --prefix PREFIX")
+
+
+def _history_of(client: ToolClient, arguments: HistoryArguments) -> ChangeHistory:
+    scope, since_ms, changeset = _scope_of(arguments), arguments.since, arguments.changeset
+    return ChangeHistory(client, scope, time.time, since_ms=since_ms, changeset=changeset)
 
 
 @with_client
 def run_history(client: ToolClient, arguments: HistoryArguments, console: Console) -> None:
-    scope = _scope_of(arguments)
-    as_json = arguments.output == "json"
-    values = arguments.values if as_json else shows_values(arguments, console.stdout)
-    history = ChangeHistory(client, scope, time.time, since_ms=arguments.since)
-    limit = arguments.limit or (None if as_json else SHOWN_BY_DEFAULT)
-    changes = list(history.read(limit, values=values, compares=True))
-    more = history.has_more()
-    rows: Sequence[Row] = changes
-    shares_revisions = len({past.revision for past in changes}) < len(changes)
-    if more and shares_revisions and arguments.output in (None, "table"):
-        longer = ChangeHistory(client, scope, time.time, since_ms=arguments.since)
-        summarized, has_more = _read_summarized(longer, len(changes), console, values=values)
-        if any(row.revision < changes[-1].revision for row in summarized):
-            history = longer
-            rows = summarized
-            more = has_more
-    warnings = scope_warnings(scope, (past.change.key for past in changes))
-    if not changes and (warning := prefix_warning(arguments.prefix)):
-        warnings.append(warning)
-    if not more:
-        warnings += _reach_warnings(history)
-    if as_json:
-        listed = [_past_fields(past, values=values) for past in changes]
-        fields = {"changes": listed, "more": more, **_reach_fields(history), "warnings": warnings}
-        console.say(json_block(fields))
+    history = _history_of(client, arguments)
+    if arguments.output == "json":
+        _print_json(history, arguments, console)
         return
-    _print_rows(rows, console, values=values, more=more)
-    since = "" if arguments.since is None else f" since {local_time(arguments.since)}"
-    nothing = f", and has no changes of {scope}{since}"
-    console.say(history.reach if changes else history.reach + nothing)
-    hints = [] if changes else [prefix_hint(arguments.key or "")]
-    for line in filter(None, [*hints, *retention_advice(client, history, arguments)]):
-        console.say(line)
+    limit = arguments.limit or SHOWN_BY_DEFAULT
+    values = shows_values(arguments, console.stdout) and not arguments.changesets
+    rows: Sequence[Row]
+    if arguments.changesets:
+        summaries = list(islice(summarize_changesets(history.read(values=False)), limit + 1))
+        rows = summaries[:limit]
+        more = len(summaries) > limit
+    else:
+        rows = list(history.read(limit, values=values))
+        more = history.has_more()
+        shares_revisions = len({row.revision for row in rows}) < len(rows)
+        if more and shares_revisions and arguments.output != "raw" and not arguments.changeset:
+            longer = _history_of(client, arguments)
+            summarized, has_more = _read_summarized(longer, len(rows), console, values=values)
+            if any(row.revision < rows[-1].revision for row in summarized):
+                history = longer
+                rows = summarized
+                more = has_more
+    _print_rows(rows, console, values=values, more=more, by_changeset=arguments.changesets)
+    _print_reach(client, history, arguments, console, is_empty=not rows)
     console.flush()
-    for warning in warnings:
+    for warning in _warnings(history, more=more):
         console.warn(f"warning: {warning}")
+
+
+def _print_json(history: ChangeHistory, arguments: HistoryArguments, console: Console) -> None:
+    """Print each change or changeset as it is read, so that none stays in memory."""
+    limit, values = arguments.limit, arguments.values
+    items: Iterator[dict[str, object]]
+    if arguments.changesets:
+        summaries = summarize_changesets(history.read(values=False))
+        items = map(_changeset_fields, islice(summaries, limit))
+    else:
+        items = (_past_fields(past, values=values) for past in history.read(limit, values=values))
+
+    def last_fields() -> dict[str, object]:
+        more = any(summaries) if arguments.changesets else history.has_more()
+        return {"more": more, **_reach_fields(history), "warnings": _warnings(history, more=more)}
+
+    name = "changesets" if arguments.changesets else "changes"
+    for line in json_block_from_list(name, items, last_fields):
+        console.say(line)
+
+
+def _print_reach(
+    client: ToolClient,
+    history: ChangeHistory,
+    arguments: HistoryArguments,
+    console: Console,
+    *,
+    is_empty: bool,
+) -> None:
+    since = "" if arguments.since is None else f" since {local_time(arguments.since)}"
+    within = f" in changeset {arguments.changeset}" if arguments.changeset else ""
+    nothing = f", and has no changes of {history.scope}{within}{since}"
+    console.say(history.reach + nothing if is_empty else history.reach)
+    hints = [prefix_hint(arguments.key or "")] if is_empty else []
+    advice = [] if arguments.changeset else retention_advice(client, history, arguments)
+    for line in filter(None, [*hints, *advice]):
+        console.say(line)
 
 
 def _read_summarized(
@@ -150,7 +173,7 @@ def _read_summarized(
 ) -> tuple[list[Row], bool]:
     """Return ``limit`` rows, with one for each large revision, and whether more exist."""
     with progress(console, "counting changes", None) as report:
-        changes = _reporting(history.read(values=values, compares=True), report)
+        changes = _reporting(history.read(values=values), report)
         few = max(_FEW_CHANGES, limit // 5)
         rows = list(islice(merge_bursts(summarize(changes, few), few), limit + 1))
     return rows[:limit], len(rows) > limit
@@ -166,18 +189,33 @@ def _dated(row: Row) -> DatedChange:
     return row.sample if isinstance(row, RevisionSummary) else row
 
 
-def _reach_warnings(history: ChangeHistory) -> list[str]:
-    """Warn if changes after --since may have been dropped, or were never recorded."""
-    since_ms = history.since_ms
-    if since_ms is None or not history.oldest_revision or since_ms >= history.oldest_ms:
-        return []
-    return [f"changes after --since may be missing: {history.reach}"]
+def _warnings(history: ChangeHistory, *, more: bool) -> list[str]:
+    """Warn if selected changes may have been dropped, or are omitted for lack of permission."""
+    warnings = []
+    since_ms, number = history.since_ms, history.changeset
+    if (
+        since_ms is not None
+        and since_ms < history.oldest_ms
+        and history.oldest_revision
+        and not more
+    ):
+        warnings.append(f"changes after --since may be missing: {history.reach}")
+    if history.page is not None and history.page.complete is False:
+        warnings.append(f"the history may lack changes of changeset {number}")
+    if history.hidden:
+        keys = counted(history.hidden, "key")
+        warnings.append(f"changeset {number} also changed {keys} that you may not read")
+    return warnings
 
 
-def _print_rows(rows: Sequence[Row], console: Console, *, values: bool, more: bool) -> None:
+def _print_rows(
+    rows: Sequence[Row], console: Console, *, values: bool, more: bool, by_changeset: bool
+) -> None:
     if rows:
-        console.say("\n".join(_table(rows, values=values)))
-    if any(isinstance(row, RevisionSummary) for row in rows):
+        console.say("\n".join(_table(rows, values=values, by_changeset=by_changeset)))
+    if rows and by_changeset:
+        console.say("--changeset N lists the changes of one")
+    elif any(isinstance(row, RevisionSummary) for row in rows):
         console.say("large revisions show only their counts; -o json lists every change")
     if more:
         console.say("there are older changes; use --limit N, or -o json for all")
@@ -185,24 +223,38 @@ def _print_rows(rows: Sequence[Row], console: Console, *, values: bool, more: bo
         console.say("some times are uncertain because of this node's downtime")
 
 
-def _table(changes: Sequence[Row], *, values: bool) -> list[str]:
-    """Format the changes. The column USER is omitted if no change has an author."""
-    rows = [["REVISION", "TIME", "USER", "CHANGE"]]
+def _table(changes: Sequence[Row], *, values: bool, by_changeset: bool) -> list[str]:
+    """Format the changes. A column is omitted if it would add nothing to any of them."""
+    rows = [["REVISION", "CHANGESET", "TIME", "USER", "MESSAGE", "CHANGE"]]
     for change in changes:
         past = _dated(change)
-        if isinstance(change, RevisionSummary):
-            lines = [_counts_text(change)]
-        elif past.is_unchanged:
-            lines = [describe_unchanged(past.change, values=values)]
-        else:
-            lines = describe(past.change, values=values)
-        first, *details = lines
-        user = past.user or _AUTHORS.get(past.author or "", "-")
-        rows.append([_revisions_text(change), past.time_text, user, first])
-        rows += (["", "", "", line] for line in details)
-    if not any(_dated(change).author for change in changes):
-        rows = [[revision, when, change] for revision, when, _, change in rows]
-    return columns(rows)
+        first, *details = _change_lines(change, values=values)
+        revisions = _revisions_text(change)
+        changeset = revisions if past.changeset == past.revision else str(past.changeset)
+        user = author_name(past.author, past.user) or "-"
+        message = shortened(" ".join((past.message or "").split()), _MESSAGE_WIDTH)
+        rows.append([revisions, changeset, past.time_text, user, message, first])
+        rows += (["", "", "", "", "", line] for line in details)
+    dated = list(map(_dated, changes))
+    has_changesets = any(past.message or past.changeset != past.revision for past in dated)
+    is_shown = (
+        not by_changeset,
+        by_changeset or has_changesets,
+        True,
+        any(past.author for past in dated),
+        any(past.message for past in dated),
+        True,
+    )
+    return columns(list(compress(row, is_shown)) for row in rows)
+
+
+def _change_lines(row: Row, *, values: bool) -> list[str]:
+    past = _dated(row)
+    if isinstance(row, RevisionSummary) and row.counts.total() > 1:
+        return [_counts_text(row)]
+    if past.is_unchanged:
+        return [describe_unchanged(past.change, values=values)]
+    return describe(past.change, values=values)
 
 
 def _revisions_text(row: Row) -> str:
@@ -221,13 +273,26 @@ def _counts_text(summary: RevisionSummary) -> str:
 def _past_fields(past: DatedChange, *, values: bool) -> dict[str, object]:
     return {
         "revision": past.revision,
+        **_origin_fields(past),
+        **change_fields(past.change, values=values),
+        "unchanged": past.is_unchanged,
+    }
+
+
+def _changeset_fields(summary: RevisionSummary) -> dict[str, object]:
+    counts = {kind: summary.counts[kind] for kind in (*KINDS, "unchanged")}
+    return _origin_fields(summary.sample) | counts
+
+
+def _origin_fields(past: DatedChange) -> dict[str, object]:
+    return {
+        "changeset": past.changeset,
         "time": utc(past.latest_ms) if past.is_exact else None,
         "earliestTime": None if past.earliest_ms is None else utc(past.earliest_ms),
         "latestTime": utc(past.latest_ms),
         "author": past.author,
         "user": past.user,
-        **change_fields(past.change, values=values),
-        "unchanged": past.is_unchanged,
+        "message": past.message,
     }
 
 
@@ -237,6 +302,6 @@ def _reach_fields(history: ChangeHistory) -> dict[str, object]:
     return {
         "oldestRevision": page.oldest_revision,
         "oldestTime": utc(history.oldest_ms),
-        "retention": page.retention or None,
+        "retention": page.retention,
         "retainedPrefixes": page.retained_prefixes,
     }

@@ -4,18 +4,14 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
+from kvorum.bulk.change_set import SentKeys
+from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import (
-    DoubledPrefix,
     FileImport,
     ImportOptions,
     ImportResult,
-    SentKeys,
 )
-from kvorum.bulk.journal import Undo
-from kvorum.bulk.readers import CONSUL_FIELDS_WARNING
-from kvorum.bulk.source import Source, SourceOptions
-from kvorum.bulk.validating import load_type
-from kvorum.bulk.written_keys import NAMES_BYTES_MAX
+from kvorum.bulk.settings_types.validating import load_type
 from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.changes.declarations import ImportArguments
 from kvorum.cli.credentials import password_file_of
@@ -25,25 +21,24 @@ from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
-from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.tool_client import ToolClient
 from kvorum.util import shell
 from kvorum.util.reporting import InvalidOption, ToolError
-
-_TERMINAL_NAMES_BYTES_MAX = 2000
-"""The most that an undo names on a terminal, where it would otherwise fill the screen."""
 
 
 class _ImportRun(MultiWrite):
     verb = "imported"
 
     def finish_command(self) -> str:
-        if self.journal.may_have_changed:  # Any saved position is now this run's.
-            return self.invocation.without_flag("--again").repeated()
-        return self.invocation.repeated()
+        changeset = self.journal.changeset
+        if self.reads_stream or changeset is None or not self.journal.may_have_changed:
+            return self.invocation.repeated()
+        can_resume = changeset.is_recorded and changeset.is_whole
+        return self.invocation.without_flag("--again").repeated(
+            *([] if can_resume else ["--again"])
+        )
 
 
 class _ReplaceRun(MultiWrite):
@@ -53,12 +48,10 @@ class _ReplaceRun(MultiWrite):
 
 @reports_errors
 def run_import(arguments: ImportArguments, console: Console) -> int:
-    """Import keys. Exit with code 1 if any entry failed."""
+    """Import keys. Exit with code 1 if any entry failed, and with --exit-code 4 if keys differ."""
     console = console.outliving_reader()
-    if arguments.undo is not None and (arguments.replace or arguments.etcd):
-        raise InvalidOption(
-            "--undo is for a plain import; undo --replace and --from-etcd with `kvorum rollback`"
-        )
+    if arguments.exit_code and not arguments.dry_run:
+        raise InvalidOption("--exit-code requires --dry-run")
     if arguments.etcd:
         of_files = {
             "--flatten": arguments.flatten,
@@ -88,26 +81,20 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         raw=arguments.raw,
     )
     as_json = arguments.output == "json"
-    is_for_terminal = console.stderr.isatty() and not as_json
     options = ImportOptions(
         batch=arguments.batch,
         parallel=arguments.parallel,
         replace=arguments.replace,
         dry_run=arguments.dry_run,
         again=arguments.again,
-        undo_names_bytes_max=_TERMINAL_NAMES_BYTES_MAX if is_for_terminal else NAMES_BYTES_MAX,
+        must_compare=arguments.exit_code,
         settings_types={name: load_type(name) for name in arguments.type or ()},
     )
     source = Source(file, reading, console.stdin)
-    if arguments.undo is not None:
-        from kvorum.cli.changes.import_undo import undo_import  # noqa: PLC0415  # slow to import
-
-        return undo_import(source, options, arguments.undo, arguments, console)
     reporter = ConsoleReporter(console, as_json=as_json)
     kind = _ReplaceRun if options.replace else _ImportRun
-    run = kind(arguments.invocation, console, as_json=as_json)
+    run = kind(arguments.invocation, console, as_json=as_json, message=arguments.message)
     run.reads_stream = source.is_transient
-    run.undo_invocation = _with_absolute_path(source, arguments)
     connect = partial(_connect, arguments)
     with run.running(is_enabled=not options.dry_run):
         try:
@@ -120,44 +107,54 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
         finally:
             reporter.finish()
-        _print_warnings(source, result, arguments, ConsoleReporter(console, as_json=as_json))
-        undo = _undo_of(result, run)
         if as_json:
-            for line in _json_lines(result, run.undo_fields(undo), arguments):
+            for line in _json_lines(result, run.undo_fields(), arguments):
                 console.say(line)
         else:
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
-            if result.replaced:
-                for line in run.undo_lines(undo):
-                    console.say(line)
-            elif undo and undo.selection and undo.selection.names:  # It was not announced.
-                console.flush()
-                console.warn("\n".join(run.undo_lines(undo)))
+            _print_undo(run, is_replacement=options.replace)
         if result.written and result.written.keys:
             revision = result.replaced.revision if result.replaced else 0
-            _show_verdicts(result.written, revision, arguments, console)
-    return Exit.FAILED if result.failed else Exit.DONE
+            _show_verdicts(result.written, revision, arguments, run)
+    if result.failed:
+        return Exit.FAILED
+    return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
+
+
+def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
+    """Print the undo, except after a small import by a script, whose output is one line."""
+    console = run.console
+    if is_replacement or console.stdout.isatty():
+        for line in run.undo_lines():
+            console.say(line)
+    elif run.journal.writes > 1:
+        console.flush()
+        for line in run.undo_lines():
+            console.warn(line)
 
 
 def _show_verdicts(
-    sent: SentKeys, revision: int, arguments: ImportArguments, console: Console
+    sent: SentKeys, revision: int, arguments: ImportArguments, run: MultiWrite
 ) -> None:
     with _connect(arguments) as client:
         show_verdicts(
             client,
             arguments.invocation,
-            console,
+            run.console,
             keys=sent.keys,
             prefix=sent.rest_prefix,
             revision=revision,
+            undo=run.undo_lines(),
         )
 
 
 @contextmanager
 def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
-    is_optional = arguments.dry_run and not (arguments.replace or arguments.type)
+    is_optional = arguments.dry_run and not (
+        arguments.replace or arguments.type or arguments.exit_code
+    )
     connection = arguments.connection
     user = connection.user
     if is_optional and user and not (connection.token_file or password_file_of(user, connection)):
@@ -179,46 +176,6 @@ def _without_prepending(arguments: ImportArguments) -> str:
     return without.repeated(*shell.option("--only", only))
 
 
-def _with_absolute_path(source: Source, arguments: ImportArguments) -> Invocation:
-    """Return the running command in a form that finds its file from any directory."""
-    if source.is_transient:
-        return arguments.invocation
-    try:
-        path = str(source.path.absolute())
-    except FileNotFoundError:  # The current directory has been removed.
-        return arguments.invocation
-    return arguments.invocation.with_positional(source.name, path)
-
-
-def _undo_of(result: ImportResult, run: MultiWrite) -> Undo | None:
-    """Return the undo of a replacement, or of an import that took several transactions."""
-    if result.replaced:
-        return result.replaced.undo
-    return run.journal.undo if run.journal.is_announced and run.journal.writes else None
-
-
-def _print_warnings(
-    source: Source, result: ImportResult, arguments: ImportArguments, warnings: ConsoleReporter
-) -> None:
-    if source.doubles_prefix:
-        text = (
-            f"all keys of the file already start with {source.prefix}, so they are stored under "
-            f"{source.prefix * 2}. To keep their names, run: {_without_prepending(arguments)}"
-        )
-        warnings.add({"warning": text}, printable(text))
-    if (prefix := source.prefix) and not prefix.endswith("/"):
-        text = f"--prefix does not end in /, so a key such as port is stored as {prefix}port"
-        warnings.add({"warning": text}, printable(text))
-    unmatched = None if result.imported else arguments.only
-    for text in filter(None, (prefix_warning(source.prefix), prefix_warning(unmatched))):
-        warnings.add({"warning": text}, text)
-    for line, text in sorted(source.warnings):
-        if text == CONSUL_FIELDS_WARNING and warnings.console.shares_json(arguments.output):
-            continue
-        warnings.add({"line": line, "warning": text}, f"line {line}: {printable(text)}")
-    warnings.finish()
-
-
 def _json_lines(
     result: ImportResult, undo: dict[str, object], arguments: ImportArguments
 ) -> Iterable[str]:
@@ -228,10 +185,8 @@ def _json_lines(
         fields["deleted"] = result.deleted
     if result.replaced:
         fields["revision"] = result.replaced.revision
-    if result.replaced or undo["undo"]:
+    if result.replaced or any(undo.values()):
         fields |= undo
-    if result.differing:
-        fields["changedByOthers"] = result.differing
     if result.why_not_compared:
         fields["notCompared"] = result.why_not_compared
     if result.changes is None:

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from kvorum.bulk.lost_writes import Selection
-from kvorum.bulk.merging import Merge, exact_key
+from kvorum.bulk.recovery.lost_writes import Selection
+from kvorum.bulk.recovery.merging import Merge, exact_key
 from kvorum.cli.changes.change_set import change_fields, change_lines
 from kvorum.cli.output import counted
 

@@ -2,36 +2,47 @@
 
 import asyncio
 import ssl
+from dataclasses import replace
 from typing import Final
 
+from kvorum.bulk.change_set import KeyChange
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.writing.journal import Journal
+from kvorum.cli.changes.change_set import change_fields, change_lines, confirm
 from kvorum.cli.changes.declarations import ExportArguments, ImportArguments, MigrationArguments
 from kvorum.cli.credentials import first_line, prompt_password
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block
 from kvorum.cli.parsers.changes import EtcdAddresses
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
-from kvorum.cli.shell_commands import Invocation, option
+from kvorum.cli.shell_commands import Invocation, option, separator_problem
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import prefix_warning
 from kvorum.client import AsyncClient
+from kvorum.client.environment import ClientOptions
 from kvorum.client.state import tls_context
 from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.text import ends_in_separator
 
 FAILURES_LISTED: Final = 1000
 
 
 class _MigrationRun(MultiWrite):
     def __init__(
-        self, invocation: Invocation, console: Console, *, as_json: bool, etcd_user: str | None
+        self,
+        invocation: Invocation,
+        console: Console,
+        *,
+        as_json: bool,
+        message: str,
+        etcd_user: str | None,
     ) -> None:
-        super().__init__(invocation, console, as_json=as_json)
+        super().__init__(invocation, console, as_json=as_json, message=message)
         self._etcd_user = etcd_user
 
     def finish_command(self) -> str:
@@ -42,12 +53,21 @@ class _MigrationRun(MultiWrite):
 
 
 def run_from_etcd(etcd: EtcdAddresses, arguments: ImportArguments, console: Console) -> int:
-    others = (arguments.file, arguments.format, arguments.prefix, arguments.dry_run)
+    others = (arguments.file, arguments.format, arguments.prefix, arguments.exit_code)
     if any(others) or arguments.again:
         raise InvalidOption(
-            "--from-etcd accepts --only PREFIX, --once and --replace, but no file options"
+            "--from-etcd accepts --only PREFIX, --once, --replace and --dry-run, but no file "
+            "options"
         )
-    return _run(etcd, arguments, console, arguments.only or "", is_import=True)
+    console = console.outliving_reader()
+    options = _options_of(etcd, arguments, arguments.only or "", is_import=True)
+    connection = options_of(arguments.connection)
+    asks = arguments.replace and console.stdin.isatty() and not arguments.yes
+    if arguments.dry_run or asks:
+        _preview(options, connection, arguments, console)
+    if arguments.dry_run:
+        return Exit.DONE
+    return _run(options, connection, arguments, console, arguments.message)
 
 
 def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Console) -> int:
@@ -56,19 +76,18 @@ def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Consol
         raise InvalidOption(
             "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
-    return _run(etcd, arguments, console, arguments.prefix, is_import=False)
+    options = _options_of(etcd, arguments, arguments.prefix, is_import=False)
+    return _run(
+        options, options_of(arguments.connection), arguments, console.outliving_reader(), ""
+    )
 
 
-def _run(
-    etcd: EtcdAddresses,
-    arguments: MigrationArguments,
-    console: Console,
-    prefix: str,
-    *,
-    is_import: bool,
-) -> int:
-    console = console.outliving_reader()
-    options = MigrationOptions(
+def _options_of(
+    etcd: EtcdAddresses, arguments: MigrationArguments, prefix: str, *, is_import: bool
+) -> MigrationOptions:
+    if (arguments.replace or prefix.endswith("*")) and prefix and not ends_in_separator(prefix):
+        raise InvalidOption(separator_problem(prefix))
+    return MigrationOptions(
         is_import=is_import,
         addresses=etcd.addresses,
         timeout_s=timeout_of(arguments.connection),
@@ -78,26 +97,59 @@ def _run(
         once=arguments.once,
         replace=arguments.replace,
     )
+
+
+def _preview(
+    options: MigrationOptions,
+    connection: ClientOptions,
+    arguments: ImportArguments,
+    console: Console,
+) -> None:
+    """List the keys that an import would delete. Unless this is a dry run, ask to go on."""
+    found = Migration(replace(options, dry_run=True), ConsoleReporter(console), Journal())
+    asyncio.run(_until_signal(found, connection))
+    deletes = [KeyChange(key, Entry(0, key, b""), None) for key in found.to_delete]
+    effect = f"write {counted(found.to_write, 'key')}, and delete {len(deletes)} that etcd lacks"
+    lines = list(change_lines(deletes, values=False))
+    if deletes and not options.prefix:
+        lines.append("To leave other teams' keys alone, copy only one prefix, with --only PREFIX.")
+    if not arguments.dry_run:
+        console.warn("\n".join([*lines, f"This will {effect}."]))
+        confirm("Replace the keys?", console)
+    elif arguments.output == "json":
+        changes = [change_fields(change, values=False) for change in deletes]
+        counts = {"imported": found.to_write, "deleted": len(deletes)}
+        console.say(json_block({**counts, "dryRun": True, "changes": changes}))
+    else:
+        console.say("\n".join([*lines, f"would {effect}"]))
+
+
+def _run(
+    options: MigrationOptions,
+    connection: ClientOptions,
+    arguments: MigrationArguments,
+    console: Console,
+    message: str,
+) -> int:
     reporter = ConsoleReporter(console, as_json=arguments.output == "json")
-    if warning := prefix_warning(prefix):  # Now, because the migration runs until it is stopped.
-        reporter.add({"warning": warning}, warning)
     run = _MigrationRun(
-        arguments.invocation, console, as_json=reporter.as_json, etcd_user=arguments.etcd_user
+        arguments.invocation,
+        console,
+        as_json=reporter.as_json,
+        message=message,
+        etcd_user=arguments.etcd_user,
     )
     migration = Migration(options, reporter, run.journal)
     with run.running():
         try:
-            asyncio.run(_until_signal(migration, arguments))
+            asyncio.run(_until_signal(migration, connection))
             run.journal.mark_complete()
-        except (Unreachable, WriteRejected, StoreFailed) as error:
-            code = Exit.UNAVAILABLE if isinstance(error, Unreachable) else Exit.FAILED
-            raise CommandFailed(code, str(error)) from error
         finally:
-            _print_result(migration, reporter)
+            _print_result(migration, reporter, run)
     return Exit.FAILED if migration.migrator and migration.migrator.failures else Exit.DONE
 
 
-async def _until_signal(migration: Migration, arguments: ClientArguments) -> None:
+async def _until_signal(migration: Migration, connection: ClientOptions) -> None:
     """Run the migration. SIGTERM and SIGHUP cancel it, as asyncio does for Ctrl-C."""
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     numbers: list[int] = []
@@ -109,15 +161,18 @@ async def _until_signal(migration: Migration, arguments: ClientArguments) -> Non
 
     with handling(ENDING, end):
         try:
-            async with AsyncClient(**options_of(arguments.connection)) as client:
+            async with AsyncClient(**connection) as client:
                 await migration.run(client)
+        except (Unreachable, WriteRejected, StoreFailed) as error:
+            code = Exit.UNAVAILABLE if isinstance(error, Unreachable) else Exit.FAILED
+            raise CommandFailed(code, str(error)) from error
         except asyncio.CancelledError:
             if numbers:
                 raise Interrupted(numbers[0]) from None
             raise
 
 
-def _print_result(migration: Migration, reporter: ConsoleReporter) -> None:
+def _print_result(migration: Migration, reporter: ConsoleReporter, run: MultiWrite) -> None:
     """Print the revision reached and the failed keys, unless the migration never started."""
     migrator = migration.migrator
     if migrator is None or not (migrator.revision or migrator.keys):
@@ -130,6 +185,8 @@ def _print_result(migration: Migration, reporter: ConsoleReporter) -> None:
             reporter.warn(f"added {counted(users, 'user')} and {counted(roles, 'role')} to etcd")
         for text in migration.not_copied():
             reporter.warn(f"not copied: {text}")
+        for line in run.undo_lines() if run.journal.is_complete else ():
+            reporter.console.warn(line)
         reporter.console.say(_summary(migration, migrator))
         return
     failures = [{"key": key_text(key), "error": why} for key, why in migrator.failures.items()]
@@ -139,7 +196,9 @@ def _print_result(migration: Migration, reporter: ConsoleReporter) -> None:
         fields["sourceRevision"] = migration.source_revision
     if handover:
         fields |= {"addedUsers": handover.added_users, "addedRoles": handover.added_roles}
-    fields["notCopied"] = migration.not_copied()
+    fields |= {"deleted": migrator.surplus, "notCopied": migration.not_copied()}
+    if run.journal.changeset is not None:
+        fields |= run.undo_fields()
     reporter.console.say(json_block(fields))
 
 
@@ -150,6 +209,8 @@ def _summary(migration: Migration, migrator: Migrator) -> str:
     line = f"every key up to revision {migrator.revision} of {source} is in {target}"
     if migrator.failures:
         line += f", except for {counted(len(migrator.failures), 'key')}"
+    if migrator.surplus:
+        line += f"; deleted {counted(migrator.surplus, 'key')} that {source} does not have"
     if migration.source_revision:
         line += f"; {source} is at revision {migration.source_revision}"
     return line

@@ -1,11 +1,10 @@
 """The `retention` commands."""
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
+from kvorum.bulk.history.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
@@ -16,23 +15,20 @@ from kvorum.cli.parsers.retention import (
     UNLIMITED,
     age_s,
     budget_bytes,
-    short_age_warning,
 )
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import option, positional
+from kvorum.cli.shell_commands import option, positional, separator_problem
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import prefix_warning, warning_if_missing
 from kvorum.client import Client, txn
-from kvorum.client.errors import ClientError
 from kvorum.client.model import RetainedPrefix, RetentionResult
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import calls
 from kvorum.schemas.budgets import large_budgets_warning
 from kvorum.util.local_time import local_time
-from kvorum.util.reporting import ToolError
+from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.sizes import size_text
 
-_UNITS_S = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
+_UNITS_S = {"d": 86_400, "h": 3600, "min": 60, "s": 1}
 _NONE_RETAINED = "no retained prefixes; only those that you may read are listed"
 _OUTSIDE_THE_STORE = (
     "Past values can also remain in:\n"
@@ -63,14 +59,13 @@ class Limits(NamedTuple):
     def write(
         self, client: Client, prefix: str, *, dry_run: bool = False, only_raise: bool = False
     ) -> RetentionResult:
-        with _requiring_retention():
-            return client.retention.set(
-                prefix,
-                bytes_max=self.bytes_max,
-                age_s=None if math.isinf(self.age_s) else self.age_s,
-                only_raise=only_raise,
-                dry_run=dry_run,
-            )
+        return client.retention.set(
+            prefix,
+            bytes_max=self.bytes_max,
+            age_s=None if math.isinf(self.age_s) else self.age_s,
+            only_raise=only_raise,
+            dry_run=dry_run,
+        )
 
     @property
     def age_text(self) -> str:
@@ -83,29 +78,8 @@ class Limits(NamedTuple):
         return f"age {self.age_text}, budget {size_text(self.bytes_max)}"
 
 
-@contextmanager
-def _requiring_retention() -> Iterator[None]:
-    try:
-        yield
-    except ClientError as error:
-        if not _is_unknown_route(error):
-            raise
-        hint = "Upgrade all nodes to 0.11 or later, and repeat this command."
-        raise ToolError("this node's release has no retention", hint=hint) from error
-
-
-def _is_unknown_route(error: ClientError) -> bool:
-    return error.problem is not None and error.problem.kind == "unknown-route"
-
-
 def retained_prefixes(client: Client) -> dict[str, RetainedPrefix]:
-    """Return the retained prefixes by name. A node of 0.10 or older has none."""
-    try:
-        return {item.prefix: item for item in client.retention.list()}
-    except ClientError as error:
-        if not _is_unknown_route(error):
-            raise
-        return {}
+    return {item.prefix: item for item in client.retention.list()}
 
 
 def start_text(item: RetainedPrefix) -> str:
@@ -120,27 +94,12 @@ def _point_text(revision: int | None, time_ms: int | None) -> str:
 # --- Warnings --------------------------------------------------------------------------------
 
 
-def _declaration_warnings(prefix: str, given_age_s: float | None) -> list[str]:
-    warnings = [prefix_warning(prefix), short_age_warning(given_age_s)]
-    if prefix[-1].isalnum():
-        name = printable(prefix)
-        warnings.append(f"{name} does not end in /, so it also covers {name}-admin/")
-    return [warning for warning in warnings if warning]
-
-
 def budget_warnings(client: ToolClient, planned: Iterable[Limits]) -> list[str]:
     """Warn if the budgets of all prefixes, ``planned``, exceed half of the quota."""
     reserved_bytes = sum(limits.bytes_max for limits in planned)
     quota_bytes = client.executor.run(calls.node_status()).store["quotaBytes"]
     warning = large_budgets_warning(reserved_bytes, quota_bytes)
     return [warning] if warning else []
-
-
-def unmatched_warnings(items: Iterable[RetainedPrefix]) -> Iterator[str]:
-    """Warn about each retained prefix that has a ``*`` and no changes."""
-    for item in items:
-        if not item.changes and (warning := prefix_warning(item.prefix)):
-            yield f"the retained history of {printable(item.prefix)} is empty. {warning}"
 
 
 # --- Previews --------------------------------------------------------------------------------
@@ -164,10 +123,15 @@ class ConfirmArguments(ClientArguments):
 
 
 def _confirm(losses: Sequence[str], arguments: ConfirmArguments, console: Console) -> None:
-    """Show what will be lost, and ask on a terminal. Raises ``ToolError`` if the reply is no."""
+    """Show what will be lost, and ask unless --yes is given. Raises ``ToolError`` if refused."""
     if not losses:
         return
-    asks = console.stdin.isatty() and not (arguments.yes or arguments.dry_run)
+    asks = not (arguments.yes or arguments.dry_run)
+    if asks and not console.stdin.isatty():
+        raise InvalidOption(
+            f"this would discard {', and '.join(losses)}. Nothing was changed",
+            hint="It cannot be undone. To confirm it without a terminal, add --yes.",
+        )
     if asks or arguments.output not in ("json", "raw"):
         say = console.warn if asks else console.log
         say("This discards, and cannot be undone:")
@@ -202,11 +166,12 @@ def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> No
     prefix = arguments.prefix
     name = printable(prefix)
     planned = {item.prefix: Limits.of(item) for item in retained_prefixes(client).values()}
+    if prefix not in planned and prefix.endswith("*"):
+        raise InvalidOption(separator_problem(prefix))
     limits = planned.get(prefix, Limits.of(None)).with_given(arguments.age, arguments.bytes)
     planned[prefix] = limits
     preview = limits.write(client, prefix, dry_run=True)
-    warnings = _declaration_warnings(prefix, arguments.age)
-    warnings += budget_warnings(client, planned.values())
+    warnings = budget_warnings(client, planned.values())
     if arguments.output != "json":
         for warning in warnings:
             console.warn(f"warning: {warning}")
@@ -224,14 +189,11 @@ def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> No
 
 @with_client
 def run_list(client: Client, arguments: ClientArguments, console: Console) -> None:
-    with _requiring_retention():
-        items = client.retention.list()
+    items = client.retention.list()
     rows = [("PREFIX", "AGE", "BUDGET", "USED", "CHANGES", "SINCE", "START"), *map(_row, items)]
     text = "\n".join(columns(rows)) if items else _NONE_RETAINED
     raw = "\n".join(printable(item.prefix) for item in items)
     console.print_result(arguments.output, json=json_block({"items": items}), raw=raw, text=text)
-    for warning in unmatched_warnings(items):
-        console.warn(f"warning: {warning}")
 
 
 def _row(item: RetainedPrefix) -> tuple[str, ...]:
@@ -248,9 +210,7 @@ class RemoveArguments(ConfirmArguments):
 def run_remove(client: Client, arguments: RemoveArguments, console: Console) -> None:
     prefix = arguments.prefix
     name = printable(prefix)
-    as_json = arguments.output == "json"
-    with _requiring_retention(), warning_if_missing(prefix, console, as_json=as_json):
-        preview = client.retention.remove(prefix, dry_run=True)
+    preview = client.retention.remove(prefix, dry_run=True)
     _confirm(_discarded(preview), arguments, console)
     result = preview if arguments.dry_run else client.retention.remove(prefix)
     text = f"{'would stop' if arguments.dry_run else 'stopped'} keeping the history of {name}"
@@ -278,8 +238,7 @@ class ForgetArguments(ConfirmArguments):
 def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> None:
     key = arguments.key
     name = printable(key)
-    with _requiring_retention():
-        preview = client.retention.forget(key, dry_run=True)
+    preview = client.retention.forget(key, dry_run=True)
     exists = client.txn(when=txn.key(key).exists).succeeded
     if not (exists or arguments.force):
         _check_is_known(client, key)
@@ -331,6 +290,7 @@ def _deletion(copy: ReleaseCopy, arguments: ForgetArguments, *, key_exists: bool
     """Return the commands that delete a copy, and then erase it from the history."""
     delete = arguments.invocation.command("del", *option("--prefix", copy.folder))
     options = [] if key_exists else ["--force"]  # The copy may be the last trace of the key.
+    options += ["--yes"] if arguments.yes else []
     forget = arguments.invocation.command("retention forget", *positional(arguments.key, options))
     return f"{delete} && {forget}"
 

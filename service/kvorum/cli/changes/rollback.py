@@ -7,31 +7,31 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kvorum.backup.location import S3Location
-from kvorum.bulk.change_set import KeyChange
-from kvorum.bulk.journal import Journal
-from kvorum.bulk.past_states import BeyondHistory, histories_of, past_keys, revision_at
-from kvorum.bulk.reconciling import DoesNotFit, Plan, Reconciler
+from kvorum.bulk.history.authors import OtherAuthors
+from kvorum.bulk.history.past_states import BeyondHistory, histories_of, past_keys, revision_at
+from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
+from kvorum.bulk.planning.spool import Spool, Spooled
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
+from kvorum.bulk.writing.journal import Journal
 from kvorum.cli.backups.selection import BackupSelection, PointArguments
 from kvorum.cli.changes.change_set import (
     ValuesArguments,
     change_counts,
     change_fields,
-    change_lines,
-    shows_values,
+    confirm,
+    show_preview,
 )
-from kvorum.cli.changes.history import retention_advice, scope_warnings
-from kvorum.cli.declarations import ClientArguments
+from kvorum.cli.changes.history import retention_advice
+from kvorum.cli.declarations import MessageArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.output import counted, json_block_with_list, printable
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import Invocation
+from kvorum.cli.shell_commands import Invocation, check_separator
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -44,14 +44,20 @@ class _State(NamedTuple):
     """The selected keys at a revision of the cluster or of a backup."""
 
     revision: int
-    items: list[KeyValue]
+    items: list[Spooled]
 
 
 class _RollbackRun(MultiWrite):
     def __init__(
-        self, invocation: Invocation, console: Console, *, as_json: bool, is_batched: bool
+        self,
+        invocation: Invocation,
+        console: Console,
+        *,
+        as_json: bool,
+        is_batched: bool,
+        message: str,
     ) -> None:
-        super().__init__(invocation, console, as_json=as_json)
+        super().__init__(invocation, console, as_json=as_json, message=message)
         self.target: tuple[Selection, int] | None = None
         """The selected keys and revision of the cluster's history, once they are known."""
         self._is_batched = is_batched
@@ -62,7 +68,8 @@ class _RollbackRun(MultiWrite):
             added = ["--batched"] if is_batched else []
             return self.invocation.without_flag("--batched").repeated(*added)
         scope, revision = self.target
-        return self.invocation.rollback(scope.names, scope.bounds, revision, fits=not is_batched)
+        invocation = self.invocation.with_message(self.journal.message)
+        return invocation.rollback(scope.names, scope.bounds, revision, fits=not is_batched)
 
     def finish_command(self) -> str | None:
         return self.command(is_batched=self._is_batched)
@@ -71,7 +78,7 @@ class _RollbackRun(MultiWrite):
         return bool(self.journal.writes)
 
 
-class RollbackArguments(ClientArguments, ValuesArguments, PointArguments):
+class RollbackArguments(MessageArguments, ValuesArguments, PointArguments):
     keys: list[str]
     prefix: str | None
     start: str | None
@@ -90,7 +97,13 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
     scope = _selection_of(arguments)
     as_json = arguments.output == "json"
     invocation = arguments.invocation
-    run = _RollbackRun(invocation, console, as_json=as_json, is_batched=arguments.batched)
+    run = _RollbackRun(
+        invocation,
+        console,
+        as_json=as_json,
+        is_batched=arguments.batched,
+        message=arguments.message,
+    )
     with run.running(is_enabled=not arguments.dry_run):
         if arguments.source is None:
             past = _from_history(client, scope, arguments)
@@ -102,12 +115,23 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         reconciler = Reconciler(client, scope, wanted, run.journal, keeps_leased=True, warn=warn)
         plan = reconciler.plan()
         _check_selection(plan, past)
+        since = (
+            past.revision if arguments.source is None else 0
+        )  # A backup may have another history.
+        plan = plan._replace(changes=OtherAuthors(client).since(scope, plan.changes, since))
         rollback = _Rollback(run, reconciler, plan, past, arguments, console)
         revision = rollback.carry_out()
         rollback.print_result(revision)
         if revision is not None:
             written = [change.key for change in plan.changes]
-            show_verdicts(client, arguments.invocation, console, keys=written, revision=revision)
+            show_verdicts(
+                client,
+                arguments.invocation,
+                console,
+                keys=written,
+                revision=revision,
+                undo=run.undo_lines(),
+            )
 
 
 def _selection_of(arguments: RollbackArguments) -> Selection:
@@ -116,6 +140,7 @@ def _selection_of(arguments: RollbackArguments) -> Selection:
         raise InvalidOption(
             "give exactly one of: KEY arguments, --prefix PREFIX, --start and --end, or --all"
         )
+    check_separator(arguments.prefix)
     if arguments.keys:
         return named(arguments.keys)
     return ranged(arguments.prefix, arguments.start, arguments.end)
@@ -138,9 +163,11 @@ def _check_selection(plan: Plan, past: _State) -> None:
 
 
 def _not_found_hint(scope: Selection) -> str:
-    if scope.names:
-        return prefix_hint(scope.names[0])
-    return prefix_warning(scope.bounds.get("prefix"))
+    return prefix_hint(scope.names[0]) if scope.names else ""
+
+
+def _spooled(items: Iterable[KeyValue]) -> list[Spooled]:
+    return list(map(Spool().keep, items))
 
 
 def _from_history(client: ToolClient, scope: Selection, arguments: RollbackArguments) -> _State:
@@ -156,8 +183,8 @@ def _from_history(client: ToolClient, scope: Selection, arguments: RollbackArgum
             assert time_ms is not None
             revision = revision_at(histories, time_ms)
         if isinstance(scope, NamedKeys):
-            return _State(revision, list(past_keys(client, scope.names, revision).values()))
-        return _State(revision, histories[0].keys_at(revision))
+            return _State(revision, _spooled(past_keys(client, scope.names, revision).values()))
+        return _State(revision, _spooled(histories[0].keys_at(revision)))
     except BeyondHistory as error:
         advice = retention_advice(client, error.history, arguments)
         error.hint = "\n  ".join([_OLDER_STATE_HINT, *advice])
@@ -188,7 +215,7 @@ def _from_backup(
             f"{source} is damaged, and may lack writes. Nothing was changed",
             hint="Use another backup, or read what is left with `kvorum export --from`.",
         )
-    items = [item for item in keys if scope.covers(item.key)]
+    items = _spooled(item for item in keys if scope.covers(item.key))
     missing = sorted(set(scope.names).difference(item.key for item in items))
     if missing or not items:
         what = printable(missing[0]) if missing else scope
@@ -210,7 +237,7 @@ class _Rollback(NamedTuple):
     @property
     def warnings(self) -> list[str]:
         plan = self.plan
-        warnings = scope_warnings(plan.scope, (change.key for change in plan.changes))
+        warnings = []
         known = {*plan.mod_revisions, *(item.key for item in self.past.items)}
         for name in plan.scope.names:
             if name not in known:
@@ -222,7 +249,7 @@ class _Rollback(NamedTuple):
         """Show the plan, ask, and write it. Return its revision, or None if nothing was written."""
         writes = bool(self.plan.changes) and not self.arguments.dry_run
         asks = writes and self.console.stdin.isatty() and not self.arguments.yes
-        notes = leased_lines(self.plan.leased)
+        notes = _leased_lines(self.plan.leased)
         show_preview(self.plan.changes, notes, self.arguments, self.console, asks=asks)
         if asks or self.arguments.output != "json":
             for warning in self.warnings:
@@ -233,7 +260,7 @@ class _Rollback(NamedTuple):
             if not writes:
                 return None
             if asks:
-                confirm_rollback(len(self.plan.changes), self.console)
+                confirm(f"Roll back {counted(len(self.plan.changes), 'key')}?", self.console)
             return self._write()
         except DoesNotFit as error:
             if len(self.plan.scope.names) != 1:
@@ -245,9 +272,9 @@ class _Rollback(NamedTuple):
         plan = self.plan
         is_batched = self.arguments.batched
         if is_batched:  # Batches have no comparisons, so check that the preview is still right.
-            current = self.reconciler.plan()
-            if current.changes != plan.changes:
-                raise _outdated(plan.scope, _first_difference(plan, current))
+            current = self.reconciler.plan().changed_revisions
+            if differing := current.items() ^ plan.changed_revisions.items():
+                raise _outdated(plan.scope, min(differing)[0])
         if self.reconciler.write(plan, may_split=is_batched) is not None:
             return self.reconciler.revisions[-1]
         key = self.reconciler.blocking_key(plan)
@@ -263,10 +290,8 @@ class _Rollback(NamedTuple):
         state = f"revision {self.past.revision}" + (
             "" if arguments.source is None else " of the backup"
         )
-        undo = self.reconciler.undo
         if revision is not None:
-            done = f"rolled back {scope} to {state}: {counts}"
-            text = "\n".join([done, *self.run.undo_lines(undo)])
+            text = f"rolled back {scope} to {state}: {counts}"
         elif plan.changes:
             text = f"would roll back {scope} to {state}: {counts}"
         elif plan.leased:
@@ -276,22 +301,22 @@ class _Rollback(NamedTuple):
             verbs = "are as they were" if len(scope.names) > 1 else "is as it was"
             text = f"nothing to change: {scope} {verbs} at {state}"
         fields = {
-            "changes": [change_fields(change, values=arguments.values) for change in plan.changes],
             "leased": plan.leased,
             "toRevision": self.past.revision,
             "revision": revision,
             "dryRun": arguments.dry_run,
-            **self.run.undo_fields(undo),
+            **self.run.undo_fields(),
             "warnings": self.warnings,
         }
-        raw = str(revision or "")
-        self.console.print_result(arguments.output, json=json_block(fields), raw=raw, text=text)
-
-
-def _first_difference(plan: Plan, other: Plan) -> str:
-    """Return a key that two plans change in different ways."""
-    ours, theirs = ({change.key: change for change in each.changes} for each in (plan, other))
-    return min(key for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key))
+        if arguments.output == "json":
+            changes = (change_fields(change, values=arguments.values) for change in plan.changes)
+            for line in json_block_with_list(fields, "changes", changes):
+                self.console.say(line)
+        elif arguments.output == "raw":
+            self.console.say(str(revision or ""))
+        else:
+            self.console.say("\n".join([text, *self.run.undo_lines()]))
+        self.console.flush()
 
 
 def _outdated(scope: Selection, key: str | None) -> CommandFailed:
@@ -304,31 +329,7 @@ def _conflict(scope: Selection, key: str | None, ending: str, hint: str = "") ->
     return CommandFailed(Exit.CONFLICT, f"another client has changed {changed} {ending}", hint=hint)
 
 
-# --- Shared with `import --undo` -------------------------------------------------------------
-
-
-def show_preview(
-    changes: Iterable[KeyChange],
-    notes: Iterable[str],
-    arguments: ValuesArguments,
-    console: Console,
-    *,
-    asks: bool,
-) -> None:
-    """List the changes of a rollback, and then ``notes`` about the keys that it leaves."""
-    # The preview belongs with the question, also if standard output is redirected.
-    say, stream = (console.warn, console.stderr) if asks else (console.log, console.stdout)
-    if asks or arguments.output not in ("json", "raw"):
-        for line in (*change_lines(changes, values=shows_values(arguments, stream)), *notes):
-            say(line)
-
-
-def leased_lines(keys: Sequence[str]) -> list[str]:
+def _leased_lines(keys: Sequence[str]) -> list[str]:
     if not keys:
         return []
     return [f"leaving alone {counted(len(keys), 'key')} with a lease, such as {printable(keys[0])}"]
-
-
-def confirm_rollback(count: int, console: Console) -> None:
-    if not console.confirm(f"Roll back {counted(count, 'key')}? [y/N]"):
-        raise ToolError("nothing was changed")

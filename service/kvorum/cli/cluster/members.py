@@ -267,7 +267,7 @@ def _margins_if_removed(cluster: Cluster) -> dict[str, int | None]:
         status = cluster.send(status_call())
     except ToolError:  # The removal may still succeed, and reports its own error.
         return {}
-    return {member.id: member.margin_if_removed for member in status.members} if status else {}
+    return {member.id: member.margin_if_removed for member in status.members}
 
 
 class TransferArguments(ClientArguments):

@@ -1,9 +1,7 @@
 """Reads the metrics of nodes, for `kvorum check`."""
 
 from collections.abc import Mapping
-from email.utils import parsedate_to_datetime
 from functools import partial
-from time import time
 
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
@@ -42,32 +40,21 @@ class Metrics(Struct, frozen=True):
 
     values: Mapping[str, float] = {}
     histograms: Mapping[str, Histogram] = {}
-    version: str = ""
-    uptime_ms: int | None = None
 
 
 def parse_metrics(response: Response) -> Metrics:
     """Parse a `GET /metrics` response. Raise ValueError if it is not in Prometheus format."""
     values: dict[str, float] = {}
     buckets: dict[str, list[tuple[float, float]]] = {}
-    version = ""
     families = text_string_to_metric_families(response.body.decode())
     for name, labels, value, *_ in (sample for family in families for sample in family.samples):
-        if name == "kvorum_build_info":
-            version = labels.get("version", "")
-        elif name.endswith("_bucket") and set(labels) == {"le"}:
+        if name.endswith("_bucket") and set(labels) == {"le"}:
             bound = float(labels["le"])
             buckets.setdefault(name.removesuffix("_bucket"), []).append((bound, value))
         elif not labels:
             values[name] = value
     histograms = {name: Histogram(tuple(sorted(counts))) for name, counts in buckets.items()}
-    try:  # use the node's clock for its uptime, if the response has a Date
-        now_s = parsedate_to_datetime(response.headers.get("date", "")).timestamp()
-    except ValueError:
-        now_s = time()
-    started_s = values.get("process_start_time_seconds")
-    uptime_ms = None if started_s is None else max(0, round((now_s - started_s) * 1000))
-    return Metrics(values, histograms, version, uptime_ms)
+    return Metrics(values, histograms)
 
 
 METRICS = Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)

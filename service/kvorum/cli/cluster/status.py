@@ -5,14 +5,13 @@ each other endpoint reports about itself, and adds what only a client can see: e
 return no status, or that belong to another cluster.
 """
 
-import time
 from collections.abc import Iterator, Sequence
 from textwrap import wrap
 
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
-from kvorum.cli.changes.retention import start_text, unmatched_warnings
+from kvorum.cli.changes.retention import start_text
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.declarations import ClientArguments, CommandArguments
@@ -32,8 +31,7 @@ from kvorum.schemas.health_issues import (
     health_of,
     worst_first,
 )
-from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
-from kvorum.schemas.replace_token import ReplaceToken
+from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.sizes import duration_text, size_text
 from kvorum.util.terminals import takes_escapes
 
@@ -67,9 +65,13 @@ def _best_informed(endpoints: Sequence[Endpoint]) -> ClusterStatus | None:
 
     def rank(status: ClusterStatus) -> tuple[int, ...]:
         own, has_leader = status.own, bool(status.leader_id)
-        knows_links = status.margin is not None
-        progress = status.term, knows_links, own.state == "leader", own.commit_index or 0
-        return not own.refusal, has_leader, not status.is_old, *progress
+        return (
+            not own.refusal,
+            has_leader,
+            status.term,
+            own.state == "leader",
+            own.commit_index or 0,
+        )
 
     statuses = (endpoint.status for endpoint in endpoints if endpoint.status)
     return max(statuses, key=rank, default=None)
@@ -127,9 +129,6 @@ def _state_of_failed(endpoint: Endpoint) -> Health:
 
 # --- Health issues ---------------------------------------------------------------------------
 
-_SECURITY_WARNINGS = (Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
-"""These are shown as notes, which do not change the exit code."""
-
 
 def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
     """Return the issues of ``view``, corrected by what the queried nodes report about themselves.
@@ -148,15 +147,12 @@ def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
         ]
         replaced = {(issue.kind, issue.member) for issue in own}
         found = [issue for issue in found if (issue.kind, issue.member) not in replaced] + own
-    # Releases up to 0.6.0 do not say which member an issue concerns, which leaves it "".
-    silent = {name for row in rows if row.state is Health.SILENT for name in (row.name, "")}
+    silent = {row.name for row in rows if row.state is Health.SILENT}
     found = [issue for issue in found if issue.kind != Kind.SILENT or issue.member in silent]
     known = {(issue.kind, issue.member) for issue in found}
     queried = [row.report for row in rows if row.report and row.status]
     return found + [
-        issue
-        for issue in check_members(queried)
-        if known.isdisjoint({(issue.kind, issue.member), (issue.kind, "")})
+        issue for issue in check_members(queried) if (issue.kind, issue.member) not in known
     ]
 
 
@@ -219,8 +215,9 @@ class Overview(Struct, frozen=True):
         view = _best_informed(endpoints)
         rows = rows_of(endpoints, view)
         found = [*_check_endpoints(endpoints, rows), *(_reported(rows, view) if view else ())]
-        issues = worst_first(issue for issue in found if issue.kind not in _SECURITY_WARNINGS)
-        warnings = [issue.text for issue in found if issue.kind in _SECURITY_WARNINGS]
+        issues = worst_first(issue for issue in found if issue.kind != Kind.OPEN_PEERS)
+        # An open peer port is shown as a note, which does not change the exit code.
+        warnings = [issue.text for issue in found if issue.kind == Kind.OPEN_PEERS]
         return cls(view, rows, issues, [*(_notes(view, rows) if view else ()), *warnings])
 
     @property
@@ -238,7 +235,7 @@ class Overview(Struct, frozen=True):
         spare = sum(state in (*HEALTHY, Health.CUT_OFF) for state in states) - (
             len(states) // 2 + 1
         )
-        return max(0, spare if self.view.margin is None else min(spare, self.view.margin))
+        return max(0, min(spare, self.view.margin))
 
 
 def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
@@ -254,7 +251,6 @@ def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
         )
     if sum(member.role == "voter" for member in view.members) == 1:
         yield "with a single voter, data is not replicated and is lost if its disk fails"
-    yield from unmatched_warnings(view.retention)
     # A voter that an unfinished restore has switched is in another cluster, which ``view`` lacks.
     others = (notice for row in rows if row.status for notice in row.status.notices)
     restores = (notice for notice in others if notice.kind == Kind.RESTORED)
@@ -334,27 +330,12 @@ def retention_lines(overview: Overview) -> list[str]:
     ]
 
 
-def replace_token(overview: Overview) -> str:
-    """Return the value for the deprecated ``restore.replaces``, or "" if the node has no data."""
-    view = overview.view
-    if view is None or not view.own.last_index:
-        return ""
-    return str(ReplaceToken.issue(view.cluster_uid, view.cluster_id, time.time()))
-
-
-def _size_without_budgets(store: MemberStoreItem, view: ClusterStatus | None) -> int:
-    reserved_bytes = store.reserved_bytes
-    if reserved_bytes is None:  # An older release does not report it, but has the same budgets.
-        reserved_bytes = view.reserved_bytes if view else 0
-    return max(store.size_bytes - reserved_bytes, 0)
-
-
-def cells(row: Row, view: ClusterStatus | None = None) -> tuple[str, ...]:
+def cells(row: Row) -> tuple[str, ...]:
     report = row.report or _NO_REPORT
     values = (
         *(row.name, _role(row), row.state.value, report.term, report.last_applied, report.lag),
         report.store and report.store.keys,
-        report.store and size_text(_size_without_budgets(report.store, view)),
+        report.store and size_text(report.store.size_bytes - report.store.reserved_bytes),
         None if report.up_ms is None else duration_text(report.up_ms / 1000),
         report.release,
         row.endpoint and row.endpoint.url.removeprefix("http://"),
@@ -374,7 +355,7 @@ def _role(row: Row) -> str:
 
 
 def plain(overview: Overview) -> str:
-    table = columns([_HEADS, *(cells(row, overview.view) for row in overview.rows)])
+    table = columns([_HEADS, *(cells(row) for row in overview.rows)])
     remarks = [text for _, text in _remarks(overview)]
     head = [headline(overview), store_line(overview), *retention_lines(overview)]
     return "\n".join([*head, "", *table, "", *remarks]).rstrip()
@@ -393,7 +374,6 @@ def fields(overview: Overview) -> dict[str, object]:
     return {
         "clusterId": view.cluster_id if view else "",
         "clusterUid": view.cluster_uid if view else "",
-        "restoreReplaces": replace_token(overview),
         "leaderId": view.leader if view else "",
         "voters": voters,
         "votersWell": healthy,
@@ -452,7 +432,7 @@ def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
 
 def screen(overview: Overview, width: int) -> Iterator[Line]:
     """Render the status in color for a terminal of the given width."""
-    body = (cells(row, overview.view) for row in overview.rows)
+    body = (cells(row) for row in overview.rows)
     table = [_HEADS, *([printable(cell) for cell in row] for row in body)]
     shown = _fitting(table, width)
     styles = [BOLD, *(_STYLES.get(row.state, RED) for row in overview.rows)]

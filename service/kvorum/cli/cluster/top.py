@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
 from os import terminal_size
-from typing import NoReturn
 
 from msgspec import to_builtins
 
@@ -18,7 +17,6 @@ from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import reader
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
-from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 from kvorum.util.terminals import takes_escapes
 
@@ -49,16 +47,9 @@ class TopArguments(ClientArguments):
 
 
 def _fetch(client: ToolClient, arguments: TopArguments) -> ClusterLoad:
-    def on_error(error: ClientError) -> NoReturn:
-        if error.status == 404:
-            raise ToolError("this node's release does not report load; upgrade it, or use another")
-        raise error
-
     read = reader(ClusterLoad)
     query = (("limit", str(ROWS_MAX)),)
-    call = Call(
-        "load", "GET", "/cluster/load", read, query, prefers_leader=False, on_error=on_error
-    )
+    call = Call("load", "GET", "/cluster/load", read, query, prefers_leader=False)
     load = client.executor.run(call)
     lists = (
         sorted(rows, key=_ORDERS[arguments.sort], reverse=True)[: arguments.limit]
@@ -78,7 +69,7 @@ def _size(value: float) -> str:
 def _figures(row: LoadRates, total: LoadRates) -> tuple[str, ...]:
     seconds = row.seconds_per_second
     part, whole = (to_builtins(measured).get(row.share_of) for measured in (row, total))
-    share = min(1, part / whole) if whole else row.share  # Nodes of 0.6.0 send no share_of.
+    share = min(1, part / whole) if whole else 0
     return (
         f"{'~' if row.is_estimate else ''}{share:.0%}",
         _rate(row.requests_per_second),
@@ -161,7 +152,7 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
             lines += ["", *(next(aligned) for _ in table)]
     notes = ["~ estimated from a sample"] if total.is_estimate else []
     if missing := [printable(member.name) for member in load.members if not member.reports]:
-        notes.append(f"not included: {', '.join(missing)} (down, stalled or an older release)")
+        notes.append(f"not included: {', '.join(missing)} (down or stalled)")
     return [*lines, "", *notes] if notes else lines
 
 

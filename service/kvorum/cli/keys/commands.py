@@ -1,29 +1,30 @@
 """The `get`, `put`, `cas`, `increment`, `ls`, `watch` and `compact` commands."""
 
 import shutil
-import sys
 from collections.abc import Iterator
 from heapq import merge
 from itertools import chain, groupby, islice
 from operator import itemgetter
-from pathlib import Path
 
 import msgspec
 from msgspec import Raw, Struct
 
-from kvorum.cli.declarations import ClientArguments, CommandArguments, WriteArguments
+from kvorum.cli.declarations import (
+    ClientArguments,
+    CommandArguments,
+    MessageArguments,
+    WriteArguments,
+)
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.plain_text import CAS_HINT, holds_bytes, put_quoted
+from kvorum.cli.keys.readable import AFTER_ALL, StoredEncodings, end_of_prefix, readable_spans
 from kvorum.cli.keys.values import (
-    TextArguments,
+    NewValueArguments,
     ValueArguments,
     from_word,
     given,
     new_value,
-    read_file,
+    read_value,
     text_of,
-    warn_if_empty,
-    warn_of_file,
 )
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import (
@@ -37,11 +38,10 @@ from kvorum.cli.output import (
     shortened,
     value_text,
 )
-from kvorum.cli.replays import is_replay, replay_text, send, warn_of_replay
-from kvorum.cli.session import with_client
+from kvorum.cli.session import note_replay, send, with_client
+from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import key_warning, prefix_warning, warn_of_wildcard, warning_if_empty
 from kvorum.client.errors import (
     ClientError,
     NotFound,
@@ -54,7 +54,6 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import compact, increment, read_call, reader
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option_text
-from kvorum.util.text import prefix_end
 
 # --- put, cas and increment ------------------------------------------------------------------
 
@@ -64,13 +63,13 @@ def key_not_found_error(key: str, *, hint: str = "") -> CommandFailed:
 
 
 def prefix_hint(key: str) -> str:
-    """Return a hint to use --prefix if the key ends in a slash or has a ``*``, else ""."""
-    if not key.endswith("/"):
-        return key_warning(key)
-    return f"To select all keys under it, use {option_text('--prefix', key)}"
+    """Return a hint to use --prefix if the key ends in ``/`` or ``/*``, else ""."""
+    if not key.endswith(("/", "/*")):
+        return ""
+    return f"To select all keys under it, use {option_text('--prefix', key.removesuffix('*'))}"
 
 
-class PutArguments(WriteArguments, ValueArguments):
+class PutArguments(WriteArguments, MessageArguments, ValueArguments):
     key: str
     ttl: float | None
     lease: str | None
@@ -82,26 +81,20 @@ class PutArguments(WriteArguments, ValueArguments):
 @with_client
 def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> None:
     value = given(arguments, console)
-
-    def put(previous: bool) -> Written:
-        return client.put(
-            arguments.key,
-            value.raw,
-            content_type=value.content_type,
-            ttl_s=arguments.ttl,
-            lease=arguments.lease or "",
-            if_revision=arguments.if_revision,
-            if_absent=arguments.if_absent,
-            previous=previous,
-            request_id=arguments.request_id,
-        )
-
-    if value.is_quoted and not (arguments.if_absent or console.shares_json(arguments.output)):
-        written = put_quoted(
-            arguments.connection, arguments.key, put, console, wants_previous=arguments.previous
-        )
-    else:
-        written = put(arguments.previous)
+    if not arguments.if_absent:
+        value = StoredEncodings(client, arguments.connection).kept(arguments.key, value)
+    written = client.put(
+        arguments.key,
+        value.raw,
+        content_type=value.content_type,
+        ttl_s=arguments.ttl,
+        lease=arguments.lease or "",
+        if_revision=arguments.if_revision,
+        if_absent=arguments.if_absent,
+        previous=arguments.previous,
+        request_id=arguments.request_id,
+        message=arguments.message,
+    )
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
@@ -110,36 +103,34 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     )
 
 
-class CasArguments(WriteArguments, TextArguments):
+class CasArguments(WriteArguments, MessageArguments, NewValueArguments):
     key: str
     expected: str
-    value: str | None
-    file: Path | None
 
 
 @with_client
 def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> None:
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of NEW or --file FILE")
-    expected = Raw(from_word(arguments.expected, arguments))
-    if not arguments.string:
-        warn_of_file(arguments.expected, "--string", console.warn)
-    if arguments.value is not None:
-        value = Raw(new_value(arguments.value, arguments, console))
-    else:
-        assert arguments.file is not None
-        raw = read_file(arguments.file)
-        value = Raw(from_word(text_of(raw), arguments))
-        warn_if_empty(raw, arguments.file, console.warn)
+    expected = Raw(from_word(arguments.expected, arguments).raw)
+    word = text_of(read_value(arguments, console)) if arguments.value is None else arguments.value
+    value = Raw(new_value(word, arguments).raw)
     try:
-        written = client.cas(arguments.key, expected, value, request_id=arguments.request_id)
+        written = client.cas(
+            arguments.key,
+            expected,
+            value,
+            request_id=arguments.request_id,
+            message=arguments.message,
+        )
     except NotFound as error:
         raise key_not_found_error(arguments.key) from error
     except ValueMismatch as error:
         text = f"{printable_key(arguments.key)} does not have the expected value"
         hint = ""
-        if holds_bytes(client, arguments.key):
-            text, hint = f"{text}: it is stored as bytes, and cas compares JSON", CAS_HINT
+        if StoredEncodings(client, arguments.connection).plain_type(arguments.key):
+            text += ": it is stored as plain text, and cas compares JSON"
+            hint = "Read its modRevision with `get -o json`, and use `put --if-revision N`."
         raise CommandFailed(Exit.CONFLICT, text, hint=hint, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
     show_verdicts(
@@ -147,7 +138,7 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
     )
 
 
-class IncrementArguments(WriteArguments):
+class IncrementArguments(WriteArguments, MessageArguments):
     key: str
     by: int
     ttl: float | None
@@ -158,10 +149,9 @@ def run_increment(client: ToolClient, arguments: IncrementArguments, console: Co
     call = increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
-    reply = send(client, call)
-    warn_of_replay(reply, arguments, console)
-    fields = {"key": arguments.key, "value": reply.value, "replayed": is_replay(reply, arguments)}
-    console.say(json_block(fields) if arguments.output == "json" else str(reply.value))
+    value, replayed = send(client, call, arguments, console, message=arguments.message)
+    fields = {"key": arguments.key, "value": value, "replayed": replayed}
+    console.say(json_block(fields) if arguments.output == "json" else str(value))
     show_verdicts(client, arguments.invocation, console, keys=[arguments.key])
 
 
@@ -174,8 +164,7 @@ def show_written(
     *,
     wants_previous: bool,
 ) -> None:
-    warn_of_replay(written, arguments, console)
-    replayed = is_replay(written, arguments)
+    replayed = note_replay(arguments, console, is_replay=written.replayed)
     before = None
     try:
         before = written.previous if wants_previous else None
@@ -196,10 +185,7 @@ def show_written(
         case "raw":
             console.say(str(written.revision))
         case _:
-            revision = f"revision {written.revision}"
-            console.say(
-                replay_text(revision) if replayed else f"{verb} {printable_key(key)} at {revision}"
-            )
+            console.say(f"{verb} {printable_key(key)} at revision {written.revision}")
             if wants_previous:
                 console.say(f"before: {_before(before)}")
 
@@ -251,9 +237,7 @@ def show_level(client: ToolClient, arguments: ListArguments, console: Console) -
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
         raise InvalidOption("--folders can be combined only with PREFIX, --limit and --stale")
-    names = warning_if_empty(
-        _visible_names(client, arguments, console), _listed_prefix(arguments), console
-    )
+    names = _visible_names(client, arguments, console)
     for name, fields in islice(names, arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
@@ -317,7 +301,6 @@ def _names(client: ToolClient, arguments: ListArguments) -> Iterator[Named]:
 
 KeySpan = tuple[str | None, str | None, str | None]
 """A prefix, or a start and an end."""
-_AFTER_ALL = chr(sys.maxunicode)
 _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 
@@ -355,10 +338,9 @@ def _get_range(client: ToolClient, arguments: GetArguments, console: Console) ->
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
         raise InvalidOption("-o raw requires a single KEY")
-    found = client.range(
+    items = client.range(
         prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
     )
-    items = warning_if_empty(found, arguments.prefix, console)
     if arguments.output == "table":
         _show_table(items, console)
         return
@@ -418,31 +400,19 @@ def own_ranges(
 
     Warn that the result is partial, or raise ``denied`` if there is no such range.
     """
-    spans = []
-    for permission in client.users.me().permissions:
-        start = permission.key or permission.prefix or permission.start or ""
-        end = (
-            start + "\0"
-            if permission.key
-            else permission.end or end_of_prefix(permission.prefix or "")
-        )
-        if permission.access != "write":
-            spans.append((start, min(end, end_of_prefix(prefix))))
+    readable = readable_spans(client)
+    spans = [(start, min(end, end_of_prefix(prefix))) for start, end in readable]
     found: list[KeySpan] = []
     reached = prefix
     for start, end in sorted(spans):
         if end > max(start, reached):
-            found.append((None, max(start, reached), None if end == _AFTER_ALL else end))
+            found.append((None, max(start, reached), None if end == AFTER_ALL else end))
             reached = end
     if not found:
         raise denied
     if arguments.output != "json":
         console.warn("kvorum: showing only what you may read; see `kvorum whoami`")
     return found
-
-
-def end_of_prefix(prefix: str) -> str:
-    return prefix_end(prefix) or _AFTER_ALL
 
 
 def _list(
@@ -455,8 +425,6 @@ def _list(
             for prefix, start, end in ranges
         )
         console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
-        if not found:
-            warn_of_wildcard(_listed_prefix(arguments), console)
         return
     parts = (
         client.range(
@@ -471,8 +439,7 @@ def _list(
         )
         for prefix, start, end in (reversed(ranges) if arguments.reverse else ranges)
     )
-    listed = islice(chain.from_iterable(parts), arguments.limit)
-    items = warning_if_empty(listed, _listed_prefix(arguments), console)
+    items = islice(chain.from_iterable(parts), arguments.limit)
     if arguments.output == "json":
         for item in items:
             console.say(json_line(as_fields(item)))
@@ -519,23 +486,20 @@ def run_watch(client: ToolClient, arguments: WatchArguments, console: Console) -
     if sum(choice is not None for choice in choices) != 1:
         raise InvalidOption("give exactly one of: KEY, --prefix, or --start and --end")
     with graceful_termination():
-        if arguments.key and (hint := prefix_hint(arguments.key)):
-            _warn_if_missing(client, arguments.key, hint, console)
-        if prefix_warning(arguments.prefix) and not client.count(
-            prefix=arguments.prefix, stale=True
-        ):
-            warn_of_wildcard(arguments.prefix, console)
+        if arguments.from_revision is None:
+            _reject_pattern(client, arguments)
         for revision, event in islice(_events(client, arguments), arguments.changes):
             _show(revision, event, arguments, console)
             console.flush()
 
 
-def _warn_if_missing(client: ToolClient, key: str, hint: str, console: Console) -> None:
-    """Warn if a watched key that looks like a prefix does not exist: it may never change."""
-    try:
-        client.get(key, stale=True)
-    except NotFound:
-        console.warn(f"kvorum: key {printable_key(key)} does not exist yet\n  {hint}")
+def _reject_pattern(client: ToolClient, arguments: WatchArguments) -> None:
+    """Reject a folder as KEY, or a ``*`` as in a glob, unless keys really have that name."""
+    key, prefix = arguments.key, arguments.prefix
+    if key and prefix_hint(key) and not client.count(start=key, end=f"{key}\0", stale=True):
+        raise key_not_found_error(key, hint=prefix_hint(key))
+    if prefix and prefix.endswith("*") and not client.count(prefix=prefix, stale=True):
+        raise InvalidOption(separator_problem(prefix))
 
 
 def _events(client: ToolClient, arguments: WatchArguments) -> Iterator[tuple[int, Event]]:
@@ -586,13 +550,10 @@ def run_compact(client: ToolClient, arguments: CompactArguments, console: Consol
     call = compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )
-    reply = send(client, call)
-    warn_of_replay(reply, arguments, console)
-    oldest, replayed = reply.value, is_replay(reply, arguments)
-    outcome = f"the oldest available revision is {oldest}"
+    oldest, replayed = send(client, call, arguments, console)
     console.print_result(
         arguments.output,
         json=json_block({"compactedRevision": oldest, "replayed": replayed}),
         raw=str(oldest),
-        text=replay_text(outcome) if replayed else f"compacted; {outcome}",
+        text=f"compacted; the oldest available revision is {oldest}",
     )

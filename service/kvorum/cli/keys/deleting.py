@@ -4,23 +4,21 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from kvorum.bulk.journal import Undo, cluster_uid_of, current_revision
-from kvorum.bulk.lookups import leased_count
-from kvorum.bulk.selection import named, ranged
-from kvorum.cli.declarations import WriteArguments
+from kvorum.bulk.planning.lookups import leased_count
+from kvorum.bulk.writing.journal import current_revision
+from kvorum.cli.declarations import MessageArguments, WriteArguments
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import LISTED_MAX, counted, json_block, json_block_with_list, printable
-from kvorum.cli.replays import is_replay, replay_text, replayed_failure, warn_of_replay
-from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import Invocation, option
+from kvorum.cli.session import note_replay, with_client
+from kvorum.cli.shell_commands import check_separator, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
-from kvorum.cli.wildcards import warn_of_wildcard
-from kvorum.client.errors import NotFound, PermissionDenied, Refused
+from kvorum.client.errors import NotFound, Refused
 from kvorum.client.model import KeyValue, RangeDeleted, Written
 from kvorum.client.request import write_id
+from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import positionals
@@ -29,7 +27,7 @@ from kvorum.util.text import ELLIPSIS, printable_key
 DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
 LEASES_COUNTED_MAX = 100_000
-"""The most keys of a range that are listed before they are deleted, to count their leases."""
+"""The most keys of a range that a dry run lists, to count their leases."""
 
 
 class _Range(NamedTuple):
@@ -58,10 +56,7 @@ class _Options(NamedTuple):
                 "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or "
                 "--all"
             )
-        if self.selected.prefix == "":
-            raise InvalidOption(
-                "an empty --prefix would delete every key; use --all if you intend that"
-            )
+        check_separator(self.selected.prefix)
         if self.if_revision is not None and len(self.keys) > 1:
             raise InvalidOption("--if-revision requires a single KEY")
         if self.request_id and len(self.keys) > 1:
@@ -72,7 +67,7 @@ class _Options(NamedTuple):
             raise InvalidOption("--if-revision and --previous cannot be used with a range")
 
 
-class DeleteArguments(WriteArguments):
+class DeleteArguments(WriteArguments, MessageArguments):
     keys: list[str]
     prefix: str | None
     start: str | None
@@ -96,7 +91,6 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         previous=arguments.previous,
         request_id=arguments.request_id,
     ).check()
-    as_json = arguments.output == "json"
 
     if arguments.dry_run and keys:
         return _preview_keys(client, keys, arguments.if_revision, arguments.output, console)
@@ -109,47 +103,52 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
     if len(keys) == 1:
         return _delete_one(client, keys[0], arguments, console)
     if keys:
-        each = _KeysDeletion(keys, arguments.invocation, console, as_json=as_json)
+        each = _KeysDeletion(keys, arguments, console)
         with each.running():
             code = each.delete(client, show, previous=arguments.previous)
             if arguments.output not in ("json", "raw"):
                 each.print_undo()
             revision = each.journal.last_revision
             show_verdicts(
-                client, arguments.invocation, console, keys=each.deleted, revision=revision
+                client,
+                arguments.invocation,
+                console,
+                keys=each.deleted,
+                revision=revision,
+                undo=each.undo_lines(),
             )
         return code
-    deletion = _RangeDeletion(selected, arguments.invocation, console, as_json=as_json)
+    deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
         first = deletion.delete(client, arguments.request_id)
         # After `more`, a later request has changed something.
-        replayed = is_replay(first, arguments) and not first.more
-        if replayed:
-            warn_of_replay(first, arguments, console)
+        replayed = note_replay(arguments, console, is_replay=first.replayed and not first.more)
         deletion.print_result(arguments.output, replayed=replayed)
         if deletion.journal.changes:
             prefix = selected.prefix or ""
             revision = deletion.journal.last_revision
-            show_verdicts(client, arguments.invocation, console, prefix=prefix, revision=revision)
-        else:
-            warn_of_wildcard(selected.prefix, console)
+            show_verdicts(
+                client,
+                arguments.invocation,
+                console,
+                prefix=prefix,
+                revision=revision,
+                undo=deletion.undo_lines(),
+            )
     return Exit.DONE
 
 
 def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, console: Console) -> int:
-    as_json = arguments.output == "json"
     try:
         written = client.delete(
             key,
             if_revision=arguments.if_revision,
             previous=arguments.previous,
             request_id=arguments.request_id,
+            message=arguments.message,
         )
     except NotFound as error:
-        if not is_replay(error, arguments):
-            return _report_missing(key, console, as_json=as_json)
-        warn_of_replay(error, arguments, console)
-        return report(replayed_failure(key_not_found_error(key), error), console, as_json=as_json)
+        raise key_not_found_error(key, hint=prefix_hint(key)) from error
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
     show_verdicts(client, arguments.invocation, console, keys=[key], revision=written.revision)
     return Exit.DONE
@@ -170,10 +169,9 @@ class _KeysDeletion(MultiWrite):
 
     verb = "deleted"
 
-    def __init__(
-        self, keys: Sequence[str], invocation: Invocation, console: Console, *, as_json: bool
-    ) -> None:
-        super().__init__(invocation, console, as_json=as_json)
+    def __init__(self, keys: Sequence[str], arguments: DeleteArguments, console: Console) -> None:
+        as_json = arguments.output == "json"
+        super().__init__(arguments.invocation, console, as_json=as_json, message=arguments.message)
         self.deleted: list[str] = []
         self._keys = keys
         self._stored: dict[str, KeyValue] | None = None  # at the start, if they can be read
@@ -185,8 +183,7 @@ class _KeysDeletion(MultiWrite):
     ) -> int:
         """Return the exit code."""
         journal = self.journal
-        revision = current_revision(client, self._keys[0])
-        journal.begin(Undo(revision, cluster_uid=cluster_uid_of(client)))
+        changeset = journal.begin(client)
         self._stored = _stored_keys(client, self._keys)
         code: int = Exit.DONE
         unprintable: Unprintable | None = None
@@ -195,7 +192,9 @@ class _KeysDeletion(MultiWrite):
             self._request_id = write_id(None)
             try:
                 with journal.sending():
-                    written = client.delete(key, previous=previous, request_id=self._request_id)
+                    written = client.delete(
+                        key, previous=previous, request_id=self._request_id, changeset=changeset
+                    )
                     journal.record(1, written.revision)
                     self.deleted.append(key)
                     self._position += 1
@@ -222,34 +221,26 @@ class _KeysDeletion(MultiWrite):
 
     def finish_command(self) -> str | None:
         keys = self._remaining
+        invocation = self.invocation.with_message(self.journal.message)
         commands = []
         # By its ID, the request is applied only once. A missing key needs none, and its exit code
         # would keep the second command from running.
         if keys and self.journal.unconfirmed and (self._stored is None or keys[0] in self._stored):
             words = positionals(keys[0], options=option("--request-id", self._request_id))
-            commands.append(self.invocation.command("del", *words))
+            commands.append(invocation.command("del", *words))
             keys = keys[1:]
         if keys:
-            commands.append(self.invocation.command("del", *positionals(*keys)))
+            commands.append(invocation.command("del", *positionals(*keys)))
         return " && ".join(commands) or None
 
     def details(self) -> dict[str, object]:
         fields: dict[str, object] = {"deleted": len(self.deleted)}
         return fields | {"key": self._remaining[0]} if self._remaining else fields
 
-    def undo(self) -> Undo | None:
-        undo = self.journal.undo
-        keys = [*self.deleted, *self._remaining[: self.journal.unconfirmed]]
-        if undo is None or not keys:
-            return None
-        stored = self._stored
-        leased = None if stored is None else leased_count(map(stored.get, set(keys)))
-        return undo._replace(selection=named(keys), leased=leased)
-
     def print_undo(self) -> None:
         """Print the undo only on a terminal, because scripts read one line for each key."""
         if self.console.stdout.isatty():
-            for line in self.undo_lines(self.undo()):
+            for line in self.undo_lines():
                 self.console.say(line)
 
     def hides_error_kind(self) -> bool:
@@ -271,49 +262,26 @@ def _stored_keys(client: ToolClient, keys: Sequence[str]) -> dict[str, KeyValue]
 class _RangeDeletion(MultiWrite):
     verb = "deleted"
 
-    def __init__(
-        self, selected: _Range, invocation: Invocation, console: Console, *, as_json: bool
-    ) -> None:
-        super().__init__(invocation, console, as_json=as_json)
+    def __init__(self, selected: _Range, arguments: DeleteArguments, console: Console) -> None:
+        as_json = arguments.output == "json"
+        super().__init__(arguments.invocation, console, as_json=as_json, message=arguments.message)
         self._selected = selected
         self._request_id = ""  # of the last request
 
     def delete(self, client: ToolClient, request_id: str) -> RangeDeleted:
         """Return the result of the first request, which has the ID ``request_id``."""
-        selected = self._selected
         journal = self.journal
-        revision = current_revision(client, selected.prefix or selected.start or "")
-        count, leased = self._survey(client)
-        undo = Undo(revision, ranged(*selected), cluster_uid_of(client), leased=leased)
-        journal.begin(undo)
-        if count > DELETED_AT_ONCE:
-            journal.announce()
-        first = last = self._delete_part(client, request_id)
-        if first.replayed:  # The survey came after that request.
-            undo = undo._replace(leased=None)
-        if first.deleted and (first.replayed or not journal.is_announced):
-            journal.correct_undo(undo._replace(revision=first.revision - 1))
+        changeset = journal.begin(client)
+        first = last = self._delete_part(client, changeset, request_id)
         while last.more:
             journal.announce()
-            last = self._delete_part(client, "")
+            last = self._delete_part(client, changeset, "")
         journal.mark_complete()
         return first
 
-    def _survey(self, client: ToolClient) -> tuple[int, int | None]:
-        """Count the selected keys, and those with a lease if that is possible."""
-        prefix, start, end = self._selected
-        try:
-            count = client.count(prefix=prefix, start=start, end=end)
-        except PermissionDenied:  # A user who may only write learns it from the first result.
-            return 0, None
-        if count > LEASES_COUNTED_MAX:
-            return count, None
-        try:
-            return count, leased_count(_listed(client, self._selected))
-        except Refused:  # Other clients' writes can compact the listing's revision.
-            return count, None
-
-    def _delete_part(self, client: ToolClient, request_id: str) -> RangeDeleted:
+    def _delete_part(
+        self, client: ToolClient, changeset: Changeset, request_id: str
+    ) -> RangeDeleted:
         prefix, start, end = self._selected
         self._request_id = request_id or write_id(None)
         with self.journal.sending(changes=DELETED_AT_ONCE):
@@ -324,6 +292,7 @@ class _RangeDeletion(MultiWrite):
                 everything=self._selected.is_everything,
                 limit=DELETED_AT_ONCE,
                 request_id=self._request_id,
+                changeset=changeset,
             )
             self.journal.record(done.deleted, done.revision)
         return done
@@ -346,12 +315,11 @@ class _RangeDeletion(MultiWrite):
 
     def print_result(self, output: str | None, *, replayed: bool) -> None:
         deleted = self.journal.changes
-        undo = self.journal.undo if deleted else None
-        fields = self.details() | self.undo_fields(undo) | {"replayed": replayed}
-        text = replay_text(self.applied()) if replayed else self.applied()
+        fields = self.details() | self.undo_fields() | {"replayed": replayed}
+        text = self.applied()
         self.console.print_result(output, json=json_block(fields), raw=str(deleted), text=text)
-        if not (self.as_json or replayed):  # The earlier request may have had another range.
-            for line in self.undo_lines(undo):
+        if not self.as_json:
+            for line in self.undo_lines():
                 self.console.warn(line)
 
 
@@ -400,8 +368,6 @@ def _preview_range(
     revision = current_revision(client, prefix or start or "")
     count = client.count(prefix=prefix, start=start, end=end, revision=revision)
     _print_preview(_listed(client, selected, revision), count, output, console)
-    if not count:
-        warn_of_wildcard(prefix, console)
     return Exit.DONE
 
 

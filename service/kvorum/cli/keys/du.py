@@ -1,21 +1,19 @@
 """The `du` command."""
 
 import json
-from typing import NoReturn
 
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from kvorum.cli.declarations import ClientArguments
-from kvorum.cli.keys.commands import end_of_prefix, own_ranges
+from kvorum.cli.keys.commands import own_ranges
+from kvorum.cli.keys.readable import end_of_prefix
 from kvorum.cli.output import columns, printable, printable_key
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
-from kvorum.cli.wildcards import warn_of_wildcard
-from kvorum.client.errors import ClientError, PermissionDenied
+from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import read_call, reader
-from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
 SCAN_S = 300.0
@@ -49,8 +47,6 @@ def run_du(client: ToolClient, arguments: DuArguments, console: Console) -> None
         ranges = own_ranges(client, denied, arguments, console, prefix=arguments.prefix)
         rows = [_measure_range(client, arguments, start or "", end) for _, start, end in ranges]
         usage = _combine(rows, arguments.prefix, arguments.limit)
-    if not usage.total.keys:
-        warn_of_wildcard(arguments.prefix, console)
     folder, names = f"{arguments.prefix}/", [row.name for row in usage.items]
     if names == [folder] and not usage.more and arguments.output != "json":
         usage = _measure(client, arguments, prefix=folder)  # As du(1) does, show its contents.
@@ -74,16 +70,8 @@ def _measure(client: ToolClient, arguments: DuArguments, **selection: str | None
     query = (*given, ("limit", str(arguments.limit)))
     call = read_call("du", "/usage", reader(_Usage), query, stale=arguments.stale)
     scan_s = SCAN_S if arguments.connection.timeout_s is None else arguments.connection.timeout_s
-    call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
+    call = replace(call, first_byte_s=scan_s, prefers_leader=False)
     return client.executor.run(call)
-
-
-def _explain(error: ClientError) -> NoReturn:
-    if error.status == 404:
-        raise ToolError(
-            "this node's release does not report storage use; upgrade it, or use another"
-        )
-    raise error
 
 
 def _measure_range(

@@ -11,13 +11,17 @@ from typing import NoReturn
 from msgspec import Raw
 
 from kvorum.cli import signals
-from kvorum.cli.declarations import ClientArguments, CommandArguments, WriteArguments
+from kvorum.cli.declarations import (
+    ClientArguments,
+    CommandArguments,
+    MessageArguments,
+    WriteArguments,
+)
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.values import TextArguments, from_word
 from kvorum.cli.output import columns, counted, json_block, json_line, printable, printable_key
-from kvorum.cli.replays import is_replay, replay_text, send, warn_of_replay
-from kvorum.cli.session import with_client
+from kvorum.cli.session import send, with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client.coordination.leasing import (
@@ -94,7 +98,7 @@ def _lead(client: ToolClient, arguments: ElectArguments, console: Console) -> No
     """Campaign, then stay leader until a signal arrives or leadership is lost."""
     lost = InterruptibleEvent()
     word = arguments.value
-    value = process_name() if word is None else Raw(from_word(word, arguments))
+    value = process_name() if word is None else Raw(from_word(word, arguments).raw)
     client.elections.show(arguments.name)  # fail early if the cluster is unreachable
     with (
         signals.graceful_termination(),
@@ -126,9 +130,8 @@ class GrantArguments(WriteArguments):
 
 @with_client
 def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -> None:
-    reply = send(client, grant_lease(arguments.ttl, arguments.id, request_id=arguments.request_id))
-    warn_of_replay(reply, arguments, console)
-    lease, replayed = reply.value, is_replay(reply, arguments)
+    call = grant_lease(arguments.ttl, arguments.id, request_id=arguments.request_id)
+    lease, replayed = send(client, call, arguments, console)
     ttl = _seconds(lease.ttl_s)
     state = f"has a TTL of {ttl}, from an earlier request" if replayed else f"expires in {ttl}"
     console.print_result(
@@ -204,22 +207,19 @@ def _show_renewed(lease: LeaseInfo, arguments: CommandArguments, console: Consol
     )
 
 
-class RevokeArguments(WriteArguments):
+class RevokeArguments(WriteArguments, MessageArguments):
     id: str
 
 
 @with_client
 def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> None:
-    reply = send(client, revoke_lease(arguments.id, request_id=arguments.request_id))
-    warn_of_replay(reply, arguments, console)
-    deleted, replayed = reply.value, is_replay(reply, arguments)
-    keys = counted(deleted, "key")
-    text = f"revoked lease {arguments.id}; deleted {keys}"
+    call = revoke_lease(arguments.id, request_id=arguments.request_id)
+    deleted, replayed = send(client, call, arguments, console, message=arguments.message)
     console.print_result(
         arguments.output,
         json=json_block({"id": arguments.id, "deleted": deleted, "replayed": replayed}),
         raw=str(deleted),
-        text=replay_text(f"{keys} changed") if replayed else text,
+        text=f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}",
     )
 
 
@@ -303,18 +303,12 @@ class LockArguments(ClientArguments):
     show: bool
     lost: str
     command_line: list[str]
-    has_separator: bool
 
 
 @with_client
 def run_lock(client: ToolClient, arguments: LockArguments, console: Console) -> int:
     if arguments.show:
         return _show_holder(client, arguments, console)
-    if arguments.has_separator and not arguments.command_line:
-        console.warn(
-            "kvorum: no command follows --, so this runs nothing and holds the lock until it is "
-            "stopped. Add the command, or omit --"
-        )
     lock_run = LockRun(client, arguments, console)
     with signals.graceful_termination():
         if not arguments.no_wait:

@@ -12,39 +12,41 @@ from typing import Any
 import msgspec
 from msgspec import Raw
 
-from kvorum.cli.declarations import CommandArguments, WriteArguments
-from kvorum.cli.keys.values import (
-    as_string,
-    lenient,
-    read_file,
-    text_of,
-    warn_if_empty,
-    warn_of_file,
-)
+from kvorum.bulk.formats.entries import Unreadable
+from kvorum.bulk.formats.json_files import check_document
+from kvorum.cli.declarations import CommandArguments, MessageArguments, WriteArguments
+from kvorum.cli.keys.readable import StoredEncodings
+from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin, text_of
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.output import as_fields, json_block, printable, printable_key, shortened, value_text
+from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import duration_s
-from kvorum.cli.replays import is_replay, replay_text, warn_of_replay
-from kvorum.cli.session import with_client
+from kvorum.cli.session import note_replay, with_client
+from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import ClientError
-from kvorum.client.model import OpResult, TxnResult
+from kvorum.client.model import JSON_TYPE, OpResult, TxnResult
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Write
+from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Write, delete_range
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import STANDARD_INPUT, with_home
-from kvorum.util.text import json_text
+from kvorum.util.text import ends_in_separator, json_text
 
 # --- Line-based syntax -----------------------------------------------------------------------
 #
 # The parser converts the syntax described in `kvorum txn --help` to the body of `POST /txn`. A key
 # or ID is a word without spaces, or a JSON string. A value is the rest of the line: JSON if it is
 # valid, otherwise a string. JSON followed by more text, and a compared string followed by a comment
-# or another condition, are rejected, because they would silently become one string. Any other
-# quotes are part of the text, which gets a warning if they seem to be meant as delimiters.
+# or another condition, are rejected, because they would silently become one string. So are other
+# quotes that seem to be meant as delimiters. No error quotes a line, which may hold a secret.
 
 Fields = dict[str, Any]
+Encode = Callable[[str, Value], Value]
+"""Returns a value in the encoding of a key."""
+
+TXN_BYTES_MAX = 16 << 20
+"""The longest transaction, including its files. A node accepts at most 15 MiB."""
+_STATEMENTS_MAX = 3 * 512
+"""A node accepts 512 comparisons, and 512 operations in each branch."""
 
 _TARGETS = {
     "value": "value",
@@ -56,7 +58,7 @@ _TARGETS = {
 _LIVES: dict[str, Callable[[str], object]] = {"ttl": duration_s, "lease": str}
 """The options of `put`, with their parsers."""
 _OPERATORS = ("=", "!=", "<", ">")
-_A_WORD = r'("(?:[^"\\]|\\.)*"|\S+)'
+_A_WORD = r'("(?:[^"\\]|\\.)*+"|\S+)'
 _WORD = re.compile(rf"\s*{_A_WORD}\s*")
 _LAST_OPTION = re.compile(rf"(?:^|\s)--(ttl|lease)(?:(?:\s+|=){_A_WORD})?$")
 _NOTE = r"\s\#"
@@ -66,6 +68,7 @@ _CONDITION = (
 _MORE_THAN_TEXT = re.compile(f"{_NOTE}|{_CONDITION}")
 _QUOTES = tuple("\"'`\u2018\u2019\u201c\u201d\u201e")
 """The quotes of JSON and shells, and those that word processors substitute for them."""
+_QUOTE_IT = 'write it as one, such as "a b"'
 
 
 class TxnSyntaxError(ValueError):
@@ -75,11 +78,8 @@ class TxnSyntaxError(ValueError):
 class _Line:
     """A tokenizer for one line. ``rest`` is the text not yet consumed."""
 
-    def __init__(self, text: str, warn: Callable[[str], None] = lambda _: None) -> None:
-        self.warn = warn
+    def __init__(self, text: str) -> None:
         self.rest = text.strip()
-        self.value_text = ""
-        self.misquoted: list[str] = []  # The words and values whose quotes are taken as text.
 
     def word(self, what: str) -> str:
         """Consume the next word or JSON string. ``what`` names it in the error if it is missing."""
@@ -89,9 +89,9 @@ class _Line:
         self.rest = self.rest[found.end() :]
         word = found[1]
         if word.startswith('"'):
-            return str(json.loads(word))
+            return msgspec.json.decode(word, type=str)
         if word.startswith(_QUOTES) or word.endswith(_QUOTES):
-            self.misquoted.append(word)
+            raise ValueError(f"{what} has quotes, but is not a JSON string; {_QUOTE_IT}")
         return word
 
     def options(self, **known: Callable[[str], Any]) -> Fields:
@@ -105,34 +105,38 @@ class _Line:
             if name not in known:
                 allowed = ", ".join(f"--{option}" for option in known)
                 raise ValueError(f"unknown option --{name}; allowed here: {allowed or 'none'}")
-            found[name] = True if known[name] is bool else known[name](self.word(f"--{name}"))
+            _set(found, name, known[name] is bool or known[name](self.word(f"--{name}")))
         return found
 
-    def options_at_end(self, **known: Callable[[str], object]) -> Fields:
-        """Consume options that follow the value, unless they are part of a valid JSON value."""
-        found: Fields = {}
+    def options_at_end(self, found: Fields, **known: Callable[[str], object]) -> None:
+        """Add the options that follow the value, unless they are part of a valid JSON value."""
         while not _is_json(self.rest) and (option := _LAST_OPTION.search(self.rest)):
             self.rest = self.rest[: option.start()].rstrip()
             name = option[1]
-            found.setdefault(name, known[name](_Line(option[2] or "").word(f"--{name}")))
-        return found
+            _set(found, name, known[name](_Line(option[2] or "").word(f"--{name}")))
 
-    def value(self) -> Raw:
-        """Consume the rest of the line as a value, and return it as JSON text."""
+    def value(self) -> Value:
+        """Consume the rest of the line as a value."""
         if not self.rest:
             raise ValueError("the value is missing")
         if _starts_with_json(self.rest):
             raise ValueError(
                 "unexpected text after the value; quote a value with spaces as a JSON string"
             )
-        self.value_text, self.rest = self.rest, ""
-        if _has_stray_quotes(self.value_text):
-            self.misquoted.append(self.value_text)
-        return Raw(lenient(self.value_text))
+        text, self.rest = self.rest, ""
+        if _has_stray_quotes(text):
+            raise ValueError(f"the value has quotes, but is not a JSON string; {_QUOTE_IT}")
+        return json_or_string(text, "write it as a JSON string")
 
     def end(self) -> None:
         if self.rest:
-            raise ValueError(f"unexpected {self.rest!r} at the end of the line")
+            raise ValueError("unexpected text at the end of the line")
+
+
+def _set(options: Fields, name: str, value: object) -> None:
+    if name in options or value == "":
+        raise ValueError(f"--{name} must be given once, and must not be empty")
+    options[name] = value
 
 
 def _is_json(text: str) -> bool:
@@ -150,14 +154,6 @@ def _has_stray_quotes(value: str) -> bool:
     return (value.startswith(_QUOTES) or is_unclosed) and not _is_json(value)
 
 
-def _quote_warning(number: int, text: str) -> str:
-    return (
-        f"kvorum: line {number}: the quotes in {shortened(printable(text), 80)} are part of the "
-        "text, because it is not a valid JSON string; to quote a key or a value, write it as one, "
-        'such as "a b"'
-    )
-
-
 def _starts_with_json(text: str) -> bool:
     """Return whether ``text`` starts with a JSON value followed by whitespace.
 
@@ -170,31 +166,52 @@ def _starts_with_json(text: str) -> bool:
     return False
 
 
-def parse_txn(
-    text: str,
-    warn: Callable[[str], None] = lambda _: None,
-    warn_of_quotes: Callable[[str], None] = lambda _: None,
-) -> Fields:
+def parse_txn(text: str, encode: Encode = lambda _key, value: value) -> Fields:
     """Parse the line-based syntax into a `POST /txn` body. Raises :class:`TxnSyntaxError`."""
     txn: Fields = {"compare": [], "then": [], "else": []}
     branch = "then"
     for number, written in enumerate(StringIO(text, newline=None), 1):
-        line = _Line(written, warn)
+        line = _Line(written)
         if not line.rest or line.rest.startswith("#"):
             continue
         try:
             branch = _read(line, txn, branch)
             line.end()
-        except (ValueError, ArgumentTypeError) as error:
+            if sum(map(len, txn.values())) > _STATEMENTS_MAX:
+                raise ValueError(f"it exceeds the limit of {_STATEMENTS_MAX:,} statements")  # noqa: TRY301
+        except (ValueError, ArgumentTypeError, msgspec.DecodeError) as error:
             raise TxnSyntaxError(f"line {number}: {error}") from error
-        warn_of_file(line.value_text, "double quotes", warn)
-        for misquoted in line.misquoted:
-            warn_of_quotes(_quote_warning(number, misquoted))
     if not txn["compare"] and not txn["then"]:
         raise TxnSyntaxError("the transaction is empty; see `kvorum txn --help` for the syntax")
     if txn["else"] and not txn["compare"]:
         raise TxnSyntaxError("`else` without an `if`")
+    puts = (step["put"] for step in (*txn["then"], *txn["else"]) if "put" in step)
+    _resolve_values([*txn["compare"], *puts], encode)
     return txn
+
+
+def _resolve_values(statements: Sequence[Fields], encode: Encode) -> None:
+    """Replace each file with its bytes, and each value with the fields of `POST /txn`."""
+    bytes_left = TXN_BYTES_MAX
+    for fields in statements:
+        given = fields["value"]
+        if isinstance(given, Path):
+            del fields["value"]
+            fields["valueBase64"] = raw = read_file(given, TXN_BYTES_MAX)
+            bytes_left -= len(raw)
+            if not raw.strip():
+                raise TxnSyntaxError(f'{printable(str(given))} is blank; for no text, write ""')
+            if bytes_left < 0:
+                raise TxnSyntaxError(f"its files exceed the limit of {TXN_BYTES_MAX >> 20} MiB")
+        elif isinstance(given, Value):
+            value = encode(fields["key"], given)
+            if value.content_type == JSON_TYPE:
+                fields["value"] = Raw(value.raw)
+                continue
+            del fields["value"]
+            fields["valueBase64"] = value.raw
+            if "target" not in fields:
+                fields["contentType"] = value.content_type
 
 
 def _read(line: _Line, txn: Fields, branch: str) -> str:
@@ -211,13 +228,11 @@ def _read(line: _Line, txn: Fields, branch: str) -> str:
         case "put":
             txn[branch].append({"put": _put(line)})
         case "delete":
-            txn[branch].append({"delete": _selector(line, line.options(prefix=bool))})
+            txn[branch].append({"delete": _delete(line)})
         case "get":
             txn[branch].append({"get": _get(line)})
-        case word:
-            raise ValueError(
-                f"unexpected {word!r}; expected if, then, else, put, delete or get, in that order"
-            )
+        case _:
+            raise ValueError("expected if, then, else, put, delete or get, in that order")
     return branch
 
 
@@ -242,7 +257,7 @@ def _is_condition(rest: str) -> bool:
 def _comparison(line: _Line, key: str, target: str) -> Fields:
     operator = line.word("=, !=, < or >")
     if operator not in _OPERATORS:
-        raise ValueError(f"{operator!r} is not =, !=, < or >")
+        raise ValueError("expected =, !=, < or > after the key")
     value: object
     match target:
         case "value":
@@ -254,10 +269,9 @@ def _comparison(line: _Line, key: str, target: str) -> Fields:
     return {"key": key, "target": target, "op": operator, "value": value}
 
 
-def _compared(line: _Line) -> Raw:
-    text = line.rest
+def _compared(line: _Line) -> Value:
     value = line.value()
-    if bytes(value) == as_string(text) and _MORE_THAN_TEXT.search(text):
+    if value.text and _MORE_THAN_TEXT.search(value.text):
         raise ValueError(
             "unexpected text after the value; put each condition and comment on its own line, or "
             "quote the value as a JSON string"
@@ -269,12 +283,10 @@ def _put(line: _Line) -> Fields:
     """Parse a `put` statement. Its options may precede the key or follow the value."""
     options = line.options(**_LIVES)
     key = line.word("the key")
-    options |= line.options_at_end(**_LIVES)
+    line.options_at_end(options, **_LIVES)
     put: Fields = {"key": key}
     if line.rest.startswith("--file "):
-        file = Path(line.options(file=with_home)["file"])
-        put["valueBase64"] = raw = read_file(file)
-        warn_if_empty(raw, file, line.warn)
+        put["value"] = Path(line.options(file=with_home)["file"])
     else:
         put["value"] = line.value()
     if "ttl" in options:
@@ -282,11 +294,22 @@ def _put(line: _Line) -> Fields:
     return put | ({"lease": options["lease"]} if "lease" in options else {})
 
 
+def _delete(line: _Line) -> Fields:
+    options = line.options(prefix=bool, all=bool)
+    selector = options if "all" in options else _selector(line, options)
+    if options.keys() == {"prefix", "all"}:
+        raise ValueError("--all cannot be combined with --prefix")
+    if (prefix := selector.get("prefix")) and not ends_in_separator(prefix):
+        raise ValueError(separator_problem(prefix))
+    return selector
+
+
 def _get(line: _Line) -> Fields:
     """Parse a `get` statement. Its options may precede the key, and --limit may follow it."""
     options = line.options(prefix=bool, limit=_whole)
     selector = _selector(line, options)
-    options |= line.options(limit=_whole)
+    for name, value in line.options(limit=_whole).items():
+        _set(options, name, value)
     return selector | ({"limit": options["limit"]} if "limit" in options else {})
 
 
@@ -296,7 +319,7 @@ def _selector(line: _Line, options: Fields) -> Fields:
 
 def _whole(text: str) -> int:
     if not (text.isascii() and text.isdigit()):
-        raise ValueError(f"{text!r} is not a non-negative integer")
+        raise ValueError("expected a non-negative integer")
     return int(text)
 
 
@@ -313,20 +336,22 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
     otherwise: list[dict[str, dict[str, msgspec.Raw]]] = msgspec.field(name="else", default=[])
 
 
-class TxnArguments(WriteArguments):
+class TxnArguments(WriteArguments, MessageArguments):
     file: Path | None
 
 
 @with_client
 def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> int:
-    quote_warnings: list[str] = []
-    fields = _parse(_text(arguments, console), console, quote_warnings.append)
+    fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
-    done = client.txn(when=when, then=then, otherwise=otherwise, request_id=arguments.request_id)
-    for warning in quote_warnings:  # They come last, so that a JSON error is alone on stderr.
-        console.warn(warning)
-    warn_of_replay(done, arguments, console)
+    done = client.txn(
+        when=when,
+        then=then,
+        otherwise=otherwise,
+        request_id=arguments.request_id,
+        message=arguments.message,
+    )
     branch = then if done.succeeded else otherwise
     _show(done, branch, arguments, console.outliving_reader())
     writes = [operation.fields for operation in branch if isinstance(operation, Write)]
@@ -346,17 +371,18 @@ def _decoded(name: object) -> str:
 
 def _text(arguments: TxnArguments, console: Console) -> str:
     if arguments.file is None or str(arguments.file) == STANDARD_INPUT:
-        return text_of(console.stdin.buffer.read(), " of the transaction")
-    return text_of(read_file(arguments.file), " of the transaction")
+        return text_of(read_stdin(console, TXN_BYTES_MAX), " of the transaction")
+    return text_of(read_file(arguments.file, TXN_BYTES_MAX), " of the transaction")
 
 
-def _parse(text: str, console: Console, warn_of_quotes: Callable[[str], None]) -> Mapping[str, Any]:
+def _parse(text: str, encode: Encode) -> Mapping[str, Any]:
     """Parse a transaction in JSON or line-based syntax into ``compare``, ``then`` and ``else``."""
     try:
         if not text.lstrip().startswith("{"):
-            return parse_txn(text, console.warn, warn_of_quotes)
+            return parse_txn(text, encode)
+        check_document(text)
         wire = msgspec.json.decode(text.encode(), type=_Wire)
-    except (TxnSyntaxError, msgspec.DecodeError) as error:
+    except (TxnSyntaxError, Unreadable, msgspec.DecodeError, RecursionError) as error:
         raise InvalidOption(f"invalid transaction: {error}") from error
     return {"compare": wire.compare, "then": wire.then, "else": wire.otherwise}
 
@@ -368,7 +394,28 @@ def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Ope
             raise InvalidOption(
                 f"invalid operation: expected one of put, delete or get, not {named}"
             )
-    return [_KINDS[kind](inner) for fields in given for kind, inner in fields.items()]
+    return [
+        _checked_delete(inner) if kind == "delete" else _KINDS[kind](inner)
+        for fields in given
+        for kind, inner in fields.items()
+    ]
+
+
+def _checked_delete(fields: Mapping[str, object]) -> Delete:
+    """Build a delete, which is checked here because not every release of a node checks it."""
+    plain = msgspec.json.decode(msgspec.json.encode(fields))
+    for name in ("prefix", "start", "end"):
+        if plain.get(name) == "":
+            raise InvalidOption(
+                f"invalid transaction: the {name} of a delete is empty. To delete every key, "
+                'write `delete --all`, or "all": true in JSON'
+            )
+    if isinstance(prefix := plain.get("prefix"), str) and not ends_in_separator(prefix):
+        raise InvalidOption(f"invalid transaction: {separator_problem(prefix)}")
+    if plain.get("all") is True and plain.keys() <= {"all", "limit"}:
+        del plain["all"]
+        return Delete({**plain, **delete_range(everything=True).fields})
+    return Delete(fields)
 
 
 def _show(
@@ -380,10 +427,7 @@ def _show(
         console.warn(f"kvorum: {forgotten}")
         results = ()
     pairs = list(zip(operations, results, strict=False))
-    for operation, result in pairs:
-        if "prefix" in operation.fields and not (result.deleted or result.items):
-            warn_of_wildcard(_decoded(operation.fields["prefix"]), console)
-    replayed = is_replay(done, arguments)
+    replayed = note_replay(arguments, console, is_replay=done.replayed)
     if arguments.output == "json":
         head = {"succeeded": done.succeeded, "revision": done.revision, "replayed": replayed}
         shown = [_result_fields(operation, result) for operation, result in pairs]
@@ -392,11 +436,9 @@ def _show(
     branch = "the conditions hold" if done.succeeded else "the conditions do not hold"
     summary = f"{branch}; revision {done.revision}"
     if arguments.output != "raw":
-        console.say(replay_text(summary) if replayed else summary)
-    # In a replay, the node counts the keys that this request selects, not those that were deleted.
-    shows_counts = not replayed or arguments.output == "raw"
+        console.say(summary)
     for operation, result in pairs:
-        if isinstance(operation, Delete) and shows_counts:
+        if isinstance(operation, Delete):
             console.say(f"deleted {result.deleted}")
         elif isinstance(operation, Get):
             for item in result.items:

@@ -4,7 +4,7 @@ JSON is validated but not re-encoded, so numbers keep all their digits.
 """
 
 import os
-from collections.abc import Callable
+import re
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,9 +15,14 @@ from kvorum.cli.stdio import Console
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
-from kvorum.util.saved_text import STANDARD_INPUT, decoded, with_home
+from kvorum.util.saved_text import STANDARD_INPUT, decoded, read_at_most, with_home
 from kvorum.util.shell import option_text
 from kvorum.util.text import json_text, printable
+
+INPUT_BYTES_MAX = 8 << 20
+"""The longest file with a value: twice what a node can accept, because UTF-16 text shrinks."""
+_BLANK = re.compile(rb"(?:\xef\xbb\xbf)?\s*|\xff\xfe(?:\s\0)*+")
+"""White space, also as Notepad and PowerShell save it."""
 
 
 class Value(NamedTuple):
@@ -25,15 +30,26 @@ class Value(NamedTuple):
 
     raw: bytes
     content_type: str = JSON_TYPE
-    is_quoted: bool = False  # Text became a JSON string, although no option asked for that.
+    text: str | None = None  # The text that became a JSON string, without having asked for JSON.
 
 
-def lenient(text: str) -> bytes:
-    """Return the text unchanged if it is valid JSON, otherwise encoded as a JSON string."""
+def json_or_string(word: str, quoting: str) -> Value:
+    """Read a word as JSON if it is valid, and otherwise as a string.
+
+    Raise ``ValueError`` if it is probably meant as neither. ``quoting`` says how to get a string.
+    A curl-style ``@file`` is not read, because ``@alice`` is a valid value.
+    """
     try:
-        return json_text(text)
-    except ValueError:
-        return as_string(text)
+        return Value(json_text(word))
+    except ValueError as error:
+        if word.lstrip().startswith(("{", "[", '"')):
+            raise ValueError(
+                f"the value starts like JSON, but is invalid ({error}); fix it, or {quoting}"
+            ) from None
+    if word.startswith("@") and os.path.isfile(with_home(word[1:])):  # noqa: PTH113  # never raises
+        from_file = option_text("--file", word[1:])
+        raise ValueError(f"the value names a file; use {from_file} to read it, or {quoting}")
+    return Value(as_string(word), text=word)
 
 
 def as_string(text: str) -> bytes:
@@ -59,16 +75,25 @@ class TextArguments(CommandArguments):
     json: bool
 
 
-def from_word(word: str, arguments: TextArguments) -> bytes:
+def from_word(word: str, arguments: TextArguments) -> Value:
     """Convert a value argument to JSON text, as --string and --json specify."""
     if arguments.string:
-        return as_string(word)
-    return strict(word) if arguments.json else lenient(word)
+        return Value(as_string(word), text=word)
+    if arguments.json:
+        return Value(strict(word))
+    try:
+        return json_or_string(word, "add --string to use it as text")
+    except ValueError as error:
+        raise InvalidOption(str(error)) from error
 
 
-class ValueArguments(TextArguments):
+class NewValueArguments(TextArguments):
     value: str | None
     file: Path | None
+    allow_empty: bool
+
+
+class ValueArguments(NewValueArguments):
     raw: bool
     content_type: str | None
 
@@ -78,58 +103,41 @@ def given(arguments: ValueArguments, console: Console) -> Value:
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of VALUE, - for standard input, or --file FILE")
     if arguments.value is None or arguments.value == STANDARD_INPUT:
-        raw = console.stdin.buffer.read() if arguments.file is None else read_file(arguments.file)
-        value = _from_bytes(raw, arguments)
-        warn_if_empty(raw, arguments.file, console.warn)
-        return value
+        return _from_bytes(read_value(arguments, console), arguments)
     if arguments.raw or arguments.content_type not in (None, JSON_TYPE):
         return _from_bytes(arguments.value.encode(errors="surrogateescape"), arguments)
-    raw = new_value(arguments.value, arguments, console)
-    return Value(raw, is_quoted=not arguments.string and raw == as_string(arguments.value))
+    value = new_value(arguments.value, arguments)
+    return value._replace(text=None) if arguments.content_type else value
 
 
-def new_value(word: str, arguments: TextArguments, console: Console) -> bytes:
-    """Convert the value argument of a write, and warn if it is probably not meant as a string."""
-    raw = from_word(word, arguments)
-    if arguments.string:
-        return raw
-    if not word:  # as from "$(command)", if the command fails
-        console.warn("kvorum: the value is empty; use --string to silence this warning")
-    if word.lstrip().startswith(("{", "[")) and raw.startswith(b'"'):
-        console.warn(
-            "kvorum: the value looks like JSON but is invalid, so it is stored as a string; use "
-            "--json to reject such values, or --string to silence this warning"
-        )
-    warn_of_file(word, "--string", console.warn)
+def new_value(word: str, arguments: NewValueArguments) -> Value:
+    """Convert the value argument of a write. An empty one usually comes from a failed command."""
+    if not (word or arguments.string or arguments.allow_empty):
+        raise InvalidOption("the value is empty; add --allow-empty to store it")
+    return from_word(word, arguments)
+
+
+def read_value(arguments: NewValueArguments, console: Console) -> bytes:
+    """Read --file, or else standard input. A blank value usually comes from a failed command."""
+    file = arguments.file
+    raw = read_stdin(console, INPUT_BYTES_MAX) if file is None else read_file(file, INPUT_BYTES_MAX)
+    if _BLANK.fullmatch(raw) and not arguments.allow_empty:
+        name, state = printable(str(file or "standard input")), "blank" if raw else "empty"
+        raise InvalidOption(f"{name} is {state}; add --allow-empty to store it")
     return raw
 
 
-def warn_of_file(word: str, quoting: str, warn: Callable[[str], None]) -> None:
-    """Warn if a value is a curl-style ``@file`` that exists. ``quoting`` avoids the warning.
-
-    The file is not read: a value such as ``@alice`` must not depend on the working directory.
-    """
-    if word.startswith("@") and os.path.isfile(with_home(word[1:])):  # noqa: PTH113  # never raises
-        from_file = option_text("--file", word[1:])
-        warn(
-            f"kvorum: using the literal string {word}; use {from_file} to store the file's "
-            f"contents, or {quoting} to silence this warning"
-        )
-
-
-def warn_if_empty(raw: bytes, file: Path | None, warn: Callable[[str], None]) -> None:
-    """Warn if a file or standard input has no value, as after a failed command in a pipe."""
-    if not raw.strip():
-        name, state = printable(str(file or "standard input")), "blank" if raw else "empty"
-        warn(
-            f"kvorum: {name} is {state}, so the new value is {state}; `kvorum history` shows "
-            "earlier values, and `kvorum rollback` restores them"
-        )
-
-
-def read_file(path: Path) -> bytes:
+def read_stdin(console: Console, bytes_max: int) -> bytes:
     try:
-        return path.read_bytes()
+        return read_at_most(console.stdin.buffer, bytes_max)
+    except OSError as error:
+        raise ToolError(f"standard input cannot be read: {error.strerror or error}") from error
+
+
+def read_file(path: Path, bytes_max: int) -> bytes:
+    try:
+        with path.open("rb") as stream:
+            return read_at_most(stream, bytes_max)
     except OSError as error:
         raise ToolError(f"{path} cannot be read: {error.strerror or error}") from error
 

@@ -29,6 +29,7 @@ class _Write(Struct):
     keys: Collection[str]
     prefix: str | None
     revision: int
+    undo: Iterator[str]
 
     @property
     def names(self) -> list[str]:
@@ -46,9 +47,6 @@ class _Write(Struct):
         is_inside = self.prefix is not None and verdict.prefix.startswith(self.prefix)
         return is_inside or any(name.startswith(verdict.prefix) for name in self.names)
 
-    def is_within(self, prefix: str) -> bool:
-        return all(name.startswith(prefix) for name in self.names)
-
     def is_covered_by(self, verdict: Verdict) -> bool:
         return verdict.is_current or 0 < self.revision <= verdict.revision
 
@@ -61,16 +59,19 @@ def show_verdicts(
     keys: Collection[str] = (),
     prefix: str | None = None,
     revision: int = 0,
+    undo: Iterator[str] | None = None,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
-    ``revision`` is that of the last write, or 0 if it is unknown.
+    ``revision`` is that of the last write, or 0 if it is unknown. ``undo`` yields the undo of a
+    command of several writes, unless that has been shown. Any other write is a changeset itself.
     """
     if not keys and prefix is None:
         return
     with suppress(BrokenPipeError):  # It must not replace the command's exit code.
         console.flush()
-    write = _Write(keys, prefix, revision)
+    own_undo = iter([f"To undo it: {_pinned(invocation, client).revert(revision)}"])
+    write = _Write(keys, prefix, revision, undo or own_undo)
     verdicts = _wait(client, write, console)
     invocation = _pinned(invocation, client)
     for release in _by_release(verdicts):
@@ -85,7 +86,7 @@ def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
         try:
             verdicts = list(filter(write.affects, _read(client, write.selection, left_s)))
         except ClientError as error:
-            if not verdicts and error.status != 404:  # Nodes up to 0.9 lack the route.
+            if not verdicts:
                 console.warn(printable(f"warning: cannot read the applications' verdicts: {error}"))
             break
         if all(map(write.is_covered_by, verdicts)):
@@ -99,8 +100,6 @@ def standing_rejections(client: ToolClient, invocation: Invocation) -> list[str]
     try:
         verdicts = _read(client, (), _STATUS_TIMEOUT_S, stale=True)
     except ClientError as error:
-        if error.status == 404:  # Nodes up to 0.9 lack the route.
-            return []
         return [printable(f"cannot read the applications' verdicts: {error}")]
     invocation = _pinned(invocation, client)
     notes: list[str] = []
@@ -116,7 +115,7 @@ def _rejection_notes(verdict: Verdict, name: str, invocation: Invocation) -> lis
         f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
         f"until they are fixed: {_problems(verdict)}"
     )
-    remedy = _remedy(verdict, None)
+    remedy = verdict.remedy
     command = _command(remedy, verdict.valid_revision, invocation)
     if command is None:
         return [". ".join([note, *_history_advice(verdict, invocation)])]
@@ -200,7 +199,7 @@ def _describe_rejection(
         f"warning: {name} rejects {what}: {_problems(verdict)}. "
         f"It ignores {ignored} until this is fixed."
     )
-    remedy = _remedy(verdict, write if is_cause else None)
+    remedy = verdict.remedy
     command = _command(remedy, valid, invocation)
     if command is None:
         yield from _history_advice(verdict, invocation)
@@ -208,16 +207,10 @@ def _describe_rejection(
     if remedy.kept:
         yield f"warning: {_kept_changes(remedy, name)}"
         yield _mistakes_first(verdict)
-    if remedy.kept or not (is_cause and _is_last_change(verdict)):
+    if remedy.kept or not (write.revision and is_cause and _is_last_change(verdict)):
         yield f"{_purpose(remedy)}: {command}"
-    elif write.is_within(verdict.prefix):
-        yield f"To undo it: {command}"
     else:
-        # The settings come first, because a wider rollback can undo the writes of other clients.
-        yield f"To undo it below {verdict.prefix}: {command}"
-        whole = Remedy(prefix=write.prefix or "", key_count=remedy.key_count)
-        if not write.keys and (command := _command(whole, valid, invocation)):
-            yield f"To undo all of it, and also every later write below {whole.prefix}: {command}"
+        yield from write.undo
 
 
 def _is_last_change(verdict: Verdict) -> bool:
@@ -225,21 +218,10 @@ def _is_last_change(verdict: Verdict) -> bool:
     return verdict.is_current and 0 < verdict.valid_revision == verdict.revision - 1
 
 
-def _remedy(verdict: Verdict, cause: _Write | None) -> Remedy:
-    """Return the node's remedy. Nodes up to 0.11 have none, but undoing a single write is safe."""
-    if verdict.remedy is not None:
-        return verdict.remedy
-    if not _is_last_change(verdict):
-        return Remedy()
-    if cause is not None and cause.only_key:
-        return Remedy(keys=[cause.only_key], key_count=1)
-    return Remedy(prefix=verdict.prefix)
-
-
 def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | None:
     """Return a remedy as one command, or None if it is empty or a shell cannot name a key."""
     if remedy.prefix:
-        from kvorum.bulk.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
+        from kvorum.bulk.planning.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
 
         fits = remedy.key_count <= CHANGES_MAX
         return invocation.rollback((), {"prefix": remedy.prefix}, revision, fits=fits)
@@ -247,8 +229,8 @@ def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | Non
 
 
 def _history_advice(verdict: Verdict, invocation: Invocation) -> list[str]:
-    """Point to the history if the rejected keys had valid values, but no rollback is safe."""
-    if verdict.remedy is None or not verdict.rollback_keys or "\0" in verdict.prefix:
+    """Point to the history if it has the last valid settings, but no rollback is safe."""
+    if not (verdict.is_current and verdict.valid_revision) or "\0" in verdict.prefix:
         return []
     command = invocation.command("history", *option("--prefix", verdict.prefix))
     return [f"No rollback is known to be safe. To find the earlier values: {command}"]
@@ -276,7 +258,7 @@ def _mistakes_first(verdict: Verdict) -> str:
 def _name(verdict: Verdict, release: list[Verdict]) -> str:
     """Name a verdict's release, and its type if the release has several."""
     name = f"{verdict.application} {verdict.release}"
-    return name if len(release) == 1 else f"{name} ({verdict.type or 'kvorum 0.10'})"
+    return name if len(release) == 1 or not verdict.type else f"{name} ({verdict.type})"
 
 
 def _problems(verdict: Verdict) -> str:

@@ -48,10 +48,13 @@ class NodePlan(NamedTuple):
     directory: Path
     added_etcd_address: str = ""
     """The ETCD_ADDRESS that `kvorum dev` chose, because the node's settings have none."""
+    forms_with_majority: bool = False
+    """Whether WAIT_FOR_ALL_NODES is turned off, because `kvorum dev` starts only a majority."""
 
     @property
     def added_environ(self) -> dict[str, str]:
-        return {"ETCD_ADDRESS": self.added_etcd_address} if self.added_etcd_address else {}
+        added = {"ETCD_ADDRESS": self.added_etcd_address} if self.added_etcd_address else {}
+        return added | ({"WAIT_FOR_ALL_NODES": "false"} if self.forms_with_majority else {})
 
     @property
     def etcd_address(self) -> str:
@@ -119,7 +122,15 @@ def plan_nodes(env_files: Sequence[Path], environ: Mapping[str, str]) -> list[No
                 f"{variable} {', '.join(repeated)} is used by more than one node, but must be "
                 "unique (an environment variable overrides every env file)"
             )
-    return nodes
+    return [node._replace(forms_with_majority=_must_not_wait(node, nodes)) for node in nodes]
+
+
+def _must_not_wait(node: NodePlan, nodes: Sequence[NodePlan]) -> bool:
+    """Return whether only a majority is started, and the user has not set WAIT_FOR_ALL_NODES."""
+    settings = node.settings
+    started = sum(other.settings.self_address in settings.members for other in nodes)
+    is_chosen = "wait_for_all_nodes" in settings.model_fields_set
+    return not is_chosen and len(settings.members) / 2 < started < len(settings.members)
 
 
 def _plan(env_file: Path, settings: Settings) -> NodePlan:

@@ -11,7 +11,7 @@ from kvorum.cli.output import counted, json_line, printable, shortened
 from kvorum.cli.stdio import Console, Exit
 from kvorum.errors import DataDirectoryError
 from kvorum.mvcc.auth import described
-from kvorum.mvcc.commands import ChangeUsers, Command, decode_batch
+from kvorum.mvcc.commands import ChangeUsers, Command, InChangeset, decode_batch
 from kvorum.mvcc.format_level import decode_level
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState
@@ -49,6 +49,8 @@ def command_fields(command: Command) -> Fields:
 
 def _kind(command: msgspec.Struct) -> str:
     """Return a type's name in snake case: ``compare_and_set``, or ``put`` for ``PutOp``."""
+    if isinstance(command, InChangeset):
+        return _kind(command.command)
     name = type(command).__name__.removesuffix("Op")
     return "".join(f"_{c.lower()}" if c.isupper() else c for c in name).strip("_")
 
@@ -56,6 +58,8 @@ def _kind(command: msgspec.Struct) -> str:
 def _fields_of(struct: msgspec.Struct) -> Fields:
     if isinstance(struct, ChangeUsers):
         return described(struct.change)
+    if isinstance(struct, InChangeset):
+        return _fields_of(struct.command) | _fields_of(struct.label)
     fields: Fields = {}
     for field in msgspec.structs.fields(struct):
         value = getattr(struct, field.name)

@@ -1,8 +1,9 @@
 """Arguments and help of the commands for logins, users, roles, tokens and certificates."""
 
 from functools import partial
+from pathlib import Path
 
-from kvorum.cli.parsers.common import Arguments, Commands, named_path, non_empty, number
+from kvorum.cli.parsers.common import Arguments, Commands, number
 
 
 def add_commands(commands: Commands) -> None:
@@ -40,18 +41,18 @@ examples:
 
 AUTH = """\
 Enable or disable authentication, or set up applications from a file. While authentication is
-disabled, every client has full access.
+disabled, clients that need no credentials, such as those on a node's machine, have full access.
 
 examples:
   kvorum user add root --role root
-  kvorum auth enable --optional      # allow all requests, but record violations
+  kvorum auth enable --optional      # record the clients that would be rejected
   kvorum auth status --user root     # list the clients that would be rejected
   kvorum auth enable --user root
 """
 
 APPLY = """\
 Create, change and delete users and roles so that they match the applications in a YAML file. Only
-what a file of the same name created is changed or deleted. All files without a name count as one.
+what a file of the same name created is changed or deleted. A file without a name removes no user.
 Requires the role root. See docs/how-to/connect-an-application.md for all fields.
 
   name: web-team
@@ -65,8 +66,7 @@ examples:
 """
 
 USER = """\
-Manage users. Passwords are prompted for, or read from standard input. To change your own password
-while authenticated by token or certificate, give the current password first.
+Manage users. Passwords are prompted for, or read from a file or a pipe.
 
 examples:
   kvorum user add ann --role jobs
@@ -91,44 +91,41 @@ Manage API tokens, which applications use to authenticate without a password.
 
 examples:
   kvorum token create backup --for jobs > token.txt
-  kvorum token rotate 9f86d081884c7d65 --overlap 1d
+  kvorum token rotate backup --for jobs --overlap 1d
   kvorum token revoke --all
 """
 
-_OWN_INPUT = """
-
-Further lines are discarded. In `bash <<EOF` or `while read`, standard input is the rest of the
-script or of the loop's input, so give the command its own: `< password.txt`."""
-
-ENABLE = f"""\
+ENABLE = """\
 Enable authentication. This requires root's password, which is read from KVORUM_PASSWORD_FILE, from
-a prompt, or without a terminal from the first line of standard input.{_OWN_INPUT}
+a prompt, or without a terminal from the first line of standard input.
 
 examples:
   kvorum auth enable --optional
   kvorum auth enable --user root
 """
 
-ADD_USER = f"""\
-Add a user. On a terminal, the password is prompted for. Otherwise it is the first line of standard
-input.{_OWN_INPUT}
+ADD_USER = """\
+Add a user. On a terminal, the password is prompted for. Otherwise redirect a file with one line
+to standard input, or pass --password-stdin to read that line from a pipe.
 
 examples:
   kvorum user add ann --role jobs
-  pass show kvorum/ann | kvorum user add ann --role jobs
+  kvorum user add ann --role jobs < password.txt
+  pass show kvorum/ann | head -n 1 | kvorum user add ann --password-stdin
 """
 
-PASSWD = f"""\
-Change a user's password. On a terminal, it is prompted for. Otherwise it is the first line of
-standard input. To change your own while authenticated by token or certificate, give the current
-password first, in KVORUM_PASSWORD_FILE or on a line before the new one.{_OWN_INPUT}
+PASSWD = """\
+Change a user's password. The new one is read as in `kvorum user add`. To change your own while
+authenticated by token or certificate, give the current password first, in KVORUM_PASSWORD_FILE or
+on a line before the new one.
 
 examples:
   kvorum user passwd ann
   kvorum user passwd ann < password.txt
 """
 
-_ROLE_NAME, _TOKEN_ID = "role name", "token ID, from `kvorum token list`"
+_ROLE_NAME, _TOKEN_ID = "role name", "name or ID of the token"
+_PASSWORD_STDIN = "read the password from a pipe on standard input"
 
 
 def _add_auth_commands(commands: Commands) -> None:
@@ -144,8 +141,7 @@ def _add_auth_commands(commands: Commands) -> None:
     command = partial(_command, auth)
     summary = "enable authentication (requires root's password)"
     enable = auth.client("enable", summary, ENABLE, ".auth.commands:run_enable")
-    enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
-    enable.flag("--open-peers", "enable it even though the peer port is not authenticated")
+    enable.flag("--optional", "do not enforce it yet, but record the clients that it would reject")
     command("auth disable", "disable authentication", ".auth.commands:run_disable")
     summary = "show the authentication mode and the clients that would be rejected"
     command("auth status", summary, ".auth.commands:run_status")
@@ -154,7 +150,9 @@ def _add_auth_commands(commands: Commands) -> None:
     )
     apply.add("FILE", "YAML file with the applications, or - for standard input")
     apply.flag("--dry-run", "print the changes without making them")
-    apply.flag("--yes", "do not ask before a file without a name removes a user")
+    apply.flag(
+        "--remove-unlisted", "for the cluster's only file without a name: let it remove users"
+    )
     _add_user(commands.group("user", "manage users", USER))
     _add_role(commands.group("role", "manage roles and their permissions", ROLE))
     _add_token(commands.group("token", "manage API tokens", TOKEN))
@@ -165,13 +163,16 @@ def _add_user(of: Commands) -> None:
     new = of.client("add", "add a user", ADD_USER, ".auth.commands:run_add_user")
     new.add("NAME", "user name")
     new.repeated("--role ROLE", "grant this role (repeatable)")
-    new.flag("--no-password", "add a user that authenticates only by token or certificate")
+    password = new.one_of()
+    password.flag("--password-stdin", _PASSWORD_STDIN)
+    password.flag("--no-password", "add a user that authenticates only by token or certificate")
     named(
         "user delete ann", "delete a user and the user's tokens", ".auth.commands:run_delete_user"
     )
     passwd = of.client(
         "passwd", "change a user's password", PASSWD, ".auth.commands:run_set_password"
     )
+    passwd.flag("--password-stdin", _PASSWORD_STDIN)
     _command(
         of,
         "user list",
@@ -216,18 +217,21 @@ def _add_role(of: Commands) -> None:
         grant,
         named(example, "revoke a permission from a role", ".auth.commands:run_revoke_permission"),
     ):
-        keys = change.one_of(required=True)
+        keys = change.one_of()
         keys.add("[KEY]", "a single key")
-        keys.add("--prefix TEXT", 'all keys with this prefix; "" selects every key')
+        keys.add(
+            "--prefix TEXT", "all keys with this prefix; in a grant, it must end in a separator"
+        )
+        keys.flag("--all", "every key")
         keys.add("--start KEY", "first key of a range")
-        change.add("--end KEY", "with --start: end of the range (exclusive)", type=non_empty)
+        change.add("--end KEY", "end of a range (exclusive)")
         summary = "with --prefix: include the locks and elections whose names start with it"
         change.flag("--with-locks", summary)
 
 
 def _add_token(of: Commands) -> None:
     def add_owner(command: Arguments, summary: str) -> None:
-        command.add("--for USER", summary, dest="owner", type=non_empty)
+        command.add("--for USER", summary, dest="owner")
 
     example = "token create nightly --for ann --lasts 30d"
     create = _command(of, example, "create a token and print it", ".auth.commands:run_create_token")
@@ -242,19 +246,20 @@ def _add_token(of: Commands) -> None:
     )
     add_owner(show, "list only this user's tokens (default: all for root, otherwise your own)")
     revoke = _command(
-        of, "token revoke 9f86d081884c7d65", "revoke tokens", ".auth.commands:run_revoke_token"
+        of, "token revoke backup --for jobs", "revoke tokens", ".auth.commands:run_revoke_token"
     )
-    revoke.add("[ID]", _TOKEN_ID)
-    add_owner(revoke, "revoke all tokens of this user")
+    revoke.add("[TOKEN]", _TOKEN_ID)
+    add_owner(revoke, "owner of TOKEN; without TOKEN, revoke all tokens of this user")
     revoke.flag("--all", "revoke all tokens of all users")
-    example = "token rotate 9f86d081884c7d65 --overlap 1d"
+    example = "token rotate backup --for jobs --overlap 1d"
     rotate = _command(
         of,
         example,
         "replace a token's secret and print the new one",
         ".auth.commands:run_rotate_token",
     )
-    rotate.add("ID", _TOKEN_ID)
+    rotate.add("TOKEN", _TOKEN_ID)
+    add_owner(rotate, "owner of TOKEN, if several users have a token of that name")
     rotate.duration(
         "--overlap TIME",
         "keep the previous secret valid for this long; any older secret is revoked immediately",
@@ -282,8 +287,8 @@ certificate (tls.crt, tls.key), which all nodes can share. Keep the keys secret:
 ca.key can impersonate a node.
 
 Run the command again to renew the certificate with the same CA and hosts. Running nodes reload it
-automatically. To add a host, pass --host with the new one and all that the certificate has. If the
-list drops a host, the old files are kept as tls.crt.N and tls.key.N.
+automatically. To add a host, pass --host with the new one and all that the certificate has. To drop
+a host, or to make one certificate for each machine, first move tls.crt and tls.key away.
 
 With --user, create client certificates instead. They are signed by a separate CA, users-ca.crt,
 which you configure as the nodes' TLS_CLIENT_CA_FILE.
@@ -298,7 +303,7 @@ examples:
 def _add_certs(commands: Commands) -> None:
     certs = commands.local("certs", "create TLS certificates", CERTS, ".auth.certs:run_certs")
     summary = "output directory (default: certs)"
-    certs.add("[DIR]", summary, dest="directory", type=named_path, default="certs")
+    certs.add("[DIR]", summary, dest="directory", type=Path, default="certs")
     certs.repeated(
         "--host NAME,…",
         "host names and IP addresses that clients and peers use to reach the nodes; "

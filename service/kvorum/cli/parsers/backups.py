@@ -11,7 +11,7 @@ from kvorum.cli.parsers.common import (
     Commands,
     Switch,
     add_output,
-    named_path,
+    may_be_empty,
     number,
 )
 from kvorum.cli.parsers.times import time_ms
@@ -43,7 +43,8 @@ Download a backup of all keys and leases at one revision. FILE appears only afte
 been synced to disk and verified. If FILE is a directory, the node chooses the file name. --timeout
 limits the wait for the first byte, during which the node takes a snapshot.
 
-With --from, read a data directory instead of the cluster, for example to undo a restore.
+The backup has every write acknowledged before the command started, so the cluster needs a leader.
+Without one, use --from to read a node's data directory, or --stale if the directory is gone.
 
 examples:
   kvorum snapshot save kvorum.snapshot
@@ -68,7 +69,7 @@ examples:
   kvorum snapshot status /var/backups/kvorum --no-verify
   kvorum snapshot status /var/lib/kvorum/before-restore-1
   kvorum snapshot status kvorum.snapshot -o json
-  kvorum snapshot status s3://backups/kvorum-20261123T030000Z-r1234.snapshot
+  kvorum snapshot status s3://backups/kvorum-20261123T030000Z-5d41402abc4b-r1234.snapshot
 """
 
 RESTORE = """\
@@ -83,6 +84,9 @@ membership are not restored, and nodes of the old cluster cannot join the new on
 The data directory must be empty, unless you stop its node and pass --replace. The old data then
 moves to DATA_DIR/before-restore-N, and revisions continue above that data's too. A read replica is
 left empty, and copies the data when it starts.
+
+Users, roles and tokens do not go back in time. They are the newest that are known: those of the
+replaced data, or those at the end of the backup.
 
 examples:
   kvorum snapshot restore kvorum.snapshot --env-file 1.env
@@ -114,7 +118,9 @@ def _add_snapshot_commands(commands: Commands) -> None:
     save.add("FILE", "destination file or directory", type=_target)
     save.flag("--force", "replace FILE if it exists")
     _add_recipients(save)
-    save.add("--from DIR", "save the data in this data directory", dest="source", type=named_path)
+    source = save.one_of()
+    source.add("--from DIR", "save the data in this data directory", dest="source", type=Path)
+    source.flag("--stale", "save one node's memory, which may lack acknowledged writes")
     save.flag("--allow-incomplete", "with --from, save the data up to the damage in its log")
     status = ones.local(
         "status", "verify a backup and show a summary", STATUS, ".backups.point_in_time:run_status"
@@ -128,11 +134,10 @@ def _add_snapshot_commands(commands: Commands) -> None:
 
 
 def _target(text: str) -> str:
-    """Validate a backup's destination path, rejecting an empty one and "-".
+    """Validate a backup's destination path, rejecting "-".
 
     It stays a string, because :class:`Path` drops a trailing slash.
     """
-    named_path(text)
     if text == "-":
         raise ArgumentTypeError(
             "a backup cannot go to standard output, because it is verified by reading it "
@@ -145,12 +150,16 @@ def _add_restore(ones: Commands) -> None:
     summary = "restore one node of a new cluster from a backup"
     restore = ones.local("restore", summary, RESTORE, ".backups.restore_and_recover:run_restore")
     restore.add("FILE", _FILE, dest="source", type=backup_source)
-    restore.add("--env-file FILE", "file with the node's settings", type=named_path)
-    restore.add("--data-dir DIR", "DATA_DIR of the node", type=named_path)
+    restore.add("--env-file FILE", "file with the node's settings", type=Path)
+    restore.add("--data-dir DIR", "DATA_DIR of the node", type=Path)
     restore.flag("--replace", "replace the stopped node's data, and keep it in before-restore-N")
     restore.add("--self-id NAME", "SELF_ID of the node")
     restore.add("--self-address HOST:PORT", "SELF_ADDRESS of the node")
-    restore.add("--other-nodes HOST:PORT,…", "OTHER_NODES: the other nodes of the new cluster")
+    restore.add(
+        "--other-nodes HOST:PORT,…",
+        "OTHER_NODES: the other nodes of the new cluster",
+        type=may_be_empty,
+    )
     summary = f"raise revisions by at least BUMP, the same for all nodes (default: {BUMP:,})"
     restore.add("--bump-revision BUMP", summary, type=_bump, default=BUMP)
     summary = "ID printed by the first node's restore; without it, a separate cluster is created"
@@ -159,10 +168,10 @@ def _add_restore(ones: Commands) -> None:
     summary = "restore a data directory up to the damage in its log, or replace one without a log"
     restore.flag("--allow-incomplete", summary)
     users = restore.one_of()
-    users.flag(
-        "--latest-users",
-        "take users, roles and tokens from the end of a continuous backup, not from --until",
-    )
+    summary = "restore the backup's own users, roles and tokens, even if newer ones are known"
+    users.flag("--backup-users", summary)
+    summary = "take users, roles and tokens from this backup file or data directory"
+    users.add("--users-from FILE", summary, type=Path)
     users.flag("--without-users", "omit users, roles and tokens, which disables authentication")
     add_output(restore)
 
@@ -175,7 +184,7 @@ def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
     """Add the options for reading a backup."""
     add_point_choice(parser, has_until=has_until)
     summary = "decrypt with the age or SSH private key in FILE (repeatable)"
-    parser.repeated("--identity FILE", summary, type=named_path)
+    parser.repeated("--identity FILE", summary, type=Path)
     summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
     parser.flag("--skip-hash-check", summary)
 
@@ -223,8 +232,8 @@ def _restore_id(text: str) -> "RestoreId":
 
 BACKUP = """\
 Back up a cluster to a directory or an S3-compatible object store. This command is meant to run on
-a schedule. It names the backup by its time, verifies it by loading it and reading it back, and
-only then deletes old backups (--keep). A backup that fails verification is not kept.
+a schedule. It names the backup by its time and cluster, verifies it by loading it and reading it
+back, and only then deletes old backups (--keep). A backup that fails verification is not kept.
 
 The command needs as much memory as a node, but no scratch space. --timeout limits the wait for the
 first byte, during which the node takes a snapshot.
@@ -265,9 +274,9 @@ def _add_backup(commands: Commands) -> None:
         "backup", summary, BACKUP, ".backups.scheduled:run_backup", timeout="10m"
     )
     backup.add("DEST", "a directory, or s3://bucket/path", dest="destination", type=_destination)
-    summary = "keep the N newest backups with this --prefix and delete the rest (default: keep all)"
+    summary = "delete this cluster's backups with this --prefix, except the N newest"
     backup.add("--keep N", summary, type=number("number of backups", 1, KEEP_MAX))
-    summary = "prefix of the backup names; use a different one for each cluster"
+    summary = "prefix of the backup names"
     backup.add("--prefix NAME", f"{summary} (default: {PREFIX})", type=_prefix, default=PREFIX)
     backup.add(
         "--read-back",
@@ -317,8 +326,9 @@ def _prefix(text: str) -> str:
 
 RECOVER = """\
 UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
-voters is permanently lost. Acknowledged writes may be lost. Stop the node first. The command asks
-you to confirm by typing the node's name. See docs/how-to/restore.md.
+voters is permanently lost. Acknowledged writes may be lost. As in a restore, the revision is
+raised, the history ends, and the old data moves to DATA_DIR/before-restore-N. Stop the node first.
+The command asks you to confirm by typing the node's name. See docs/how-to/restore.md.
 
 examples:
   kvorum recover --data-dir data/Node-1

@@ -1,12 +1,12 @@
-"""Arguments and help of the commands for history, rollback, import and export."""
+"""Arguments and help of the commands for history, revert, rollback, import and export."""
 
 import time
 from argparse import ArgumentTypeError
 from typing import NamedTuple
 
 from kvorum.cli.parsers.backups import add_point_options, backup_source
-from kvorum.cli.parsers.common import Arguments, Commands, non_empty, number
-from kvorum.cli.parsers.keys import COUNT, REVISION, add_values
+from kvorum.cli.parsers.common import Arguments, Commands, may_be_empty, number
+from kvorum.cli.parsers.keys import COUNT, REVISION, add_message, add_values
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
@@ -14,6 +14,7 @@ from kvorum.util.shell import option_text
 
 def add_commands(commands: Commands) -> None:
     _add_history(commands)
+    _add_revert(commands)
     _add_rollback(commands)
     _add_import(commands)
     _add_export(commands)
@@ -30,17 +31,40 @@ it last.
 A revision with many changes is listed as one line with its counts, if they would crowd out earlier
 revisions. That line counts once towards --limit. JSON lists every change.
 
+A changeset is all that one command wrote, and has the number of its first revision. --changesets
+lists one line for each, and counts only the selected keys. Neither option needs a KEY or a prefix.
+
 examples:
   kvorum history shop/settings/rate_limit
   kvorum history --prefix shop/settings/
   kvorum history --prefix shop/settings/ --since '2h ago'
+  kvorum history --prefix shop/settings/ --changesets
+  kvorum history --changeset 46
   kvorum history --prefix shop/settings/ --values -o json
+"""
+
+REVERT = """\
+Undo a changeset, and nothing else. A changeset is all that one command wrote; `kvorum history
+--changesets` lists them. Each key that still has the value that the changeset gave it returns to
+its earlier bytes and content type, or is deleted if it was new.
+
+A key that has changed since is kept, and listed with its author (!). So is a key whose earlier
+lease has ended. If that leaves nothing to revert, the exit code is 4.
+
+The command shows its changes, asks on a terminal, and writes up to 512 keys per transaction. If it
+is interrupted, repeat it. It needs the whole changeset in the history, and permission to read and
+write each of its keys. A revert is a changeset too.
+
+examples:
+  kvorum revert 46 --dry-run
+  kvorum revert 46 -m 'the new rate limit is too low'
 """
 
 ROLLBACK = """\
 Give keys, a prefix or a range the values that they had at a revision or a time, and delete the keys
 that were added since. Exact bytes and content types are restored. Keys with a lease, now or then,
-are left alone.
+are left alone. This also takes back other clients' changes, which are listed first. To undo only
+one command, use `kvorum revert`.
 
 The command shows its changes, asks on a terminal, and writes them in one transaction of at most 511
 keys. If another client has changed a selected key since the preview, nothing is written, and the
@@ -65,28 +89,43 @@ _ROUNDING_MS = 1000
 def _add_history(commands: Commands) -> None:
     summary = "list the changes of a key or prefix"
     history = commands.client("history", summary, HISTORY, ".changes.history:run_history")
-    history.add("[KEY]", type=non_empty)
-    history.add("--prefix PREFIX", "select all keys that start with PREFIX")
+    history.add("[KEY]")
+    history.add("--prefix PREFIX", "select all keys that start with PREFIX", type=may_be_empty)
+    history.flag("--changesets", "list one line for each changeset")
+    history.add(
+        "--changeset N", "list only the changes of changeset N", type=number("changeset", 1)
+    )
     summary = "list only the changes from TIME on, such as '2h ago' or 'yesterday 14:30'"
     history.add("--since TIME", summary, type=_since)
     history.add("--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT)
     add_values(history)
 
 
+def _add_revert(commands: Commands) -> None:
+    revert = commands.client("revert", "undo a changeset", REVERT, ".changes.revert:run_revert")
+    summary = "the number that `kvorum history` shows, or that a command has printed"
+    revert.add("CHANGESET", summary, type=number("changeset", 1))
+    revert.flag("--dry-run", "only show the changes")
+    revert.flag("--yes", "do not ask for confirmation")
+    add_message(revert)
+    add_values(revert)
+
+
 def _add_rollback(commands: Commands) -> None:
     summary = "restore the earlier values of keys"
     rollback = commands.client("rollback", summary, ROLLBACK, ".changes.rollback:run_rollback")
     # Without a default, Python 3.11 marks the argument as required.
-    rollback.add("KEY", dest="keys", nargs="*", default=None, type=non_empty)
-    rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
-    rollback.add("--start KEY", "first key of the range", type=non_empty)
-    rollback.add("--end KEY", "end of the range (exclusive)", type=non_empty)
+    rollback.add("KEY", dest="keys", nargs="*", default=None)
+    rollback.add("--prefix PREFIX", "select all keys that start with PREFIX")
+    rollback.add("--start KEY", "first key of the range")
+    rollback.add("--end KEY", "end of the range (exclusive)")
     rollback.flag("--all", "select all keys")
     summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
     rollback.add("--to POINT", summary, type=_point)
     rollback.flag("--dry-run", "only show the changes")
     rollback.flag("--batched", "use several transactions if the changes do not fit one")
     rollback.flag("--yes", "do not ask for confirmation")
+    add_message(rollback)
     add_values(rollback)
     rollback.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)
     add_point_options(rollback)
@@ -139,19 +178,16 @@ Import keys from a file, in batches. The format is detected from the file name, 
   jsonl   one object per key: {"key": ..., "value": ...}, or for bytes
           {"key": ..., "valueBase64": ..., "contentType": ...};
           {"key": ..., "delete": true} deletes a key
-  env     KEY=value lines; values are strings, and ${NAME} is not expanded
+  env     KEY=value lines; values are strings, and '${NAME}' needs single quotes
   yaml    one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
-  toml    one table; dates and times become strings
+  toml    one table, read as TOML 1.1; dates and times become strings
 
-Invalid lines and rejected keys are reported with their line numbers, and the rest is imported.
-To resume an interrupted import, run the same command again: its position is saved in
-FILE.kvorum-import. It keeps other clients' changes to the keys before that position, and starts
-over only if its own changes are all gone.
+A file with an invalid line or a repeated name imports nothing. Only in jsonl, invalid lines and
+rejected keys are reported with their line numbers, and the rest is imported.
 
-With --undo REVISION, each key that still has the file's value returns to its state at REVISION.
-Keys that other clients have changed since are listed, and left alone. Like `kvorum rollback`, it
-shows its changes, and asks on a terminal. It fails if keys have changed, but none has the file's
-value.
+An import is one changeset, which `kvorum revert` undoes. To resume an interrupted import, run the
+same command again: its position is saved in FILE.kvorum-import. It continues the changeset, and
+skips what that has written, whatever other clients have done to those keys since.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
 others, also those with a lease, are deleted. This is one transaction if at most 511 keys differ,
@@ -162,8 +198,9 @@ use --only instead of --prefix.
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
 cluster, or if it would have to prompt for a password, a plain --dry-run only checks the file.
 
---flatten keeps a mapping in one key if one of its names contains `/`. It fails if a stored key,
-such as `cache`, conflicts with a new one, such as `cache/size`; use --replace then.
+--flatten keeps a mapping in one key if one of its names contains `/`. An import of settings
+fails if a stored key, such as `cache`, conflicts with a new one, such as `cache/size`; use
+--replace then.
 
 With --from-etcd, copy the keys of a running etcd cluster and then mirror its changes until Ctrl-C,
 so that applications can migrate without downtime.
@@ -176,7 +213,7 @@ examples:
   kvorum import exported.jsonl --only app/ --replace
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only show the changes
-  kvorum import users.jsonl --undo 40
+  kvorum import app.yaml --prefix app/ --replace --dry-run --exit-code
   zcat users.jsonl.gz | kvorum import -
   kvorum import --from-etcd localhost:2379          # copy, then mirror changes
   kvorum import --from-etcd localhost:2379 --once   # copy and exit
@@ -184,7 +221,7 @@ examples:
 
 EXPORT = """\
 Export keys and values at one revision, as json, jsonl or env (see `kvorum import`). FILE is
-replaced only when the export is complete.
+replaced only when the export is complete and has a key. Only its owner can read a new FILE.
 
 Keys with a lease are skipped unless you pass --leased, because they would never expire after an
 import. Lock and election keys and mirrors' records are always skipped, but your own keys below
@@ -201,8 +238,7 @@ the directory's log, the keys from before it are exported, and the exit code is 
 
 With --changes, export only what that source wrote or deleted after its history and the cluster's
 diverged, for `kvorum import`. A key that both sides changed is a conflict, and is left out unless
-you pass --take or --take-all. With --diff, export every key that the cluster lacks or has with
-another value, even if the source's value is the older one.
+you pass --take or --take-all.
 
 With --to-etcd, copy the keys to a running etcd cluster and then mirror changes until Ctrl-C.
 Without --prefix, add the users and roles that etcd lacks. At the end, list what was not copied,
@@ -223,11 +259,11 @@ def _add_import(commands: Commands) -> None:
     load = commands.client(
         "import", "import keys from a file or from etcd", IMPORT, ".changes.importing:run_import"
     )
-    load.add("[FILE]", "file to import, or `-` for standard input", type=_named)
+    load.add("[FILE]", "file to import, or `-` for standard input")
     load.add("--format", _FORMAT, choices=IMPORT_FORMATS)
     _add_move(load, "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes")
-    load.add("--only PREFIX", "import only keys that already start with PREFIX", type=non_empty)
-    load.add("--prefix PREFIX", "prepend PREFIX to each key", default="")
+    load.add("--only PREFIX", "import only keys that already start with PREFIX")
+    load.add("--prefix PREFIX", "prepend PREFIX, such as app/, to each key", default="")
     load.flag("--flatten", "store each nested member as a key, such as db/port")
     load.flag(
         "--raw", "store strings as raw bytes, so that etcd clients read them without JSON quotes"
@@ -239,17 +275,16 @@ def _add_import(commands: Commands) -> None:
     )
     load.add("--document N", "read the Nth of several YAML documents, from 1", type=COUNT)
     load.flag("--dry-run", "validate the file and show its changes, without importing it")
+    load.flag("--exit-code", "with --dry-run: exit with 4 if a key would change")
+    add_message(load)
     add_values(load)
     summary = (
         "validate the resulting settings with this type, and write nothing if they are invalid "
         "(repeatable)"
     )
-    load.add("--type MODULE:CLASS", summary, type=non_empty, action="append")
+    load.add("--type MODULE:CLASS", summary, action="append")
     load.flag("--again", "start from the beginning instead of resuming")
-    summary = "undo an import of this input that started at REVISION"
-    load.add("--undo REVISION", summary, type=number("revision", 0))
-    load.flag("--yes", "with --undo: do not ask for confirmation")
-    load.flag("--batched", "with --undo: accepted as by `rollback`, and always in effect")
+    load.flag("--yes", "with --from-etcd --replace: do not ask for confirmation")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
     load.add("--batch N", summary, type=COUNT, default=100)
     load.add("--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4)
@@ -263,12 +298,16 @@ def _add_export(commands: Commands) -> None:
     save.add("--format", _FORMAT, choices=EXPORT_FORMATS)
     moving = _add_move(save, "--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
     moving.flag("--replace", "overwrite or delete keys that already exist in the target")
-    save.add("--prefix PREFIX", "export only keys that start with PREFIX", default=Everything())
+    save.add(
+        "--prefix PREFIX",
+        "export only keys that start with PREFIX",
+        type=may_be_empty,
+        default=Everything(),
+    )
     save.flag("--strip", "remove PREFIX from the keys")
     save.flag("--leased", "include keys with a lease")
     save.add("--revision N", "export the data at revision N", type=REVISION)
     save.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)
-    save.flag("--diff", "with --from: export only the keys that differ from the cluster's")
     save.flag(
         "--changes", "with --from: export only the writes and deletes that the cluster missed"
     )
@@ -307,6 +346,8 @@ class EtcdAddresses(NamedTuple):
 
 def _addresses(text: str) -> EtcdAddresses:
     """Parse comma-separated etcd addresses, each with an optional http:// or https:// scheme."""
+    if "@" in text:
+        raise ArgumentTypeError("an address takes no credentials; use --etcd-user NAME")
     parts = [part.strip() for part in text.split(",")]
     schemes = {part.partition("://")[0] if "://" in part else "http" for part in parts}
     if len(schemes) > 1 or not schemes <= {"http", "https"}:
@@ -318,13 +359,6 @@ def _addresses(text: str) -> EtcdAddresses:
     return EtcdAddresses(addresses, schemes == {"https"})
 
 
-def _named(text: str) -> str:
-    """Parse a file name. Reject an empty one, which usually comes from an unset shell variable."""
-    if not text:
-        raise ArgumentTypeError("must not be empty; use - for standard input or output")
-    return text
-
-
 def _target(text: str) -> str:
     """Validate the name of the export file. Reject ``config/``, which is probably a key prefix."""
     if text.endswith("/"):
@@ -332,4 +366,4 @@ def _target(text: str) -> str:
         raise ArgumentTypeError(
             f"expected a file, not a directory; to select keys, use {selection}"
         )
-    return _named(text)
+    return text

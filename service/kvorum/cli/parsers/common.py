@@ -23,7 +23,6 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
-from pathlib import Path
 from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.errors import report_failure
@@ -74,7 +73,7 @@ class Arguments(NamedTuple):
 # --- Connection options ----------------------------------------------------------------------
 #
 # These are accepted before, between and after the words of a command (``kvorum -o json get x``). If
-# one is given twice, the last one wins.
+# one is given twice, both values must be equal.
 
 OUTPUTS = ("json", "table", "raw")
 
@@ -191,7 +190,7 @@ def duration_s(text: str) -> float:
 
 
 class GivenArgument(NamedTuple):
-    """One occurrence of an argument. Unless it is repeatable, only its last value is kept."""
+    """One occurrence of an argument. Only a repeatable one can have several values."""
 
     dest: str
     name: str
@@ -200,17 +199,15 @@ class GivenArgument(NamedTuple):
     is_repeatable: bool = False
 
 
-def overridden_options(given: Sequence[GivenArgument]) -> list[str]:
-    """Return the names of the options whose last value differs from an earlier one."""
-    last_by_dest = {option.dest: option for option in given}
-    names = []
+def contradicting_option(given: Sequence[GivenArgument]) -> str | None:
+    """Return the name of an option that takes one value, but is given different ones."""
+    first_by_dest: dict[str, GivenArgument] = {}
     for option in given:
-        last = last_by_dest[option.dest]
+        first = first_by_dest.setdefault(option.dest, option)
         # 60s and 1m have the same value, and '5m ago' has another one each time it is parsed.
-        is_same = option.words == last.words or option.value == last.value
-        if not (is_same or option.is_repeatable) and last.name not in names:
-            names.append(last.name)
-    return names
+        if not (option.is_repeatable or option.words == first.words or option.value == first.value):
+            return option.name
+    return None
 
 
 class Switch(BooleanOptionalAction):
@@ -236,6 +233,10 @@ class CommandParser(ArgumentParser):
     Plain :mod:`argparse` fails there because VALUE is optional. If ``takes_command_line`` is set,
     the arguments after ``--`` are stored unparsed in ``command_line``.
 
+    It rejects what a script's mistake usually looks like: an empty argument, unless its type is
+    :func:`may_be_empty`, and an option with two different values. The errors show no value, which
+    can be a secret.
+
     The result's ``given_arguments`` lists the arguments before and after the subcommands, in order.
     """
 
@@ -255,7 +256,9 @@ class CommandParser(ArgumentParser):
         if not self.takes_command_line:
             return self._parse_all([*ours, *args[at:]], namespace), []
         found = self._parse_all(ours, namespace, advice="; put the COMMAND after --")
-        found.command_line, found.has_separator = list(args[at + 1 :]), at < len(args)
+        found.command_line = list(args[at + 1 :])
+        if at == len(args) - 1:
+            self.error("no COMMAND follows --; add one, or omit --")
         return found, []
 
     def _parse_all(self, args: Sequence[str] | None, namespace: Any, advice: str = "") -> Namespace:
@@ -266,6 +269,8 @@ class CommandParser(ArgumentParser):
             self.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
         # The subcommand's parser has finished first, and has left its own arguments in the result.
         found.given_arguments = [*self.given_arguments, *getattr(found, "given_arguments", ())]
+        if name := contradicting_option(found.given_arguments):
+            self.error(f"{name} is given more than once, with different values; give only one")
         return cast("Namespace", found)
 
     def _print_message(self, message: str, file: Any = None) -> None:
@@ -277,6 +282,9 @@ class CommandParser(ArgumentParser):
 
     def _get_values(self, action: Action, arg_strings: list[str]) -> Any:
         """Convert the words of an argument, and record it."""
+        is_command = isinstance(action, _SubParsersAction)
+        if "" in arg_strings and not (is_command or action.type is may_be_empty):
+            raise ArgumentError(action, "must not be empty; is a shell variable unset?")
         value = super()._get_values(action, arg_strings)
         if isinstance(action, _StoreAction | _AppendAction):
             name = action.option_strings[-1] if action.option_strings else str(action.metavar)
@@ -397,17 +405,8 @@ def number(what: str, low: int = 1, high: int = 2**63 - 1) -> Callable[[str], in
     return read
 
 
-def named_path(text: str) -> Path:
-    """Parse a path. Reject an empty one, which usually comes from an unset shell variable."""
-    if not text:
-        raise ArgumentTypeError("must not be empty")
-    return Path(text)
-
-
-def non_empty(text: str) -> str:
-    """Parse a string. Reject an empty one, which usually comes from an unset shell variable."""
-    if not text:
-        raise ArgumentTypeError("must not be empty; give a value or omit the option")
+def may_be_empty(text: str) -> str:
+    """Accept any string. This type marks an argument whose empty value has a meaning."""
     return text
 
 

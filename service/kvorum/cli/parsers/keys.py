@@ -2,15 +2,16 @@
 
 from argparse import ArgumentTypeError
 from collections.abc import Callable, Mapping
+from pathlib import Path
 
 from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
     add_request_id,
-    named_path,
-    non_empty,
+    may_be_empty,
     number,
 )
+from kvorum.util.messages import check_message
 
 GET = """\
 Print the value of a key. Strings are printed without quotes, other values as JSON. -o raw prints
@@ -26,7 +27,8 @@ examples:
 
 PUT = """\
 Set a key. VALUE is stored as JSON if it is valid JSON, and as a string otherwise. Values from
-standard input (`-`) or --file are stored as raw bytes.
+standard input (`-`) or --file are stored as raw bytes. If the key holds plain text, as etcd clients
+write it, a string stays plain text. A VALUE that starts like JSON but is invalid needs --string.
 
 examples:
   kvorum put greeting hello
@@ -39,8 +41,8 @@ examples:
 
 DELETE = """\
 Delete keys. Each KEY is deleted in its own revision. A range is deleted in one revision per
-10,000 keys. The command then prints the `kvorum rollback` that brings the range back, except for
-keys with a lease.
+10,000 keys. The command then prints the `kvorum revert` that brings the keys back, except for
+those whose lease has ended. PREFIX must end in a separator, such as /.
 
 examples:
   kvorum del greeting
@@ -105,7 +107,7 @@ input, either as the JSON body of `POST /txn` or with one statement per line:
   then                  (optional)
     put KEY VALUE       also: put KEY VALUE --ttl 30s, put KEY VALUE --lease ID
     put KEY --file FILE stores the file's bytes
-    delete KEY          also: delete --prefix KEY
+    delete KEY          also: delete --prefix KEY, delete --all
     get KEY             also: get --prefix KEY --limit 10
   else
     get KEY
@@ -114,8 +116,8 @@ If a condition is false, the `else` branch runs and the exit code is 4. `get` re
 before the transaction's writes.
 
 VALUE is the rest of the line, as JSON or plain text. Use a JSON string for a key that contains
-spaces, and for values such as "5 apples" or "a # b". Single quotes are part of the text. Put each
-comment (`# ...`) and each further condition (`and KEY = VALUE`) on its own line.
+spaces, and for values such as "5 apples" or "a # b". Other quotes around a key or a value are
+rejected. Put each comment (`# ...`) and each further condition (`and KEY = VALUE`) on its own line.
 
 examples:
   printf 'if account/a = 50\\nput account/a 20\\nput account/b 30\\n' | kvorum txn
@@ -156,15 +158,21 @@ COUNT = number("number")
 def _add_get(commands: Commands) -> None:
     get = commands.client("get", "print the value of a key", GET, ".keys.commands:run_get")
     get.add("[KEY]")
-    get.add("--prefix PREFIX", "print all keys that start with PREFIX, with their values")
+    get.add(
+        "--prefix PREFIX",
+        "print all keys that start with PREFIX, with their values",
+        type=may_be_empty,
+    )
     _add_reading(get)
 
 
 def _add_ls(commands: Commands) -> None:
     listing = commands.client("ls", "list keys", LS, ".keys.commands:run_ls")
-    listing.add("[PREFIX]", "key prefix (default: all keys that you may read)")
-    listing.add("--prefix PREFIX", "same as the PREFIX argument", dest="same_prefix")
-    listing.add("--start KEY", "first key of the range")
+    listing.add("[PREFIX]", "key prefix (default: all keys that you may read)", type=may_be_empty)
+    listing.add(
+        "--prefix PREFIX", "same as the PREFIX argument", dest="same_prefix", type=may_be_empty
+    )
+    listing.add("--start KEY", "first key of the range", type=may_be_empty)
     listing.add("--end KEY", "end of the range (exclusive)")
     listing.add("--limit N", "list at most N keys", type=COUNT)
     listing.flag("--reverse", "list in reverse order")
@@ -177,7 +185,12 @@ def _add_ls(commands: Commands) -> None:
 
 def _add_du(commands: Commands) -> None:
     du = commands.client("du", "show storage use by folder", DU, ".keys.du:run_du")
-    du.add("[PREFIX]", "key prefix (default: all keys that you may read)", default="")
+    du.add(
+        "[PREFIX]",
+        "key prefix (default: all keys that you may read)",
+        type=may_be_empty,
+        default="",
+    )
     rows = number("limit", high=1000)
     du.add("--limit N", "show the N largest (default: 20)", type=rows, default=20)
     _add_stale(du)
@@ -188,40 +201,55 @@ def _add_watch(commands: Commands) -> None:
         "watch", "print changes as they happen", WATCH, ".keys.commands:run_watch"
     )
     watch.add("[KEY]")
-    _add_range(watch)
+    _add_range(watch, may_be_empty)
     watch.add("--from-revision N", "start at revision N (default: the next change)", type=REVISION)
     watch.flag("--previous", "also print the previous value")
     watch.add("--types put|delete", "print only changes of this type", type=_types)
     watch.add("--changes N", "exit after N changes", type=COUNT)
 
 
+def add_message(parser: Arguments) -> None:
+    summary = "describe this change in the history, in up to 256 bytes"
+    parser.add("-m --message TEXT", summary, type=_message, default="")
+
+
+def _message(text: str) -> str:
+    try:
+        return check_message(text)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from error
+
+
 def _add_put(commands: Commands) -> None:
     put = commands.client("put", "set a key", PUT, ".keys.commands:run_put")
     put.add("KEY")
-    put.add("[VALUE]", "the value, or `-` for standard input")
-    put.add("--file FILE", "read the value from a file", type=named_path)
+    put.add("[VALUE]", "the value, or `-` for standard input", type=may_be_empty)
+    put.add("--file FILE", "read the value from a file", type=Path)
     add_text_options(put).flag("--raw", "store VALUE as bytes")
+    _add_allow_empty(put)
     put.add(
         "--content-type TYPE", "content type of a bytes value (default: application/octet-stream)"
     )
     life = put.one_of()
     life.duration("--ttl TIME", "delete the key after this time, such as 30s or 5m")
-    life.add("--lease ID", "attach the key to this lease", type=non_empty)
+    life.add("--lease ID", "attach the key to this lease")
     only = put.one_of()
     _add_if_revision(only)
     only.flag("--if-absent", "write only if the key does not exist")
     put.flag("--previous", "also print the previous value")
+    add_message(put)
     add_request_id(put)
 
 
 def _add_del(commands: Commands) -> None:
     delete = commands.client("del", "delete keys", DELETE, ".keys.deleting:run_del")
     delete.add("KEY", dest="keys", nargs="*")
-    _add_range(delete, bound=non_empty)
+    _add_range(delete, str)
     delete.flag("--all", "delete all keys")
     _add_if_revision(delete)
     delete.flag("--previous", "also print the previous values")
     delete.flag("--dry-run", "only list the keys that would be deleted")
+    add_message(delete)
     add_request_id(delete)
 
 
@@ -230,10 +258,12 @@ def _add_cas(commands: Commands) -> None:
         "cas", "set a key if it has the expected value", CAS, ".keys.commands:run_cas"
     )
     cas.add("KEY")
-    cas.add("EXPECTED", "the value that the key must have")
-    cas.add("[NEW]", "the value to set", dest="value")
-    cas.add("--file FILE", "read NEW from a text file", type=named_path)
+    cas.add("EXPECTED", "the value that the key must have", type=may_be_empty)
+    cas.add("[NEW]", "the value to set", dest="value", type=may_be_empty)
+    cas.add("--file FILE", "read NEW from a text file", type=Path)
     add_text_options(cas)
+    _add_allow_empty(cas)
+    add_message(cas)
     add_request_id(cas)
 
 
@@ -244,12 +274,14 @@ def _add_increment(commands: Commands) -> None:
     increment.add("KEY")
     increment.add("--by N", "the integer to add (default: 1)", type=int, default=1)
     increment.duration("--ttl TIME", "delete the key after this time, unless it has a TTL or lease")
+    add_message(increment)
     add_request_id(increment)
 
 
 def _add_txn(commands: Commands) -> None:
     txn = commands.client("txn", "run several operations atomically", TXN, ".keys.txn:run_txn")
-    txn.add("[FILE]", "file with the transaction (default or `-`: standard input)", type=named_path)
+    txn.add("[FILE]", "file with the transaction (default or `-`: standard input)", type=Path)
+    add_message(txn)
     add_request_id(txn)
 
 
@@ -296,15 +328,19 @@ def add_values(parser: Arguments) -> None:
     parser.flag("--values", "show the values of changed keys, also in JSON or without a terminal")
 
 
+def _add_allow_empty(parser: Arguments) -> None:
+    parser.flag("--allow-empty", "accept an empty value, and a blank file or standard input")
+
+
 def _add_if_revision(parser: Arguments) -> None:
     summary = "write only if the key was last modified at revision N (modRevision)"
     parser.add("--if-revision N", summary, type=REVISION)
 
 
-def _add_range(parser: Arguments, bound: Callable[[str], str] = str) -> None:
-    parser.add("--prefix PREFIX", "select all keys that start with PREFIX")
-    parser.add("--start KEY", "first key of the range", type=bound)
-    parser.add("--end KEY", "end of the range (exclusive)", type=bound)
+def _add_range(parser: Arguments, start: Callable[[str], str]) -> None:
+    parser.add("--prefix PREFIX", "select all keys that start with PREFIX", type=start)
+    parser.add("--start KEY", "first key of the range", type=start)
+    parser.add("--end KEY", "end of the range (exclusive)")
 
 
 def _add_reading(parser: Arguments) -> None:

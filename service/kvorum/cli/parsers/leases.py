@@ -1,7 +1,7 @@
 """Arguments and help of the commands for leases, locks and elections."""
 
-from kvorum.cli.parsers.common import Arguments, Commands, add_request_id
-from kvorum.cli.parsers.keys import add_text_options
+from kvorum.cli.parsers.common import Arguments, Commands, add_request_id, may_be_empty
+from kvorum.cli.parsers.keys import add_message, add_text_options
 
 LEASE = """\
 Manage leases. A lease expires after its time to live (TTL) unless it is renewed. Keys attached to
@@ -107,6 +107,7 @@ def _add_lease(commands: Commands) -> None:
     keepalive.flag("--revoke", "with --forever: revoke the lease on exit")
     revoke = of.client("revoke", "revoke a lease", REVOKE, ".keys.leases:run_revoke")
     revoke.add("ID")
+    add_message(revoke)
     add_request_id(revoke)
     of.client("list", "list leases", LEASES, ".keys.leases:run_list")
     of.client("show", "show a lease and its keys", SHOW, ".keys.leases:run_show").add("ID")
@@ -133,7 +134,9 @@ def _add_elect(commands: Commands) -> None:
         "elect", "campaign in an election, or show its leader", ELECT, ".keys.leases:run_elect"
     )
     elect.add("NAME")
-    elect.add("[VALUE]", "value to publish as leader (default: host name and PID)")
+    elect.add(
+        "[VALUE]", "value to publish as leader (default: host name and PID)", type=may_be_empty
+    )
     add_text_options(elect)
     _add_ttl(elect)
     watch = elect.one_of()

@@ -1,10 +1,11 @@
 """Arguments and help of `kvorum retention`, whose limits `auth apply` files share."""
 
 import math
+import re
 from argparse import ArgumentTypeError
 
-from kvorum.cli.parsers.common import Arguments, Commands, non_empty
-from kvorum.util.sizes import duration_text, parse_duration_ms, parse_size
+from kvorum.cli.parsers.common import Arguments, Commands
+from kvorum.util.sizes import parse_duration_ms, parse_size
 
 DEFAULT_AGE = "365d"
 DEFAULT_BYTES = "16MiB"
@@ -28,10 +29,10 @@ examples:
 SET = f"""\
 Keep the history of PREFIX from now on, or change its limits. The oldest changes are dropped beyond
 either limit. The whole budget counts towards the store's quota. Prefixes must not overlap, and
-there can be 64. If a lower limit discards changes, the command shows them, and asks on a terminal.
+there can be 64. If a lower limit discards changes, the command shows them, and asks.
 
 A limit that you omit keeps its value. For a new prefix, it is {DEFAULT_AGE} or {DEFAULT_BYTES}.
-The units of an age are s, m (minutes), h, d, w and y (365 days).
+The units of an age are s, min, h, d, w and y (365 days).
 
 examples:
   kvorum retention set shop/settings/ --age 365d --bytes 16MiB
@@ -48,7 +49,7 @@ examples:
 
 REMOVE = """\
 Stop keeping the history of PREFIX, and discard what was kept. The keys are not changed. The command
-shows what it discards, and asks on a terminal.
+shows what it discards, and asks.
 
 examples:
   kvorum retention remove shop/settings/ --dry-run
@@ -59,7 +60,7 @@ Erase the past values of KEY from the history, after you have replaced or delete
 
 This also erases the history of other keys, and cannot be undone. It compacts the whole store to the
 present, and discards the retained changes of KEY's prefix up to KEY's last change. The command
-shows what will be lost, and asks on a terminal. It then lists the copies that it cannot reach.
+shows what will be lost, and asks. It then lists the copies that it cannot reach.
 If neither the keys, the history nor a copy has KEY, nothing is changed, and the exit code is 3.
 
 examples:
@@ -72,22 +73,16 @@ def age_s(text: str) -> float:
     """Parse an age limit to seconds. It is infinite for "unlimited"."""
     if text == UNLIMITED:
         return math.inf
+    if re.fullmatch(r"[^a-z]*m\s*", text):  # An age limit that is too short discards history.
+        raise ArgumentTypeError(
+            f"{text!r} is ambiguous; write minutes as 30min, and months as 180d"
+        )
     age_ms = parse_duration_ms(text)
     if age_ms is None or not 1 <= age_ms / 1000 <= _AGE_S_MAX:
         raise ArgumentTypeError(
             f"{text!r} is not an age from 1s to 36500d, such as 90d, 26w or 1y, or {UNLIMITED}"
         )
     return math.ceil(age_ms / 1000)
-
-
-def short_age_warning(seconds: float | None) -> str:
-    """Return a warning about an age limit below a day, or else "". ``6m`` is easily misread."""
-    if seconds is None or seconds >= _DAY_S:
-        return ""
-    return (
-        f"the age limit of {duration_text(seconds)} is less than a day, and older changes are "
-        "discarded. The unit m means minutes; for months, use d, w or y, as in 180d"
-    )
 
 
 def budget_bytes(text: str) -> int:
@@ -102,7 +97,7 @@ def add_commands(commands: Commands) -> None:
     declare = of.client(
         "set", "keep a prefix's history, or change its limits", SET, ".changes.retention:run_set"
     )
-    declare.add("PREFIX", type=non_empty)
+    declare.add("PREFIX")
     declare.add("--age TIME", f"drop older changes, such as 90d or 1y, or {UNLIMITED}", type=age_s)
     declare.add("--bytes SIZE", "drop the oldest changes beyond this budget", type=budget_bytes)
     _add_confirmation(declare)
@@ -110,16 +105,16 @@ def add_commands(commands: Commands) -> None:
     remove = of.client(
         "remove", "discard a prefix's history", REMOVE, ".changes.retention:run_remove"
     )
-    remove.add("PREFIX", type=non_empty)
+    remove.add("PREFIX")
     _add_confirmation(remove)
     forget = of.client(
         "forget", "erase a key's past values", FORGET, ".changes.retention:run_forget"
     )
-    forget.add("KEY", type=non_empty)
+    forget.add("KEY")
     forget.flag("--force", "compact the store even if it has no trace of KEY")
     _add_confirmation(forget)
 
 
 def _add_confirmation(parser: Arguments) -> None:
     parser.flag("--dry-run", "only show what would be lost")
-    parser.flag("--yes", "do not ask for confirmation")
+    parser.flag("--yes", "do not ask; required without a terminal")

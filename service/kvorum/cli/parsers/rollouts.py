@@ -4,7 +4,7 @@ from functools import partial
 from pathlib import Path
 
 from kvorum.cli.parsers.backups import add_point_choice, add_point_options, backup_source
-from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty
+from kvorum.cli.parsers.common import Arguments, Commands, duration_s
 
 ROLLOUT = """\
 Update the cluster's membership before and after a StatefulSet is scaled or upgraded. The Helm
@@ -66,14 +66,26 @@ examples:
 
 RESTORE = """\
 Replace the data of all nodes, once for each request. This runs in the Job that `kvorum rollout
-restore-job` prints, and in those of the Helm chart. It needs the nodes' settings in its
+restore-job` prints, and in the chart's bootstrap Job. It needs the nodes' settings in its
 environment, with a scratch directory as DATA_DIR. It stages the data on every voter before it
 switches any, and each node keeps its old data.
 
-exit codes: 0 restored, now or earlier, or left alone with --standby; 1 failed, now or earlier.
+exit codes: 0 restored, now or earlier; 1 failed, now or earlier.
 
 examples:
-  kvorum rollout restore --from /backups --request 1 --replicas 3 --members kv{}:8001
+  kvorum rollout restore --from /backups --bootstrap --replicas 3 --members kv{}:8001
+"""
+
+SECRETS = """\
+Create the Kubernetes Secrets of a release, with random contents. A Secret that exists is never
+read or changed. This runs in a hook of the Helm chart, whose service account may create Secrets in
+its namespace.
+
+exit codes: 0 all Secrets exist, 1 failed.
+
+examples:
+  kvorum rollout secrets --users kvorum-users --peers kvorum-peers
+  kvorum rollout secrets --tls kvorum-tls --host kvorum.db.svc --host localhost
 """
 
 _REST_PORT = 8081
@@ -107,17 +119,29 @@ def add_commands(commands: Commands) -> None:
     _add_restore_options(
         rollout.local("restore", summary, RESTORE, ".rollouts.restore:run_restore")
     )
+    summary = "create a release's missing Secrets, inside the chart's hook"
+    run = ".rollouts.credentials:run_secrets"
+    _add_secrets_options(rollout.local("secrets", summary, SECRETS, run))
+
+
+def _add_secrets_options(parser: Arguments) -> None:
+    parser.add("--users NAME", "the Secret for the initial users' passwords")
+    parser.add("--peers NAME", "the Secret for the cluster secret")
+    parser.add("--tls NAME", "the Secret for a ten-year certificate and its CA")
+    summary = "a host name or IP address of that certificate (repeatable)"
+    parser.repeated("--host NAME", summary)
+    parser.repeated("--label KEY=VALUE", "a label of the Secrets (repeatable)")
 
 
 def _add_restore_job_options(parser: Arguments) -> None:
     source = parser.one_of(required=True)
     summary = "restore /backups, a file below it, or an s3:// URL"
     source.add("--from FILE", summary, dest="source", type=backup_source)
-    source.add("--from-node NAME", "recover from the data of this pod", type=non_empty)
+    source.add("--from-node NAME", "recover from the data of this pod")
     summary = "bring back the data from before the last restore, if that has replaced it"
     source.add("--undo", summary, action="store_const", const="last")
     summary = "bring back the data of this pod's before-restore-N, or of this replaced cluster"
-    source.add("--undo-to WHICH", summary, dest="undo", type=non_empty)
+    source.add("--undo-to WHICH", summary, dest="undo")
     add_point_choice(parser)
     summary = "decrypt with the private keys in this Secret"
     parser.add("--identity-secret NAME", summary, default="")
@@ -131,11 +155,9 @@ def _add_restore_options(parser: Arguments) -> None:
     source.add("--from-node NAME", "recover from the data of this pod or peer address", default="")
     source.add("--undo-to CLUSTER", "restore the newest copy of this cluster's data", dest="undo")
     source.flag("--wait", "only wait until another process has completed the restore")
-    parser.flag("--standby", "leave a cluster that has a leader to the chart's hook")
     request = parser.one_of(required=True)
-    request.add("--request TEXT", "from restore-job, or the nodes' RESTORE_REQUEST_FILE")
+    request.add("--request TEXT", "the request that restore-job has put into the Job")
     request.flag("--bootstrap", "fill the nodes only if all are empty")
-    parser.add("--attempt NAME", "ignored; charts up to 0.6.0 pass it")
     _add_node_sets(parser)
     add_point_options(parser)
     parser.add("--identity-dir DIR", "decrypt with the private keys in DIR", type=Path)
@@ -143,8 +165,8 @@ def _add_restore_options(parser: Arguments) -> None:
 
 
 def _add_users_and_timeout(parser: Arguments) -> None:
-    summary = "users of the restored point, of the end of a continuous backup, or none"
-    parser.add("--users", summary, choices=("backup", "latest", "none"), default="backup")
+    summary = "the newest users of the cluster or the backup (default), the backup's own, or none"
+    parser.add("--users", summary, choices=("backup", "latest", "none"), default="latest")
     parser.duration("--timeout TIME", "how long to wait for the nodes (default: 1h)", default=3600)
 
 

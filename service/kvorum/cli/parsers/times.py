@@ -1,9 +1,7 @@
 """The times that --to, --since and --until accept.
 
-The usual forms are matched here. Any other text goes to ``datetime.fromisoformat``, as in release
-0.10, so that scripts can keep passing stamps such as ``20261123-143000``. That function takes any
-character for the separator after a date, and reads ``14.30`` as 14:00:00.3, so the texts that it
-would read as another time than the user meant are rejected first.
+Only the forms below are accepted. ``datetime.fromisoformat`` would take any character for the
+separator after a date, and read ``14.30`` as 14:00:00.3.
 """
 
 import re
@@ -28,22 +26,8 @@ _FORMS = (
     rf"(?:today |(?P<yesterday>yesterday) )?{_CLOCK}{_ZONE}",
     rf"{_DATE}[t _]{_CLOCK}{_ZONE}",
     rf"{_DATE}[t _]{_BASIC_CLOCK}{_ZONE}",
+    rf"(?P<date>\d{{8}})-(?P<clock>\d{{6}}){_ZONE}",
     rf"{_DATE}(?: ?(?P<zone>utc|z))?",  # In 2026-11-23-05:00, an offset could be meant as a time.
-)
-_LENIENT_CLOCK = re.compile(
-    r"(?:today |(yesterday) |(\d{4}-\d\d-\d\d) )?(\d\d?)(:[\d:.]+|(?= ?[ap]m)) ?([ap]m)? ?([+-].*)?"
-)
-_DATE_OR_WEEK = r"(?:\d{4}-\d\d-\d\d|\d{8}|\d{4}-?w\d\d(?:-?\d)?)"
-_MISREAD_FORMS = (
-    # In 14.30 and 14:30.15, the last part would become a fraction of a second.
-    rf"(?:today |yesterday |{_DATE_OR_WEEK}.)?\d\d?(?::?\d\d)?[.,]0*[1-9].*",
-    # In 2026-11-23_14-15, the minutes would become an offset.
-    rf"{_DATE_OR_WEEK}.\d\d-\d\d",
-    # In 2026-11-23+01:00 and 2026-11-23-05:00, a zone's offset would become the time.
-    rf"{_DATE}\+(?:0\d|1[0-4])(?::?(?:00|30|45))?",
-    rf"{_DATE}-(?:0\d|1[0-2]):[03]0",
-    # In 20261123101500Z, the first digit of the hour would become the separator.
-    r"(?:\d{4}-\d\d-\d\d|\d{8})\d.*",
 )
 _EPOCH = datetime.fromtimestamp(0, UTC)
 
@@ -80,7 +64,7 @@ def _absolute(words: str, now: datetime) -> datetime:
         raise ValueError(words)
     found = next(filter(None, (re.fullmatch(form, words, re.ASCII) for form in _FORMS)), None)
     if found is None:
-        return _lenient(words, now)
+        raise ValueError(words)
     parts = found.groupdict("")
     zone = _zone(parts["zone"])
     if "date" in parts:
@@ -89,26 +73,6 @@ def _absolute(words: str, now: datetime) -> datetime:
         day = now.astimezone(zone).date() - timedelta(days=bool(parts["yesterday"]))
     clock = _clock(parts.get("clock", "00"), parts.get("half", ""))
     return datetime.combine(day, time(), zone) + clock
-
-
-def _lenient(words: str, now: datetime) -> datetime:
-    """Parse a date or a time of day that has none of the usual forms, as release 0.10 did."""
-    if any(re.fullmatch(form, words) for form in _MISREAD_FORMS):
-        raise ValueError(words)
-    words = re.sub(r" ?(utc|z)$", "+00:00", words)
-    # Newer versions of Python reject a fraction after the minutes, as in 9:30.00.
-    words = re.sub(r"(?<![\d:])(\d\d?:\d\d)\.0+(?!\d)", r"\1", words)
-    found = _LENIENT_CLOCK.fullmatch(words)
-    if found is None:
-        return datetime.fromisoformat(words.upper())
-    yesterday, day, hour, rest, half, zone = found.groups("")
-    if half and int(hour) <= 12:
-        hour = str(int(hour) % 12 + 12 * (half == "pm"))
-    moment = datetime.fromisoformat(f"{day or '2000-01-01'} {hour:0>2}{rest}{zone}")
-    if day:
-        return moment
-    today = now.astimezone(moment.tzinfo).date()
-    return datetime.combine(today - timedelta(days=bool(yesterday)), moment.timetz())
 
 
 def _zone(text: str) -> tzinfo | None:

@@ -1,17 +1,16 @@
 """The `kvorum rollout before` and `kvorum rollout after` commands."""
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
 from typing import TypeVar
 
-from msgspec.structs import replace
-
 from kvorum.cli.cluster.members import Cluster
 from kvorum.cli.cluster.view import status_call
 from kvorum.cli.declarations import ClientArguments, CommandArguments
+from kvorum.cli.output import json_line
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.cli.waiting import InterruptibleEvent
@@ -19,6 +18,7 @@ from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
 from kvorum.client.wire import calls
+from kvorum.rollout.lockout import lockout
 from kvorum.rollout.phases import (
     NodeSet,
     Phases,
@@ -31,7 +31,7 @@ from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported
 from kvorum.schemas.peer_releases import is_older_than_peers
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ClusterUnavailable, InvalidOption, ToolError
-from kvorum.util.text import json_line, printable
+from kvorum.util.text import printable
 
 T = TypeVar("T")
 
@@ -71,8 +71,6 @@ class LeaderView:
 
     def read_status(self) -> Reported:
         status = self._cluster.send(status_call())
-        if status is None:
-            return Reported(too_old=("all nodes",))
         found = {}
         for member in status.members:
             if member.refusal:
@@ -87,8 +85,6 @@ class LeaderView:
             for member in status.members
             if is_older_than_peers(member.release or "")
         ]
-        if status.margin is None and not too_old:  # Some old builds report another version.
-            too_old = [status.node_id]
         return Reported(found, status.store.get("formatLevel") or 0, links, too_old)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
@@ -134,15 +130,11 @@ class ProgressLines:
 # --- The commands ----------------------------------------------------------------------------
 
 _WANTED, _APPLIED = "KVORUM_ROLLOUT_WANTED", "KVORUM_ROLLOUT_APPLIED"
-"""The checksums of the hook's StatefulSet and of the one that was applied last.
-
-They are variables, because the chart also runs older images, which would reject new options.
-"""
-_RESTORE_WANTED = "KVORUM_ROLLOUT_RESTORE_WANTED"
-_RESTORE_APPLIED = "KVORUM_ROLLOUT_RESTORE_APPLIED"
-"""The restore request of the hook's revision, and the one that was applied last."""
-_READ_MEMBERS = "KVORUM_ROLLOUT_READ_MEMBERS"
-"""The addresses of read replicas that an earlier revision of the release may have had."""
+"""The checksums of the hook's StatefulSet and of the one that was applied last."""
+_REQUIRES = "KVORUM_ROLLOUT_REQUIRES"
+"""What the hook's pods require: "users" of their clients, and the chart's "secret" of peers."""
+_RUNNING = "RUNNING_"
+"""The prefix with which the hook gets the node settings that were applied last."""
 
 
 class NodeSetArguments(CommandArguments):
@@ -167,6 +159,7 @@ class BeforeArguments(StepArguments):
 def run_before(arguments: BeforeArguments, console: Console) -> None:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     options, wanted = rollout_options(arguments), os.environ.get(_WANTED)
+    check_lockout(os.environ)
     is_applied = os.environ.get(_APPLIED) == wanted
     needed = Preparation.EVERYTHING
     if wanted:
@@ -177,21 +170,30 @@ def run_before(arguments: BeforeArguments, console: Console) -> None:
     elif needed is Preparation.MISSING_MEMBERS:
         _phases(options, arguments, console).add_missing_members()
     else:
-        request = os.environ.get(_RESTORE_WANTED)
         _phases(options, arguments, console).before(
             may_move_lead=not arguments.no_lead,
             force=arguments.force,
             drain_s=arguments.drain,
             is_hook=bool(wanted),
-            restores=request not in (None, os.environ.get(_RESTORE_APPLIED)),
         )
+
+
+def check_lockout(environment: Mapping[str, str]) -> None:
+    """Raise ToolError if the pods of the hook's revision would reject running pods or clients."""
+    required = environment.get(_REQUIRES, "").split()
+    running = {
+        name.removeprefix(_RUNNING): value
+        for name, value in environment.items()
+        if name.startswith(_RUNNING)
+    }
+    why = lockout(running, requires_users="users" in required, requires_secret="secret" in required)
+    if why:
+        raise ToolError(why)
 
 
 @reports_errors
 def run_after(arguments: StepArguments, console: Console) -> None:
     options = rollout_options(arguments)
-    if options.readers is None and (pattern := os.environ.get(_READ_MEMBERS)):
-        options = replace(options, readers=_node_set(_READ_MEMBERS, pattern, 0))
     _phases(options, arguments, console).after(removes=_WANTED in os.environ)
 
 

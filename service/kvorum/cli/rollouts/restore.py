@@ -27,41 +27,34 @@ from kvorum.restore.checks import limit_warnings
 from kvorum.restore.job import RestoreOptions, Termination, run_job
 from kvorum.restore.load import Backup
 from kvorum.restore.request import RestoreRequest
-from kvorum.restore.steps import Attempt, Role
+from kvorum.restore.steps import Attempt
 from kvorum.settings import Settings
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError
 
 _USERS = {"backup": Users.AT_POINT, "latest": Users.LATEST, "none": Users.NONE}
 _ETCD_HASH = {"use --skip-hash-check": "start etcd with it, and run `etcdctl snapshot save`"}
-_VALUES = {
-    "Pass --identity once for each key": "Put each key into restore.identitySecret",
-    "--identity FILE": "restore.identitySecret",
-    "--until-revision": "restore.untilRevision",
-    "--until": "restore.until",
-    "--chain": "restore.chain",
-    "--latest-users": "restore.users=latest",
-    "--without-users": "restore.users=none",
-    "with --users none": "with restore.users=none",
+_BOOTSTRAP_VALUES = {
+    "Pass --identity once for each key": "Put each key into bootstrap.identitySecret",
+    "--identity FILE": "bootstrap.identitySecret",
+    "--until-revision": "bootstrap.untilRevision",
+    "--until": "bootstrap.until",
+    "--chain": "bootstrap.chain",
+    "--backup-users": "bootstrap.users=backup",
+    "--without-users": "bootstrap.users=none",
+    "with --users none": "with bootstrap.users=none",
     **_ETCD_HASH,
 }
 """The chart's values for the options that errors and warnings mention."""
-_BOOTSTRAP_VALUES = {
-    option: value.replace("restore.", "bootstrap.") for option, value in _VALUES.items()
-}
 _JOB_OPTIONS = {
     "Pass --identity once for each key": "Put each key into the Secret of --identity-secret",
     "--identity FILE": "--identity-secret NAME",
-    "--latest-users": "--users latest",
+    "--backup-users": "--users backup",
     "--without-users": "--users none",
     **_ETCD_HASH,
 }
 """The same for the options of `kvorum rollout restore-job`."""
 
-_OPERATION = "KVORUM_RESTORE_OPERATION"
-"""The name of the install or upgrade that rendered the objects which were applied last."""
-_UPGRADED, _ROLLED_BACK = "KVORUM_RESTORE_UPGRADED", "KVORUM_RESTORE_ROLLED_BACK"
-"""The same name, from hooks that only an install or upgrade creates, or only a rollback."""
 _JOB = "KVORUM_RESTORE_JOB"
 """The UID of the Job, which lets its next pod continue the attempt."""
 
@@ -77,7 +70,6 @@ class SourceArguments(CommandArguments):
 class RestoreArguments(SourceArguments, NodeSetArguments, PointArguments):
     from_node: str
     wait: bool
-    standby: bool
     request: str | None
     bootstrap: bool
     identity_dir: Path | None
@@ -93,8 +85,8 @@ def run_restore(arguments: RestoreArguments, console: Console) -> None:
     progress = ProgressLines(console, as_json=False)
     report = partial(progress.report, "restore")
     load_backup = partial(_load, arguments, settings, _rewording(console, request))
-    # Other Jobs are ended by Helm, or replace nothing. Their next pod continues after an eviction.
-    signals = ENDING if request.is_command and not request.is_bootstrap else ()
+    # A bootstrap replaces nothing, so its next pod continues after an eviction.
+    signals = () if request.is_bootstrap else ENDING
     try:
         with handling(signals, lambda _number, _frame: termination.request()):
             run_job(options, settings, load_backup, report, termination)
@@ -103,18 +95,8 @@ def run_restore(arguments: RestoreArguments, console: Console) -> None:
         if termination.is_requested:  # The Job then starts another pod, whose log can be read.
             raise CommandFailed(128 + signal.SIGTERM, text, hint=hint) from error
         raise ToolError(text, hint=hint) from error
-    if arguments.identity_dir is not None and options.attempt.role is Role.START:
+    if arguments.identity_dir is not None and not arguments.wait:
         progress.report("note", "the private key is no longer needed, and can be deleted")
-
-
-def _role(arguments: RestoreArguments, environment: Mapping[str, str]) -> Role:
-    if not arguments.standby:
-        return Role.WAIT if arguments.wait else Role.START
-    if arguments.wait:
-        return Role.FOLLOW
-    operation = environment.get(_OPERATION, "")
-    is_upgrade = environment.get(_UPGRADED) == operation != environment.get(_ROLLED_BACK)
-    return Role.START_WITHOUT_LEADER if operation and is_upgrade else Role.FINISH
 
 
 def restore_options(
@@ -132,7 +114,7 @@ def restore_options(
         request=RestoreRequest.bootstrap(name)
         if text is None  # The parser then requires --bootstrap.
         else RestoreRequest.parse(text),
-        role=_role(arguments, environment),
+        only_waits=arguments.wait,
         name=name,
         started_s=now_s,
         survivor=by_name.get(arguments.from_node, ""),
@@ -140,11 +122,11 @@ def restore_options(
     )
     return RestoreOptions(
         attempt=attempt,
-        operation=environment.get(_OPERATION, ""),
         voters=voters,
         read_replicas=replicas,
         source=source_text(arguments),
         with_users=arguments.users != "none",
+        keeps_newest_users=arguments.users == "latest",
         bump_revision=BUMP,
         timeout_s=arguments.timeout,
     )
@@ -187,7 +169,6 @@ def _rewording(console: Console, request: RestoreRequest) -> Console:
 
 
 def _reworded(text: str, request: RestoreRequest) -> str:
-    terms = _JOB_OPTIONS if request.is_command else _VALUES
-    for option, term in (_BOOTSTRAP_VALUES if request.is_bootstrap else terms).items():
+    for option, term in (_BOOTSTRAP_VALUES if request.is_bootstrap else _JOB_OPTIONS).items():
         text = text.replace(option, term)
     return text

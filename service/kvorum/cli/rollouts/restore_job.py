@@ -23,7 +23,6 @@ from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.restore.job import RestoreOptions
 from kvorum.restore.manifest import (
-    VALID_S,
     Manifest,
     Source,
     build_job,
@@ -32,6 +31,7 @@ from kvorum.restore.manifest import (
 )
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.own_pod import OwnPod
+from kvorum.restore.replace_token import VALID_S
 from kvorum.restore.undo import describe_replaced
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -79,7 +79,6 @@ def _check_options(arguments: RestoreJobArguments) -> None:
         "--until": arguments.until is not None,
         "--until-revision": arguments.until_revision is not None,
         "--chain": arguments.chain,
-        "--users latest": arguments.users == "latest",
         "--identity-secret": arguments.identity_secret,
         "--claim": arguments.claim,
     }

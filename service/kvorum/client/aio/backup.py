@@ -5,7 +5,9 @@ from typing import TYPE_CHECKING, Self
 
 from kvorum.client.aio.executor import Executor
 from kvorum.client.coordination.exclusive import Exclusive
+from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.wire import calls
+from kvorum.client.wire.backup_check import BackupCheck, BackupDamaged
 from kvorum.client.wire.feeds import (
     BACKUP_START_TIMEOUT_S,
     BackupHead,
@@ -21,15 +23,17 @@ if TYPE_CHECKING:
 class Backup(AsyncIterator[bytes]):
     """An iterator over the chunks of a backup file. Open it with ``async with``.
 
-    Iteration raises ``ClientError`` if the download is interrupted. Discard the partial data then.
+    Iteration raises ``ClientError`` if the download is interrupted, or if a checksum in the file is
+    wrong. Discard the data then. The file is intact once the iteration has ended.
     """
 
-    def __init__(self, shell: Executor, timeout_s: float | None, *, stale: bool = False) -> None:
-        self._executor = shell
+    def __init__(self, executor: Executor, timeout_s: float | None, *, stale: bool = False) -> None:
+        self._executor = executor
         self._call = calls.snapshot(timeout_s or BACKUP_START_TIMEOUT_S, stale=stale)
         self._timeout_s = timeout_s
         self._opened: OpenStream | None = None
         self._size_bytes = 0
+        self._check = BackupCheck()
         self._block = Exclusive("this backup is already open: create one for each download")
 
     @property
@@ -46,6 +50,7 @@ class Backup(AsyncIterator[bytes]):
         except BaseException:
             self._block.leave()
             raise
+        self._size_bytes, self._check = 0, BackupCheck()
         return self
 
     async def __anext__(self) -> bytes:
@@ -55,11 +60,18 @@ class Backup(AsyncIterator[bytes]):
             part = await self._opened.next_part()
         except StreamInterrupted as error:
             raise truncated_backup_error(head, self._size_bytes, str(error)) from error
-        if not part:
-            if head.size_bytes not in (None, self._size_bytes):
-                raise truncated_backup_error(head, self._size_bytes, "the connection closed")
-            raise StopAsyncIteration
+        if not part and head.size_bytes not in (None, self._size_bytes):
+            raise truncated_backup_error(head, self._size_bytes, "the connection closed")
         self._size_bytes += len(part)
+        try:
+            if not part:
+                self._check.end()
+                raise StopAsyncIteration
+            self._check.take(part)
+        except BackupDamaged as damage:
+            raise UnexpectedAnswer(
+                f"the backup from {head.endpoint} is damaged: {damage}. Discard it and try again"
+            ) from None
         return part
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:

@@ -1,29 +1,30 @@
-"""Distributed locks, semaphores and leader elections."""
+"""Distributed locks, semaphores and leader elections.
 
+:mod:`kvorum.client.coordination.holding` says which acquisition a call refers to.
+"""
+
+import asyncio
 import logging
-import os
 import weakref
 from contextlib import suppress
+from copy import copy
 from functools import partial
-from typing import Any, Self
+from typing import Any, Self, cast
 
 from kvorum.client.aio.connections import Lost
 from kvorum.client.aio.executor import Executor, Namespace
 from kvorum.client.aio.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
-from kvorum.client.aio.runtime import current_runner
+from kvorum.client.aio.runtime import current_caller, is_pooled, wait_for
 from kvorum.client.aio.streams import Items, Stream
-from kvorum.client.coordination.callers import CallSite
-from kvorum.client.coordination.holding import Holding
+from kvorum.client.coordination.holding import Acquisition, Acquisitions, Caller
 from kvorum.client.coordination.leasing import (
     ClaimPlan,
-    HeldEntry,
     Holder,
-    SemaphorePlan,
     is_transient,
     lease_clock,
     process_name,
 )
-from kvorum.client.coordination.sharing import Acquisition, background_context, notify
+from kvorum.client.coordination.semaphore import SemaphorePlan
 from kvorum.client.errors import (
     ClientError,
     Conflict,
@@ -33,7 +34,8 @@ from kvorum.client.errors import (
     Taken,
 )
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
-from kvorum.client.txn import key
+from kvorum.client.request import to_seconds
+from kvorum.client.txn import Comparison
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Kind
 from kvorum.client.wire.feeds import LeaderFeed, Pager
@@ -83,45 +85,34 @@ class _Unreleased(Holder[Lost]):
 
 
 class _Acquisition(Acquisition):
-    """A completed acquisition. ``plan`` knows of requests that may still be applied."""
+    """An acquisition with the background work by which its holder learns of a loss."""
 
-    def __init__(
-        self,
-        origin: CallSite,
-        holder: Holder[Lost],
-        plan: ClaimPlan,
-        token: int,
-        on_lost: OnLost | None,
-    ) -> None:
-        fence = key(plan.key).create_revision == token
-        super().__init__(origin, holder, plan.lease, token, fence)
-        self.plan = plan
-        callback = None if on_lost is None else partial(notify, weakref.ref(self), on_lost)
-        self.entry = HeldEntry(plan, holder.lost, callback)
-        self.own_lease: OwnLease | None = None
-        self.checks: EntryChecks | None = None
-
-    def end(self) -> bool:
-        """Also stop watching the queue entry, so that the release is not reported as a loss."""
-        entries = self.entry.lost.validity.entries
-        if entries.get(self.entry.key) is self.entry:
-            entries.pop(self.entry.key, None)
-        return super().end()
+    own_lease: OwnLease | None = None
+    checks: EntryChecks | None = None
 
 
-class _Held(Holding[_Acquisition]):
+def _notify(
+    table: "weakref.ref[Acquisitions[_Acquisition]]", token: int, on_lost: OnLost
+) -> object:
+    """Call ``on_lost``. A strong reference would keep a lock that was dropped in its queue."""
+    if (acquisitions := table()) is not None:
+        acquisitions.bind(current_caller(), token)
+    return on_lost()
+
+
+class _Held:
     """The base of locks and leaderships, which use their own lease or one of the caller's.
 
-    The next acquisition can start while the last one is being released, and shares no state with
-    it. After a completed release it reuses the ``lost`` event, which programs may have kept.
+    ``acquire()`` returns a shallow copy that is tied to one acquisition. The next acquisition can
+    start while the last one is being released, and shares no state with it.
     """
 
-    _queue_kind = Kind.LOCK
-    _current_runner = staticmethod(current_runner)
+    _kind = Kind.LOCK
+    _limit = 1
 
     def __init__(
         self,
-        shell: Executor,
+        executor: Executor,
         name: str,
         *,
         ttl_s: Duration,
@@ -130,30 +121,84 @@ class _Held(Holding[_Acquisition]):
         wait_s: Duration | None,
         on_lost: OnLost | None,
     ) -> None:
-        lease_id = lease.id if isinstance(lease, Lease) else lease or ""
+        wait_s = to_seconds(wait_s)
+        calls.claim_path(self._kind, name)  # Rejects an invalid name early.
+        if wait_s is not None and wait_s < 0:
+            raise InvalidRequest("wait_s must not be negative; use None to wait indefinitely")
+        self.name = name
+        self.wait_s = wait_s
+        self.value = value
+        self._executor = executor
+        self._description = f"the {self._kind.noun} {name!r}"
+        self._ttl_s = to_seconds(ttl_s)
+        self._given_lease_id = lease.id if isinstance(lease, Lease) else lease or ""
         self._shared_lease = lease if isinstance(lease, Lease) else None
-        lost = self._new_lost()
-        super().__init__(
-            self._queue_kind, name, lost, ttl_s=ttl_s, lease_id=lease_id, value=value, wait_s=wait_s
-        )
-        self._executor = shell
         self._on_lost = on_lost
-        self._finished = [self._first_holder]  # At most one, whose event the next caller takes.
+        self._acquisitions: Acquisitions[_Acquisition] = Acquisitions(self._description)
+        self._tied_to: _Acquisition | None = None
+        self._shared: Self | None = None  # The object of which this one is a copy.
+        self._first_lost = self._new_lost()  # A program can keep it before it acquires.
+        self._unused_lost = [self._first_lost]  # Only one thread can pop it.
 
     def _new_lost(self) -> Lost:
         lease = self._shared_lease
         return Lost() if lease is None or lease.lost.validity.is_inherited else Lost(lease.lost)
 
+    def _new_plan(self) -> ClaimPlan:
+        return ClaimPlan(
+            self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock
+        )
+
+    def _meant(self, *, is_fence: bool = False) -> _Acquisition | None:
+        return self._tied_to or self._acquisitions.meant_by(current_caller(), is_fence=is_fence)
+
+    def _unreleased(self, *, is_fence: bool = False) -> _Acquisition:
+        acquisition = self._meant(is_fence=is_fence)
+        if acquisition is None or acquisition.is_released:
+            raise self._not_held()
+        return acquisition
+
+    def _not_held(self) -> RuntimeError:
+        return RuntimeError(f"{self._description} is not held: acquire it first")
+
     @property
     def lost(self) -> Lost:
         """An event that is set once the lease may have expired, or an operator has released it."""
-        holders = [acquisition.holder for acquisition in self._of_caller()] or [self._first_holder]
-        events: list[Lost] = [holder.lost for holder in holders]
-        return events[0] if len(events) == 1 or events[0].is_set() else Lost(*events)
+        acquisition = self._meant()
+        return self._first_lost if acquisition is None else acquisition.holder.lost
 
-    @lost.setter
-    def lost(self, lost: Lost) -> None:
-        self._holder.lost = lost
+    @property
+    def token(self) -> int:
+        """The fencing token, which increases with each holder.
+
+        Raises ``RuntimeError`` if it is not held.
+        """
+        return self._unreleased(is_fence=True).token
+
+    @property
+    def lease_id(self) -> str:
+        """The ID of the lease behind the lock or leadership. Raises ``RuntimeError`` if not held.
+
+        Attach keys to this lease to have them deleted when it expires or is revoked.
+        """
+        return self._unreleased().plan.lease
+
+    @property
+    def still_held(self) -> Comparison:
+        """A condition for ``txn(when=…)`` that holds only while this acquisition does.
+
+        The cluster evaluates it when it applies the transaction, so a holder that was paused or
+        partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
+        """
+        if (acquisition := self._meant(is_fence=True)) is None:
+            raise self._not_held()
+        return acquisition.fence
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the lock or leadership is held with a valid lease. False in a forked child."""
+        acquisition = self._meant()
+        return acquisition is not None and acquisition.holder.is_held
 
     async def acquire(self) -> Self:
         """Wait for the lock or leadership, and return an object that stands for this acquisition.
@@ -164,54 +209,65 @@ class _Held(Holding[_Acquisition]):
             Taken: Another holder still has it after ``wait_s``.
             LeaseNotFound: The caller's lease does not exist, or was lost during the wait.
             RuntimeError: This task already holds this lock or leadership, so it would wait for
-                itself.
+                itself. Or this object was itself returned by ``acquire()``.
         """
-        attempt = self._all_acquisitions.begin(current_runner())
-        origin = attempt.origin
-        if self._kind is not Kind.SEMAPHORE and self._all_acquisitions.is_held_by(origin):
+        caller = current_caller()
+        self._check_acquirer(caller)
+        self._acquisitions.begin(caller)
+        started_s = lease_clock()
+        while True:
+            acquisition = await self._acquire(caller, started_s)
+            self._acquisitions.add(acquisition, caller, is_pooled=is_pooled())
+            self._mark_superseded()
+            held = copy(self)
+            held._tied_to, held._shared = acquisition, self  # noqa: SLF001  # of this class
+            if not acquisition.holder.lost.is_set():
+                return held
+            await held.release()  # It was lost before on_lost could be registered.
+            if not self._replaces_lease():
+                raise LeaseNotFound(f"the lease {acquisition.plan.lease} was lost during the wait")
+
+    def _replaces_lease(self) -> bool:
+        """Return whether to queue again with a new lease, if one is lost as the wait ends."""
+        return not self._given_lease_id
+
+    def _check_acquirer(self, caller: Caller) -> None:
+        if self._tied_to is not None:
             raise RuntimeError(
-                f"this task already holds the {self._kind.noun} {self.name!r}: release it first"
+                f"this object stands for one acquisition of {self._description}: release it, and "
+                "acquire again through the object that the client returned"
             )
-        finished = None
-        with suppress(IndexError):
-            finished = self._finished.pop()
-        is_reusable = finished is not None and not finished.lost.is_set()
-        holder = Holder(finished.lost if finished and is_reusable else self._new_lost())
-        try:
-            acquisition = await self._acquire(origin, holder)
-        except BaseException:
-            if finished is not None:
-                self._finished[:] = [finished]
-            raise
-        self._all_acquisitions.link(acquisition, attempt)
-        held = self._add(acquisition)
-        self._mark_superseded()
-        if holder.lost.is_set():  # Lost before on_lost could be registered.
-            await held.release()
-            raise LeaseNotFound(f"the lease {acquisition.lease_id} was lost during the wait")
-        return held
+        own = [] if self._kind is Kind.SEMAPHORE else self._acquisitions.own(caller)
+        if own and (self._acquisitions.is_in_block(own[-1]) or not is_pooled()):
+            raise RuntimeError(f"this task already holds {self._description}: release it first")
+        if own:  # A pool may have acquired it for another caller, which will release it.
+            _log.info("waiting for %s, which this task has acquired before", self._description)
 
     def _mark_superseded(self) -> None:
         """Mark the earlier acquisitions as lost, if there can be only one holder."""
         if self._limit == 1:
-            live = sorted(self._all_acquisitions.live(), key=lambda each: each.token)
-            for earlier in live[:-1]:
+            unreleased = sorted(self._acquisitions.unreleased(), key=lambda each: each.token)
+            for earlier in unreleased[:-1]:
                 if earlier.holder.is_held:
                     earlier.entry.mark_removed()
 
-    async def _acquire(self, origin: CallSite, holder: Holder[Lost]) -> _Acquisition:
-        plan = self._new_plan()
-        started_s = lease_clock()
+    async def _acquire(self, caller: Caller, started_s: float) -> _Acquisition:
+        plan, holder = self._new_plan(), Holder(self._new_lost())
+        plan.started_s = started_s
         if self._given_lease_id and not await self._executor.take_entry(
             plan.entry, holder, self.wait_s
         ):
-            raise Taken(f"{self.name!r} is still held by another holder with the same lease")
+            raise Taken(
+                f"{plan} is still held by another holder with the same lease after {plan.waited}"
+            )
         try:
-            claim = await self._wait(plan, lease_clock() - started_s)
-            self._reset_lost(holder)
+            claim = await self._wait(plan)
+            self._start_lost(holder)
             holder.claim = claim
-            acquisition = _Acquisition(origin, holder, plan, claim.token, self._on_lost)
-            background_context(origin).run(self._watch, acquisition)
+            table = weakref.ref(self._acquisitions)
+            on_lost = self._on_lost and partial(_notify, table, claim.token, self._on_lost)
+            acquisition = _Acquisition(caller, holder, plan, claim.token, on_lost)
+            self._watch(acquisition)
         except BaseException as error:
             holder.claim = None
             never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
@@ -234,21 +290,23 @@ class _Held(Holding[_Acquisition]):
             acquisition.checks.check_every(self._ttl_s / 3, is_wanted=weakref.ref(holder))
         entries[acquisition.entry.key] = acquisition.entry
 
-    def _reset_lost(self, holder: Holder[Lost]) -> None:
-        """Prepare ``lost`` for a new acquisition, unless it follows the caller's lease."""
-        if self._shared_lease is not None and not self._shared_lease.lost.validity.is_inherited:
-            return
-        if holder.lost.is_set():
-            holder.lost = Lost()
-        holder.lost.validity.start()
+    def _start_lost(self, holder: Holder[Lost]) -> None:
+        """Give the first holder the event that was visible until now, and start its validity."""
+        with suppress(IndexError):
+            if not (first := self._unused_lost.pop()).is_set():
+                holder.lost = first
+        if self._shared_lease is None or self._shared_lease.lost.validity.is_inherited:
+            holder.lost.validity.start()
 
-    async def _wait(self, plan: ClaimPlan, waited_s: float) -> Claim:
-        wait_s = None if self.wait_s is None else max(0.0, self.wait_s - waited_s)
+    async def _wait(self, plan: ClaimPlan) -> Claim:
+        wait_s, since_s = self.wait_s, None
+        if wait_s is not None:
+            wait_s, since_s = max(0.0, plan.started_s + wait_s - lease_clock()), plan.started_s
         waiting = _Waiting(self._executor, plan)
         self._executor.adopt(waiting)
         try:
-            value = process_name() if self.value is None else self.value
-            claim = await self._executor.run_flow(plan.acquire(value, wait_s), f"acquiring {plan}")
+            flow = plan.acquire(process_name() if self.value is None else self.value, wait_s)
+            claim = await self._executor.run_flow(flow, f"acquiring {plan}", since_s)
         finally:
             self._executor.disown(waiting)
         self._executor.check_open()  # A concurrent close has withdrawn the entry.
@@ -269,12 +327,14 @@ class _Held(Holding[_Acquisition]):
         finally:
             self._executor.entry_owners.leave(plan.entry, holder)
 
-    async def _release(self, acquisition: _Acquisition, is_exit: bool) -> None:
+    async def _release(
+        self, acquisition: _Acquisition, checks: EntryChecks | None, is_exit: bool
+    ) -> None:
         plan, holder = acquisition.plan, acquisition.holder
         is_brief = is_exit and self._shared_lease is not None  # Only that lease retries it later.
         try:
-            if acquisition.checks is not None:
-                await acquisition.checks.close()
+            if checks is not None:
+                await checks.close()
             for call in plan.undo_calls():
                 await (self._executor.run_on_exit(call) if is_brief else self._executor.run(call))
         except BaseException as error:
@@ -299,86 +359,37 @@ class _Held(Holding[_Acquisition]):
         Call it after a loss too. Does nothing if it was already released, or if it was acquired
         before a fork by the parent.
         """
-        await self._end(is_exit=False)
+        await self._end(self._meant(), is_exit=False)
 
-    async def _end(self, *, is_exit: bool) -> None:
-        """End the caller's acquisition, or the one that is safe to end if the caller is unknown."""
-        runner = current_runner()
-        table = self._acquisitions
-        end = table.exit_block if is_exit else table.release
-        confirmed: list[_Acquisition] = []
-        try:
-            confirmed = await self._confirm(table.candidates(runner))
-        finally:  # An interrupted caller releases too.
-            acquisition = end(runner, confirmed)
-            if acquisition is not None:
-                table.record_release(acquisition, runner)
-                self._all_acquisitions.record_release(acquisition, runner)
-            table.prune()
-            if acquisition is not None and acquisition.origin.pid == os.getpid():
-                await self._undo(acquisition, is_exit=is_exit)
-        if acquisition is not None and acquisition.ended_by_unknown and acquisition.is_in_doubt:
-            _log.warning(
-                "a holder has lost the %s %r, and the client cannot identify its callers, "
-                "so its fence fails until all have released it. A lost one must be released too, "
-                "or else a later release() ends it instead, and the caller's own remains held. To "
-                "avoid that, use the object that acquire() returns",
-                self._kind.noun,
-                self.name,
-            )
-        elif acquisition is None and any(own.ended_by_unknown for own in self._of_caller()):
-            _log.warning(
-                "another caller's release() has already ended this acquisition of the %s %r, so "
-                "its own may stay held. Call release() on the object that acquire() returns",
-                self._kind.noun,
-                self.name,
-            )
-
-    async def _confirm(self, candidates: list[_Acquisition]) -> list[_Acquisition]:
-        """Return those that the cluster still has, and mark the others as lost.
-
-        Only a semaphore needs to ask, because a lock's earlier holders are known to be lost.
-        """
-        if not candidates or not isinstance(plan := candidates[0].plan, SemaphorePlan):
-            return []
-        try:
-            queued = await self._executor.run_flow(plan.queued_keys())
-        except ClientError:  # None is confirmed, and the release reports the error.
-            return []
-        for candidate in candidates:
-            if candidate.holder.is_held and candidate.plan.key not in queued:
-                candidate.entry.mark_removed()
-        return [candidate for candidate in candidates if candidate.plan.key in queued]
-
-    async def _undo(self, acquisition: _Acquisition, *, is_exit: bool) -> None:
-        """Remove the queue entry of an acquisition that has just ended."""
-        holder = acquisition.holder
+    async def _end(self, acquisition: _Acquisition | None, *, is_exit: bool) -> None:
+        """End an acquisition and remove its queue entry, unless it has already ended."""
+        if acquisition is None or not self._acquisitions.end(acquisition, current_caller()):
+            return
         entry = acquisition.plan.entry
-        if acquisition.own_lease is not None:
-            await acquisition.own_lease.release(is_exit=is_exit)
-        elif not self._executor.entry_owners.is_displaced(entry, holder):
+        own_lease, checks = acquisition.own_lease, acquisition.checks
+        acquisition.own_lease = acquisition.checks = None  # They refer to a callback's caller.
+        if own_lease is not None:
+            await own_lease.release(is_exit=is_exit)
+        elif not self._executor.entry_owners.is_displaced(entry, acquisition.holder):
             run = self._executor.unwind if is_exit else self._executor.finish
-            await run(partial(self._release, acquisition, is_exit), entry)
-        if acquisition.own_lease is None or holder.lost.validity.is_released:
-            self._finished[:] = [holder]
+            await run(partial(self._release, acquisition, checks, is_exit), entry)
 
     async def __aenter__(self) -> Self:
         held = await self.acquire()
-        for acquisition in held._of_caller():  # noqa: SLF001  # an object of this class
-            acquisition.enter_block()
+        self._acquisitions.enter_block(cast("_Acquisition", held._tied_to))  # noqa: SLF001
         return held
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        acquisition = self._acquisitions.exit_block(current_caller(), self._tied_to)
         try:
-            await self._end(is_exit=True)
+            await self._end(acquisition, is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and _kind is None:  # The caller's lease may keep it held for long.
                 raise
             _log.warning(
-                "the %s %r could not be released, and may stay held until its lease expires: %s",
-                self._kind.noun,
-                self.name,
+                "%s could not be released, and may stay held until its lease expires: %s",
+                self._description,
                 error,
             )
 
@@ -398,13 +409,26 @@ class Semaphore(_Held):
     arrival, but several holders are valid at a time, so it cannot fence another resource.
     """
 
-    _queue_kind = Kind.SEMAPHORE
+    _kind = Kind.SEMAPHORE
 
-    def __init__(self, shell: Executor, name: str, limit: int, **options: Any) -> None:
+    def __init__(self, executor: Executor, name: str, limit: int, **options: Any) -> None:
         if type(limit) is not int or limit < 1:
             raise InvalidRequest(f"limit must be an integer of at least 1, not {limit!r}")
-        super().__init__(shell, name, lease=None, value=None, **options)
+        super().__init__(executor, name, lease=None, value=None, **options)
         self._limit = limit
+
+    def _new_plan(self) -> ClaimPlan:
+        return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
+
+    async def _acquire(self, caller: Caller, started_s: float) -> _Acquisition:
+        """Wait for admission first. A caller whose time is up still gets a permit that is free."""
+        admitted = asyncio.Event()
+        with self._executor.admission.waiting(self.name, admitted.set):
+            if self.wait_s is None:
+                await admitted.wait()
+            else:
+                await wait_for(admitted, started_s + self.wait_s - lease_clock())
+            return await super()._acquire(caller, started_s)
 
 
 class Leadership(_Held):
@@ -413,15 +437,17 @@ class Leadership(_Held):
     ``lost`` and ``token`` work as in :class:`Lock`.
     """
 
-    _queue_kind = Kind.ELECTION
+    _kind = Kind.ELECTION
 
     async def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
-        call = calls.proclaim(self.name, self.lease_id, value)
+        call = calls.proclaim(self.name, self._unreleased(is_fence=True).plan.lease, value)
         if self._given_lease_id and self.lost.is_set():  # Its successor may have the same lease.
             raise Conflict(f"the leadership of {self.name!r} was lost")
         await self._executor.run(call)
         self.value = value
+        if self._shared is not None:
+            self._shared.value = value
 
 
 class Locks(Namespace):

@@ -18,6 +18,7 @@ from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
 from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
+from kvorum.client.coordination.admission import Admission
 from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryOwners,
@@ -45,10 +46,10 @@ class Lost(asyncio.Event):
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self, lease: "Lost | None" = None, *others: "Lost") -> None:
-        """Create an event that is also set once the event ``lease`` or one of ``others`` is."""
+    def __init__(self, lease: "Lost | None" = None) -> None:
+        """Create an event that is also set once the event ``lease`` is."""
         super().__init__()
-        self._sources = others if lease is None else (lease, *others)
+        self._lease = lease
         self.validity: LeaseValidity = LeaseValidity() if lease is None else lease.validity
         self.refusal: Refused | None = None
         """The error with which the cluster rejected the last keep-alive, if any."""
@@ -57,9 +58,7 @@ class Lost(asyncio.Event):
         return self._was_set() or self.validity.is_over
 
     def _was_set(self) -> bool:
-        return super().is_set() or any(
-            Lost._was_set(source) or source.validity.is_lost for source in self._sources
-        )
+        return super().is_set() or (self._lease is not None and Lost._was_set(self._lease))
 
     async def wait(self) -> Literal[True]:
         """Wait until the lease is lost. This polls, so it also works after the client is closed."""
@@ -114,6 +113,7 @@ class _State:
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
+        self.admission = Admission()
         self._end = _close_at_loop_shutdown(self)
         with suppress(StopIteration):  # Run it to its yield, which registers it with the loop.
             anext(self._end).__await__().send(None)

@@ -4,8 +4,11 @@ import asyncio
 from contextlib import AsyncExitStack, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from msgspec.structs import replace
+
 from kvorum.client.aio.connections import Connections
 from kvorum.client.aio.runtime import started
+from kvorum.client.coordination.admission import Admission
 from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
@@ -15,9 +18,9 @@ from kvorum.client.errors import (
     Refused,
     Taken,
 )
-from kvorum.client.model import Duration
+from kvorum.client.model import Change, Duration
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.wire.feeds import StreamInterrupted
+from kvorum.client.wire.feeds import StreamInterrupted, WatchFeed
 from kvorum.client.wire.http import OnSend
 from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
 
@@ -33,11 +36,38 @@ _EXIT_TIMEOUT_S = 2.0
 """How long leaving a block or stopping a recipe waits for the cluster."""
 
 
-class Executor(Connections):
-    """Executes calls for a client and for the objects that it returns.
+class _FlowWatch:
+    """The watch of a flow, which stays open until the flow pauses or names another feed."""
 
-    Their constructors name this argument ``shell``, because released argument names do not change.
-    """
+    def __init__(self, executor: "Executor") -> None:
+        self._executor = executor
+        self._feed: WatchFeed | None = None
+        self._stream: OpenStream | None = None
+
+    async def read(
+        self, call: Call[Response], feed: WatchFeed, timeout_s: float
+    ) -> tuple[Change, ...] | None:
+        """Return the next change, no change at a heartbeat, or None if the stream has ended."""
+        if self._stream is None or feed is not self._feed:
+            await self.close()
+            self._feed, self._stream = feed, await self._executor.open(call, timeout_s)
+        with suppress(StreamInterrupted):
+            while (event := await self._stream.next_event()) is not None:
+                if change := feed.accept(event.event, event.data):
+                    return (change,)
+                if event.event == "bookmark":
+                    return ()
+        await self.close()
+        return None
+
+    async def close(self) -> None:
+        stream, self._stream = self._stream, None
+        if stream is not None:
+            await self._executor.finish(stream.close)
+
+
+class Executor(Connections):
+    """Executes calls for a client and for the objects that it returns."""
 
     def reopened(self) -> "Executor":
         """Return a new executor for the same cluster, for a last call after this one was closed."""
@@ -47,6 +77,11 @@ class Executor(Connections):
     def entry_owners(self) -> EntryOwners:
         """The table of which holder in this client owns each lock or election queue entry."""
         return self._state.entry_owners
+
+    @property
+    def admission(self) -> Admission:
+        """The callers in this client that wait for a semaphore."""
+        return self._state.admission
 
     def refresh_addresses(self) -> None:
         """Resolve the endpoints in the background now and then, in case DNS fails later."""
@@ -103,13 +138,21 @@ class Executor(Connections):
             await self.finish(foreign.close)
         return streams[-1]
 
-    async def run_flow(self, flow: Flow[T], purpose: str = "a call") -> T:
-        """Perform the calls and pauses that the generator ``flow`` yields; return its result."""
+    async def run_flow(
+        self, flow: Flow[T], purpose: str = "a call", since_s: float | None = None
+    ) -> T:
+        """Perform the calls and pauses that the generator ``flow`` yields; return its result.
+
+        With ``since_s``, a timeout reports the time since then on the lease clock.
+        """
+        watch = _FlowWatch(self)
         try:
             step = next(flow)
             while True:
+                if since_s is not None and isinstance(step, CallStep):
+                    step = replace(step, call=replace(step.call, waited_s=lease_clock() - since_s))
                 try:
-                    result = await self._run_step(step)
+                    result = await self._run_step(step, watch)
                 except ClientError as error:
                     step = flow.throw(error)
                     if not isinstance(error, LeaseNotFound | Taken):  # These replace the lease.
@@ -119,28 +162,23 @@ class Executor(Connections):
         except StopIteration as end:
             value: T = end.value
             return value
+        finally:
+            await watch.close()
 
-    async def _run_step(self, step: CallStep | Pause) -> Any:
+    async def _run_step(self, step: CallStep | Pause, watch: _FlowWatch) -> Any:
         if isinstance(step, Pause):
+            await watch.close()
             await self.pause(step.seconds)  # If the client closes, the next call raises.
             return None
         timeout_s = min(self.limits.timeout_s, step.timeout_s)
         try:
             if step.feed is None:
                 return await self.run(step.call, timeout_s)
-            stream = await self.open(step.call, timeout_s)
+            return await watch.read(step.call, step.feed, timeout_s)
         except Refused as error:
             if self.is_closed:  # Closing withdrew the lease or queue entry.
                 raise ClientClosed("the client was closed during the call") from error
             raise
-        try:
-            with suppress(StreamInterrupted):
-                while (event := await stream.next_event()) is not None:
-                    if step.feed.accept(event.event, event.data):
-                        return True
-        finally:
-            await self.finish(stream.close)
-        return False
 
     async def run_cleanup(self, flow: Flow[None]) -> None:
         """Send the cleanup calls from ``flow`` while the client closes, with a short timeout."""
@@ -236,6 +274,6 @@ class Executor(Connections):
 class Namespace:
     """A group of the client's operations, such as ``client.leases``."""
 
-    def __init__(self, shell: Executor) -> None:
-        self._executor = shell
-        self._run = shell.run
+    def __init__(self, executor: Executor) -> None:
+        self._executor = executor
+        self._run = executor.run

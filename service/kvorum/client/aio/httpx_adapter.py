@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing
 from types import AsyncGeneratorType
 from typing import cast
+from weakref import WeakSet
 
 import httpcore  # noqa: F401  # httpx would import it lazily and block the loop
 import httpx
@@ -37,37 +38,44 @@ _STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
 """Errors that end a stream. The async httpx client does not wrap TLS errors."""
 
 
+class _OwnConnections(httpx.AsyncBaseTransport):
+    """Gives each request its own pool. A shared one scans all its connections for each request."""
+
+    def __init__(self, config: Config) -> None:
+        self._config = config
+        self._no_tls = httpx.create_ssl_context(verify=False)  # Creating one is slow.
+        self._in_use: WeakSet[httpx.AsyncHTTPTransport] = WeakSet()
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        """Send a request with the current TLS certificates.
+
+        They are a plain ``SSLContext``, because anyio would run a subclass in a thread, and the
+        application may be using all of anyio's threads.
+        """
+        tls, socket_file = self._config.tls, self._config.socket_file
+        transport = httpx.AsyncHTTPTransport(
+            verify=tls.latest if tls else self._no_tls,
+            uds=str(socket_file) if socket_file else None,
+            limits=POOL,
+        )
+        self._in_use.add(transport)
+        response = await transport.handle_async_request(request)
+        response.extensions["kvorum_transport"] = transport  # It is in use as long as the response.
+        return response
+
+    async def aclose(self) -> None:
+        for transport in tuple(self._in_use):
+            await transport.aclose()
+
+
 class HttpxAdapter:
     """The httpx client of one event loop."""
 
     def __init__(self, config: Config, pool: ConnectionPool) -> None:
-        transport, tls, socket_file = config.transport, config.tls, config.socket_file
-        if transport is None and socket_file is not None:
-            transport = httpx.AsyncHTTPTransport(uds=str(socket_file), limits=POOL)
-        self._transport = transport
-        self._tls = tls
-        self._latest = tls and tls.latest
-        self._client = self._new_client()
+        self._has_transport = config.transport is not None or config.socket_file is not None
+        transport = config.transport or _OwnConnections(config)
+        self._client = httpx.AsyncClient(transport=transport, trust_env=False)
         self._pool = pool
-
-    def _new_client(self) -> httpx.AsyncClient:
-        """Create an httpx client with the current TLS certificates.
-
-        It gets a plain ``SSLContext``, because anyio would run a subclass in a thread, and the
-        application may be using all of anyio's threads.
-        """
-        return httpx.AsyncClient(
-            transport=self._transport, verify=self._latest or False, limits=POOL, trust_env=False
-        )
-
-    @property
-    def _http(self) -> httpx.AsyncClient:
-        """The httpx client, which is replaced when certificates change. Open streams continue."""
-        latest = self._tls and self._tls.latest
-        if latest is not self._latest:
-            self._latest = latest
-            self._client = self._new_client()
-        return self._client
 
     async def exchange(
         self, step: Send, headers: Query, streams: list["OpenStream"]
@@ -77,8 +85,7 @@ class HttpxAdapter:
         ``headers`` are the client's default headers. A stream is appended to ``streams`` and left
         open.
         """
-        http = self._http
-        request = build_request(http, step, headers)
+        request = build_request(self._client, step, headers)
         clock = asyncio.get_running_loop().time
         deadline_s = clock() + step.total_s
         has_started = False
@@ -88,7 +95,7 @@ class HttpxAdapter:
                 def extend_timeout() -> None:
                     limit.reschedule(min(clock() + step.read_timeout_s, deadline_s))
 
-                response = await self._send(http, request, step, extend_timeout)
+                response = await self._send(request, step, extend_timeout)
                 has_started = True
                 if step.call.is_stream and response.status_code == 200:
                     set_read_timeout(request, step.call.read_timeout_s)
@@ -111,7 +118,6 @@ class HttpxAdapter:
 
     async def _send(
         self,
-        http: httpx.AsyncClient,
         request: httpx.Request,
         step: Send,
         extend_timeout: Callable[[], None],
@@ -120,8 +126,8 @@ class HttpxAdapter:
 
         The host is resolved here, because httpx would do it in the loop's shared executor.
         """
-        if self._transport is not None:
-            return await http.send(request, stream=True)
+        if self._has_transport:
+            return await self._client.send(request, stream=True)
         origin = parse_origin(step.endpoint)
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         async with aclosing(self._pool.addresses(step, extend_timeout)) as addresses:
@@ -130,7 +136,7 @@ class HttpxAdapter:
                 request.url = request.url.copy_with(host=host, port=port)
                 request.extensions["timeout"]["connect"] = connect_s
                 try:
-                    response = await http.send(request, stream=True)
+                    response = await self._client.send(request, stream=True)
                 except (httpx.ConnectError, httpx.ConnectTimeout) as error:
                     failure = error
                 else:
@@ -156,7 +162,7 @@ class OpenStream:
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
-        self.response = response  # Callers of the frozen `open` method may read it.
+        self._response = response
         events = EventSource(response).aiter_sse()
         self._events = cast("AsyncGeneratorType[ServerSentEvent, None]", events)
         self._parts: AsyncIterator[bytes] | None = None
@@ -180,7 +186,7 @@ class OpenStream:
     async def next_part(self) -> bytes:
         """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
-            self._parts = self.response.aiter_raw()
+            self._parts = self._response.aiter_raw()
         try:
             return await anext(self._parts, b"")
         except _STREAM_ERRORS as error:
@@ -188,10 +194,10 @@ class OpenStream:
 
     async def interrupt(self) -> None:
         """Close the response, so that a task blocked reading the stream wakes with an error."""
-        await self.response.aclose()
+        await self._response.aclose()
 
     async def close(self) -> None:
         """Close the stream. Only the reading task may call this."""
         if not self._events.ag_running:
             await self._events.aclose()
-        await self.response.aclose()
+        await self._response.aclose()

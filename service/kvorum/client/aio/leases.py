@@ -1,5 +1,6 @@
 """Operations on leases by ID."""
 
+from kvorum.client.aio.changesets import Changeset, run_write
 from kvorum.client.aio.executor import Namespace
 from kvorum.client.aio.streams import Items
 from kvorum.client.model import Duration, LeaseInfo
@@ -32,14 +33,20 @@ class Leases(Namespace):
         return await self._run(calls.keep_alive(lease_id), timeout_s)
 
     async def revoke(
-        self, lease_id: str, *, request_id: str = "", timeout_s: Duration | None = None
+        self,
+        lease_id: str,
+        *,
+        message: str = "",
+        changeset: Changeset | None = None,
+        request_id: str = "",
+        timeout_s: Duration | None = None,
     ) -> int:
         """Revoke a lease, and return the number of keys that were deleted with it.
 
-        Below format level 8, keys beyond the first 10,000 are deleted shortly afterwards.
         Raises ``LeaseNotFound`` if the lease does not exist.
         """
-        return await self._run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
+        call = calls.revoke_lease(lease_id, request_id=request_id)
+        return await run_write(self._executor, call, message, changeset, timeout_s)
 
     async def show(
         self, lease_id: str, *, keys: bool = False, timeout_s: Duration | None = None

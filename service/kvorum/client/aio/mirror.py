@@ -2,11 +2,15 @@
 
 import asyncio
 import logging
+import time
+from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client.aio.background import (
+    CLEANUP_TIMEOUT_S,
+    Background,
     contained,
     run_isolated,
 )
@@ -15,6 +19,7 @@ from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
 from kvorum.client.aio.recorder import Recorder
 from kvorum.client.aio.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.aio.streams import RangeItems, Watch
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import (
     ClientError,
     DeadlineExceeded,
@@ -24,7 +29,7 @@ from kvorum.client.errors import (
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_state import Callback, MirrorState, Pulse
 from kvorum.client.mirrors.recorder_plan import is_outdated
-from kvorum.client.model import MISSING, Duration
+from kvorum.client.model import MISSING, Change, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import to_seconds
 from kvorum.client.typed_settings.fields import Checked
@@ -33,7 +38,79 @@ from kvorum.client.wire.feeds import Pager
 
 T = TypeVar("T")
 
+_TURN_S = 1e-6
+"""A pause that only lets other work run."""
+_TURNS_PER_READ = 5
+"""The pauses within which a watch reads a change that has already arrived."""
+_SLOW_VALIDATION_S = 0.002
+"""After a validation that takes longer, a mirror waits as long for further changes."""
+_BURST_MAX_S = 0.1
+"""The longest that a change waits for the end of its burst."""
+
 _log = logging.getLogger("kvorum.client")
+
+
+class _Bursts:
+    """Reads a watch in the background, and returns the changes that arrive together.
+
+    It reads ahead only while :meth:`next` waits. That bounds the queue, and a mirror whose callback
+    blocks stops receiving heartbeats at the next change, and so becomes stale.
+    """
+
+    def __init__(self, watch: Watch, name: str) -> None:
+        self._watch = watch
+        self._changes: deque[Change] = deque()
+        self._error: Exception | None = None
+        self._is_reading = False
+        self._wanted = asyncio.Event()
+        self._arrived = asyncio.Event()
+        self._ended = asyncio.Event()
+        self._background = Background()
+        self._background.start(self._read, f"kvorum: the watch of {name}")
+
+    async def _read(self) -> None:
+        self._is_reading = True
+        try:
+            with contained():
+                async for change in self._watch:
+                    self._changes.append(change)
+                    self._arrived.set()
+                    await self._wanted.wait()
+        except Exception as error:  # noqa: BLE001 - next() raises it
+            self._error = error
+        finally:
+            self._ended.set()
+            self._arrived.set()
+
+    async def next(self, quiet_s: float) -> list[Change]:
+        """Return the changes that have arrived, and those that follow within ``quiet_s`` each.
+
+        Return none if the watch was closed, and raise its error if it has failed.
+        """
+        self._wanted.set()
+        while not (self._changes or self._ended.is_set()):
+            await self._arrived.wait()
+            self._arrived.clear()
+        deadline_s = lease_clock() + _BURST_MAX_S
+        count = 0
+        while count < len(self._changes) and (left_s := deadline_s - lease_clock()) > 0:
+            count = len(self._changes)
+            if quiet_s:
+                await wait_for(self._ended, min(quiet_s, left_s))
+            for _ in range(_TURNS_PER_READ):
+                await wait_for(self._ended, _TURN_S)
+        self._wanted.clear()
+        if not self._changes and self._error is not None:
+            raise self._error
+        return [self._changes.popleft() for _ in range(len(self._changes))]
+
+    async def close(self) -> None:
+        """Close the watch, and wait until nothing reads it."""
+        await self._watch.close()
+        self._wanted.set()
+        await self._background.stop()
+        if self._is_reading:
+            await wait_for(self._ended, CLEANUP_TIMEOUT_S)
 
 
 class _MirrorWorker(Worker):
@@ -46,6 +123,7 @@ class _MirrorWorker(Worker):
         """The pending callbacks, if the keys were read before the work began."""
         self._state = state
         self._watch: Watch | None = None
+        self._quiet_s = 0.0
         self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
         self._recorder: Recorder | None = None
         if state.record is not None:
@@ -96,7 +174,7 @@ class _MirrorWorker(Worker):
             return callbacks
         callbacks = await self.read()
         if self._state.error is not None and not self._state.has_accepted:
-            self._fail_start(self._state.error)  # Defaults must not hide invalid keys.
+            self._fail_start(self._state.error)  # A default must not hide invalid keys.
         return callbacks if self.failure is None else []
 
     async def _submit_report(self) -> None:
@@ -124,7 +202,7 @@ class _MirrorWorker(Worker):
             await self._announce(callbacks, served)
             # A later call needs another read, which work() starts as soon as this returns.
             if all(caught_up.is_set() for caught_up in tuple(self._waiting)):
-                await self._apply(self._watch)
+                await self._follow(self._watch)
 
     async def _announce(self, callbacks: list[Callback], served: Iterable[asyncio.Event]) -> None:
         self.settled.set()
@@ -132,15 +210,36 @@ class _MirrorWorker(Worker):
         for caught_up in served:
             caught_up.set()
 
-    async def _apply(self, changes: Watch) -> None:
+    async def _follow(self, watch: Watch) -> None:
+        bursts = _Bursts(watch, self.name)
         try:
-            async for change in changes:
-                if not self.is_stopped:
-                    callbacks = self._state.apply(change)
-                    await self._submit_report()
-                    await self._notify(callbacks)
-        except Unavailable:
-            raise Unavailable("its watch was interrupted") from None
+            while not self.is_stopped:
+                try:
+                    changes = await bursts.next(self._quiet_s)
+                except Unavailable:
+                    raise Unavailable("its watch was interrupted") from None
+                if not changes:
+                    return
+                await self._apply(changes)
+        finally:
+            await bursts.close()
+
+    async def _apply(self, changes: list[Change]) -> None:
+        """Validate a burst once. If that finds a new error, bisect it for the last valid keys."""
+        if self.is_stopped:
+            return
+        start_s = time.thread_time()
+        callbacks = self._state.apply(changes)
+        spent_s = time.thread_time() - start_s
+        self._quiet_s = spent_s if spent_s > _SLOW_VALIDATION_S else 0
+        if callbacks is not None:
+            await self._submit_report()
+            await self._notify(callbacks)
+            return
+        middle = len(changes) // 2
+        for part in (changes[:middle], changes[middle:]):
+            await wait_for(self.background.stopped, max(self._quiet_s, _TURN_S))  # For other work.
+            await self._apply(part)
 
     async def catch_up(self, timeout_s: float) -> bool:
         """Have the keys read again, and return whether that has happened in time.
@@ -180,8 +279,8 @@ class _MirrorWorker(Worker):
 class Mirror(Recipe[_MirrorWorker], Generic[T]):
     """A local copy of the keys below a prefix, which ``start`` or ``async with`` keeps current."""
 
-    def __init__(self, shell: Executor, state: MirrorState[T]) -> None:
-        super().__init__(shell)
+    def __init__(self, executor: Executor, state: MirrorState[T]) -> None:
+        super().__init__(executor)
         self._state = state
 
     @property
@@ -194,7 +293,7 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
 
     @property
     def revision(self) -> int:
-        """The revision that ``current`` shows, or 0 if it shows the defaults."""
+        """The revision that ``current`` shows, or 0 if it shows the ``default``."""
         self._resume_if_forked()
         return self._state.revision
 

@@ -20,8 +20,7 @@ from kvorum.client.aio.connections import run_until_lost
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import Recipe, Worker
-from kvorum.client.aio.mirror import Mirror  # noqa: F401  # A released import path.
-from kvorum.client.aio.runtime import current_runner, delays_exit, wait_for
+from kvorum.client.aio.runtime import current_caller, delays_exit, wait_for
 from kvorum.client.coordination.leasing import RESPONSE_S, ClaimPlan, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
@@ -160,9 +159,9 @@ class Registration(Recipe[_Registrant]):
     """A key that exists from ``start`` to ``stop``, or for the duration of ``async with``."""
 
     def __init__(
-        self, shell: Executor, key: str | Callable[[], str], value: object, ttl_s: Duration
+        self, executor: Executor, key: str | Callable[[], str], value: object, ttl_s: Duration
     ) -> None:
-        super().__init__(shell)
+        super().__init__(executor)
         self._key_of = key if callable(key) else lambda: key
         self._value = frozen_value(value)
         self._ttl_s = to_seconds(ttl_s)
@@ -220,11 +219,15 @@ class _Candidacy(Leadership):
             lease="",
             clock=lease_clock,
             is_abandoned=lambda: campaign.is_stopped,
+            on_queued=None if campaign.settled.is_set() else campaign.settled.set,
         )
         self._has_left = False
 
     def _new_plan(self) -> ClaimPlan:
         return self.plan
+
+    def _replaces_lease(self) -> bool:
+        return False  # The campaign starts a new term.
 
     async def leave(self) -> None:
         """Revoke the lease, which ends the leadership or the wait for it.
@@ -232,9 +235,9 @@ class _Candidacy(Leadership):
         The lease may exist even if it counts as lost, and would then delay the next leader.
         """
         has_left, self._has_left = self._has_left, True
-        acquisition = self._acquisitions.release(current_runner())
-        is_own = acquisition is not None and acquisition.origin.pid == os.getpid()
-        own = acquisition.own_lease if acquisition and is_own else None
+        acquisition, own = self._acquisitions.latest, None
+        if acquisition is not None and self._acquisitions.end(acquisition, current_caller()):
+            own = acquisition.own_lease
         if own or not (has_left or self.plan.keeper is None):
             await self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
         elif self.plan.is_granting and not has_left:
@@ -282,7 +285,6 @@ class Campaign(Worker, Generic[T]):
         self._is_idle.set()
         self._has_resigned = asyncio.Event()  # Set unless run() is in progress.
         self._has_resigned.set()
-        self.settled.set()
 
     async def work(self) -> None:
         await self._run(in_background=True)
@@ -290,6 +292,7 @@ class Campaign(Worker, Generic[T]):
     async def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
         self._executor.adopt(self)
+        self.settled.set()  # No start() waits for it.
         self._has_resigned.clear()
         self.delays_exit = delays_exit()
         outer = _running.set(self)
@@ -324,6 +327,8 @@ class Campaign(Worker, Generic[T]):
                     break
                 if not (in_background or (is_outage(error) and self._has_queued)):
                     raise
+                if not is_outage(error):
+                    self._fail_start(error)
                 if lease_clock() - started_s > self._ttl_s:
                     retries.succeeded()
                 await self.background.pause(retries.delay_s(error))
@@ -411,8 +416,8 @@ class Campaign(Worker, Generic[T]):
 class LeaderJob(Recipe[Campaign[Any]]):
     """A job that runs in the background whenever this process leads an election."""
 
-    def __init__(self, shell: Executor, campaign: Callable[[], Campaign[Any]]) -> None:
-        super().__init__(shell)
+    def __init__(self, executor: Executor, campaign: Callable[[], Campaign[Any]]) -> None:
+        super().__init__(executor)
         self._campaign = campaign
         campaign()  # Rejects invalid arguments where the job is created.
 

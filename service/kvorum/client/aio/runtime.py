@@ -6,7 +6,7 @@ mirrors ``sync.runtime``, because the generated modules use both.
 
 import asyncio
 import os
-import weakref
+import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -50,13 +50,17 @@ async def run_in(
     return running.result() if running.done() and not running.cancelled() else None
 
 
-def current_runner() -> weakref.ref[Any] | None:
-    """Return a reference to the running task that does not keep it alive, or None without one."""
-    try:
-        task = asyncio.current_task()
-    except RuntimeError:  # A pool's thread can read a lock's properties.
-        return None
-    return None if task is None else weakref.ref(task)
+def current_caller() -> object:
+    """Return the identity of the running task, or of the thread if it runs none."""
+    with suppress(RuntimeError):  # A pool's thread can read a lock's properties.
+        if (task := asyncio.current_task()) is not None:
+            return task
+    return threading.current_thread()
+
+
+def is_pooled() -> bool:
+    """Return False, because a task is never reused for another caller's work."""
+    return False
 
 
 def delays_exit() -> bool:

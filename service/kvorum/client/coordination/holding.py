@@ -1,141 +1,167 @@
-"""The state of a lock, semaphore or leadership that both clients expose. No I/O."""
+"""Who holds a lock, a leadership or a semaphore's permit. No I/O.
 
+Each ``acquire()`` queues in the cluster, and gets an acquisition with its own token, fence and
+``lost`` event. It returns an object that stands for that acquisition alone, in any task or thread.
+On the shared object, a task or thread that has called ``acquire()`` means its own acquisition, even
+after that has ended, and an ``on_lost`` callback means the lost one. Any other caller means the
+latest acquisition if only one task or thread has ever acquired, or if all are released, and
+otherwise gets a ``RuntimeError``. It also gets that error instead of a token or fence if it could
+be a former holder: it has released before, an earlier acquisition was lost, or a pool's thread,
+which works for many callers, has made this one after another.
+"""
+
+import os
+import weakref
 from collections.abc import Callable
-from typing import Any, ClassVar, Generic, Self
+from typing import Any, Generic, TypeVar
 
-from kvorum.client import errors
-from kvorum.client.coordination.callers import TaskOrThread
-from kvorum.client.coordination.leasing import (
-    ClaimPlan,
-    Flag,
-    Holder,
-    QueueEntry,
-    SemaphorePlan,
-    lease_clock,
-    warn_of_wait,
-)
-from kvorum.client.coordination.sharing import A, Acquisitions
-from kvorum.client.model import Duration, Json
-from kvorum.client.old_names import KeepsOldNames
-from kvorum.client.request import to_seconds
-from kvorum.client.txn import AllOf, Comparison
-from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.coordination.leasing import ClaimPlan, HeldEntry, Holder
+from kvorum.client.txn import key
+
+Caller = object
+"""The identity of a task or thread, from ``current_caller``. It is only referenced weakly."""
 
 
-class Holding(KeepsOldNames, Generic[A]):
-    """The local state of a lock or leadership, whether or not it is currently held.
-
-    The objects that ``acquire()`` returns share all attributes with the original one, except for
-    their table of acquisitions (:mod:`kvorum.client.coordination.sharing`).
-    """
-
-    __slots__ = ("_acquisitions",)
-    _OLD_NAMES: ClassVar = {
-        "has_lost_lease": "_holder.has_lost_lease",
-        "is_over": "_holder.is_over",
-        "waits": "_warn_of_wait",
-    }
-    _current_runner: Callable[[], TaskOrThread]
-    _limit = 1
+class Acquisition:
+    """One completed acquisition. ``plan`` knows of requests that may still be applied."""
 
     def __init__(
         self,
-        kind: Kind,
-        name: str,
-        lost: Flag,
-        *,
-        ttl_s: Duration,
-        lease_id: str,
-        value: Json,
-        wait_s: Duration | None,
+        caller: Caller,
+        holder: Holder[Any],
+        plan: ClaimPlan,
+        token: int,
+        on_lost: Callable[[], object] | None,
     ) -> None:
-        wait_s = to_seconds(wait_s)
-        calls.claim_path(kind, name)  # Rejects an invalid name early.
-        if wait_s is not None and wait_s < 0:
-            raise errors.InvalidRequest(
-                "wait_s must not be negative; use None to wait indefinitely"
-            )
-        self.name = name
-        self.wait_s = wait_s
-        self.value = value
-        self._kind = kind
-        self._ttl_s = to_seconds(ttl_s)
-        self._given_lease_id = lease_id
-        self._first_holder: Holder[Any] = Holder(lost)  # Provides ``lost`` until it is acquired.
-        self._acquisitions: Acquisitions[A] = Acquisitions()
-        self._all_acquisitions = self._acquisitions
-
-    def _add(self, acquisition: A) -> Self:
-        """Record an acquisition, and return a new object that stands for it alone."""
-        held = object.__new__(type(self))
-        held.__dict__ = self.__dict__
-        held._acquisitions = Acquisitions()  # an object of this class
-        for table in {held._acquisitions, self._acquisitions, self._all_acquisitions}:
-            table.add(acquisition)
-        return held
-
-    def _of_caller(self) -> list[A]:
-        return self._acquisitions.of_caller(self._current_runner())
+        self.caller = weakref.ref(caller)
+        self.holder = holder
+        self.plan = plan
+        self.token = token
+        self.fence = key(plan.key).create_revision == token
+        self.entry = HeldEntry(plan, holder.lost, on_lost)
+        self.is_pooled_successor = False
+        """Whether it follows another, and was made by a pool's thread."""
+        self._pid = os.getpid()
 
     @property
-    def _holder(self) -> Holder[Any]:
-        acquisitions = self._of_caller()
-        return acquisitions[0].holder if acquisitions else self._first_holder
+    def is_released(self) -> bool:
+        return self.holder.claim is None
 
     @property
-    def token(self) -> int:
-        """The fencing token, which increases with each holder.
+    def is_inherited(self) -> bool:
+        """Whether it belongs to the parent of this process."""
+        return self._pid != os.getpid()
 
-        Raises ``RuntimeError`` if it is not held.
+
+A = TypeVar("A", bound=Acquisition)
+
+
+class Acquisitions(Generic[A]):
+    """The acquisitions of one shared object, and their callers.
+
+    It is thread-safe without a lock, so a signal handler can use it.
+    """
+
+    def __init__(self, description: str) -> None:
+        self.latest: A | None = None
+        self._description = description
+        # These two are ordered sets, from which only one thread can pop an item.
+        self._unreleased: dict[A, bool] = {}
+        self._open_blocks: dict[A, bool] = {}
+        self._latest_of: weakref.WeakKeyDictionary[Caller, A | None] = weakref.WeakKeyDictionary()
+        self._first_caller: dict[int, weakref.ref[Caller]] = {}  # Keyed by process ID.
+        self._has_several_callers = False
+        self._releasers: weakref.WeakSet[Caller] = weakref.WeakSet()
+        self._has_released_a_lost_one = False
+
+    def begin(self, caller: Caller) -> None:
+        """Record a call of ``acquire()``. If it fails, its caller cannot release another's."""
+        self._latest_of.setdefault(caller, None)
+
+    def add(self, acquisition: A, caller: Caller, *, is_pooled: bool) -> None:
+        acquisition.is_pooled_successor = is_pooled and bool(self._first_caller)
+        first = self._first_caller.setdefault(os.getpid(), acquisition.caller)
+        if first() is not caller:
+            self._has_several_callers = True
+        self._unreleased[acquisition] = True
+        self._latest_of[caller] = self.latest = acquisition
+
+    def end(self, acquisition: A, caller: Caller) -> bool:
+        """Record a release. Return whether the caller has to remove the entry from the queue."""
+        if acquisition in self._unreleased:
+            self._releasers.add(caller)
+            if not acquisition.holder.is_held:
+                self._has_released_a_lost_one = True
+        if not self._unreleased.pop(acquisition, False):
+            return False
+        acquisition.holder.claim = None
+        acquisition.entry.stop_watching()
+        return not acquisition.is_inherited
+
+    def unreleased(self) -> list[A]:
+        """Return this process's acquisitions that are held or lost, oldest first."""
+        return [each for each in tuple(self._unreleased) if not each.is_inherited]
+
+    def own(self, caller: Caller) -> list[A]:
+        """Return the unreleased acquisitions that this task or thread has made itself."""
+        return [each for each in self.unreleased() if each.caller() is caller]
+
+    def meant_by(self, caller: Caller, *, is_fence: bool = False) -> A | None:
+        """Return the acquisition that a call on the shared object refers to, if there is one.
+
+        Of several, such as a semaphore's permits, that is a lost one, or else the latest.
         """
-        return min(acquisition.token for acquisition in self._unreleased())
+        candidates = self.own(caller)
+        if not candidates:
+            if caller in self._latest_of:
+                return self._latest_of[caller]
+            candidates = self.unreleased()
+            if not candidates:
+                return self.latest
+            if self._has_several_callers:
+                raise self._ambiguous("several tasks or threads have acquired it, but not this one")
+            is_former = caller in self._releasers or self._has_released_a_lost_one
+            if is_fence and (is_former or len(candidates) > 1):
+                raise self._ambiguous("this task or thread may have worked for an earlier one")
+        meant = next((each for each in candidates if not each.holder.is_held), candidates[-1])
+        if is_fence and meant.is_pooled_successor:
+            # While a job is in a block, its thread runs no other job.
+            is_own_block = meant.caller() is caller and self.is_in_block(meant)
+            if not is_own_block:
+                raise self._ambiguous("a thread pool may also work for an earlier one")
+        return meant
 
-    @property
-    def lease_id(self) -> str:
-        """The ID of the lease behind the lock or leadership. Raises ``RuntimeError`` if not held.
+    def bind(self, caller: Caller, token: int) -> None:
+        """Let the task or thread of an ``on_lost`` callback refer to the lost acquisition."""
+        lost = (each for each in self.unreleased() if each.token == token)
+        self._latest_of[caller] = next(lost, None)
 
-        Attach keys to this lease to have them deleted when it expires or is revoked.
+    def enter_block(self, acquisition: A) -> None:
+        self._open_blocks[acquisition] = True
+
+    def is_in_block(self, acquisition: A) -> bool:
+        return acquisition in self._open_blocks
+
+    def exit_block(self, caller: Caller, block: A | None = None) -> A | None:
+        """Close ``block`` or the caller's innermost one, and return the acquisition to release.
+
+        A framework can exit a block in another task or thread, if no second block is open.
         """
-        return self._unreleased()[0].lease_id
+        if block is None:
+            blocks = [each for each in tuple(self._open_blocks) if each.caller() is caller][-1:]
+            blocks = blocks or [each for each in tuple(self._open_blocks) if not each.is_inherited]
+            if len(blocks) > 1:
+                raise self._ambiguous("several blocks are open, and none in this task or thread")
+            if not blocks:
+                return self.meant_by(caller)
+            [block] = blocks
+        self._open_blocks.pop(block, None)
+        if block.is_released:  # Its caller may have acquired again within the block.
+            return next((each for each in self.own(caller) if each.token > block.token), block)
+        return block
 
-    @property
-    def still_held(self) -> Comparison:
-        """A condition for ``txn(when=…)`` that holds only while this acquisition does.
-
-        The cluster evaluates it when it applies the transaction, so a holder that was paused or
-        partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
-        """
-        fences = tuple(acquisition.fence for acquisition in self._of_caller())
-        if not fences:
-            raise self._not_held()
-        return fences[0] if len(fences) == 1 else AllOf(fences[0].fields, fences)
-
-    @property
-    def is_held(self) -> bool:
-        """Whether the lock or leadership is held with a valid lease. False in a forked child."""
-        acquisitions = self._of_caller()
-        # With more than the limit, one of them is lost and has not noticed it yet.
-        is_possible = 0 < len(acquisitions) <= self._limit
-        return is_possible and all(acquisition.holder.is_held for acquisition in acquisitions)
-
-    def _unreleased(self) -> list[A]:
-        """Return the acquisitions that the caller could own. Raise if all have been released."""
-        acquisitions = self._of_caller()
-        if not any(acquisition.is_live for acquisition in acquisitions):
-            raise self._not_held()
-        return acquisitions
-
-    def _not_held(self) -> RuntimeError:
-        return RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
-
-    def _warn_of_wait(self, glances: int) -> None:
-        """Implement ``Lock.waits``, which is kept for compatibility."""
-        warn_of_wait(QueueEntry(self._kind, self.name, self._given_lease_id), glances)
-
-    def _new_plan(self) -> ClaimPlan:
-        if self._kind is Kind.SEMAPHORE:
-            return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
-        return ClaimPlan(
-            self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock
+    def _ambiguous(self, reason: str) -> RuntimeError:
+        return RuntimeError(
+            f"it is unknown which acquisition of {self._description} is meant, because {reason}: "
+            "use the object that acquire() or `with` returns"
         )

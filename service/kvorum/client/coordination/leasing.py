@@ -32,11 +32,10 @@ from kvorum.client import errors
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
 from kvorum.client.model import Claim, Json, KeyValue, LeaseInfo
 from kvorum.client.request import Call
-from kvorum.client.txn import key, put
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Kind
-from kvorum.client.wire.feeds import Pager, WatchFeed, WatchOptions
-from kvorum.client.wire.retry import Pause
+from kvorum.client.wire.feeds import WatchFeed
+from kvorum.client.wire.retry import Pause, seconds_text
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 
@@ -60,7 +59,7 @@ _BRIEF_S = 0.1
 _WITHDRAW_S = 5.0
 """The timeout for leaving the queue. If that fails, the entry goes when its lease expires."""
 
-_TOO_SOON_S = 0.2
+TOO_SOON_S = 0.2
 """The delay before the next poll if a node returned early, for example because it is stopping."""
 
 
@@ -68,7 +67,8 @@ class CallStep(Struct, frozen=True):
     """A step of a flow: make ``call`` and reply with its result.
 
     ``timeout_s`` applies if it is shorter than the client's.
-    With ``feed``, the call opens a watch, and the reply is whether it delivered a change.
+    With ``feed``, the call opens a watch unless that feed's is still open. The reply is then a
+    tuple with its next change, an empty one at a heartbeat, or None if the watch has ended.
     """
 
     call: Call[Any]
@@ -163,7 +163,8 @@ class ClaimPlan:
 
     If ``lease`` is empty, the plan grants a lease of ``ttl_s`` and renews it while waiting.
     Otherwise the caller keeps the lease alive. The plan gives up once ``is_abandoned()`` is true,
-    which means that another thread or task is revoking the lease.
+    which means that another thread or task is revoking the lease. With ``on_queued``, the first
+    poll does not wait, and that is called once the cluster has accepted it.
     """
 
     def __init__(
@@ -175,6 +176,7 @@ class ClaimPlan:
         lease: str,
         clock: Callable[[], float],
         is_abandoned: Callable[[], bool] = lambda: False,
+        on_queued: Callable[[], None] | None = None,
     ) -> None:
         self.kind = kind
         self.name = name
@@ -186,7 +188,9 @@ class ClaimPlan:
         self.keeper: Keeper | None = None
         self.is_granting = False
         """Whether the last grant has had no response, so that its lease may exist."""
+        self.started_s = clock()
         self._is_abandoned = is_abandoned
+        self._on_queued = on_queued
         self._pid = os.getpid()
         self._clock = clock
         self._write_s = 0.0  # how long the last grant or keepalive took
@@ -208,6 +212,11 @@ class ClaimPlan:
     def has_queued(self) -> bool:
         """Whether the cluster has accepted an acquire request."""
         return self._failing_s > -math.inf
+
+    @property
+    def waited(self) -> str:
+        """The time since the acquisition began, for messages."""
+        return seconds_text(self._clock() - self.started_s)
 
     def __str__(self) -> str:
         return f"the {self.kind.noun} {self.name!r}"
@@ -311,7 +320,7 @@ class ClaimPlan:
             yield CallStep(calls.revoke_lease(self.lease), _WITHDRAW_S)
 
     def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
-        wait_s, timeout_s = _WAIT_S, math.inf
+        wait_s, timeout_s = 0.0 if self._on_queued else _WAIT_S, math.inf
         if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
             wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
             timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
@@ -326,6 +335,9 @@ class ClaimPlan:
                 yield CallStep(calls.keep_alive(self.lease), self._timeout_s())
             raise
         self._failing_s = math.inf
+        if self._on_queued is not None:
+            self._on_queued()
+            self._on_queued = None
         if claim.held and self._is_late():
             yield CallStep(calls.revoke_lease(self.lease), self._timeout_s())
             raise LeaseNotFound(f"the lease {self.lease} has expired")
@@ -345,7 +357,7 @@ class ClaimPlan:
             raise
         self._unsettled.pop()
         if not claim.held and self._clock() - asked_s < wait_s / 2:
-            yield Pause(min(_TOO_SOON_S, wait_s / 2))
+            yield Pause(min(TOO_SOON_S, wait_s / 2))
         return claim
 
     def _is_late(self) -> bool:
@@ -354,82 +366,15 @@ class ClaimPlan:
 
     def _taken(self, claim: Claim) -> ClientError:
         return Taken(
-            f"{self} is still held by another lease; "
+            f"{self} is still held by another lease after {self.waited}; "
             f"this client was at position {claim.position} in the queue"
-        )
-
-
-class SemaphorePlan(ClaimPlan):
-    """The steps for acquiring a permit, with a lease of its own.
-
-    The client runs this queue itself. An entry holds a permit once fewer than ``limit`` older
-    entries exist, and their number can only fall. So that a release does not wake every waiter,
-    only the first one watches for deletions. Each other one watches its predecessor, which rewrites
-    its entry when it gets a permit. If that process is paused, the next poll finds a free permit.
-    """
-
-    def __init__(self, name: str, limit: int, *, ttl_s: float, clock: Callable[[], float]) -> None:
-        super().__init__(Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock)
-        self._limit = limit
-        self._queued_lease = ""
-
-    def _poll(self, value: Json, wait_s: float, timeout_s: float, _queue: bool, /) -> Flow[Claim]:
-        until_s, prefix = self._clock() + wait_s, self.key.removesuffix(self.lease)
-        entry = put(self.key, {"holder": value, "limit": self._limit}, lease=self.lease)
-
-        def step(call: Call[Any], feed: WatchFeed | None = None) -> CallStep:
-            return CallStep(call, min(timeout_s, self._timeout_s()), feed)
-
-        if self._queued_lease != self.lease:
-            yield step(calls.txn(key(self.key).is_missing, entry, ()))
-            self._queued_lease = self.lease
-        tokens, revision = yield from self._read_tokens(step)
-        if self.key not in tokens:
-            raise Taken(f"this client was removed from the queue of the semaphore {self.name!r}")
-        order = sorted(tokens, key=tokens.__getitem__)
-        position = order.index(self.key)
-        first = revision + 1
-        if position < min(self._limit, len(order) - 1):  # It has a permit, and a successor.
-            yield step(calls.txn(key(self.key).exists, entry, ()))
-        elif position >= self._limit and (left_s := until_s - self._clock()) > 0:
-            feed = WatchFeed(
-                WatchOptions(prefix=prefix, from_revision=first, puts=False)
-                if position == self._limit
-                else WatchOptions(key=order[position - 1], from_revision=first)
-            )
-            # After these errors, the next poll reads the entries again.
-            with suppress(errors.Compacted, errors.FutureRevision):
-                if not (yield step(replace(feed.call(), read_timeout_s=left_s), feed)):
-                    yield Pause(max(0.0, min(_TOO_SOON_S, until_s - self._clock())))
-        return Claim(self.lease, tokens[self.key], position=position, held=position < self._limit)
-
-    def queued_keys(self) -> Flow[set[str]]:
-        """Yield the calls that read the keys of all holders and waiters, and return those."""
-        tokens, _ = yield from self._read_tokens(partial(CallStep, timeout_s=_CALL_S_MIN))
-        return set(tokens)
-
-    def _read_tokens(
-        self, step: Callable[[Call[Any]], CallStep]
-    ) -> Flow[tuple[dict[str, int], int]]:
-        """Return the token of each entry by its key, and the revision of the read."""
-        prefix = self.key.removesuffix(self.lease)
-        pager = Pager(calls.Range(prefix=prefix, keys_only=True).page)
-        while call := pager.next_call():
-            pager.accept((yield step(call)))
-        tokens = {item.key: item.create_revision for item in pager.items if item.lease}
-        return tokens, pager.revision or 0
-
-    def _taken(self, claim: Claim) -> ClientError:
-        return Taken(
-            f"all {self._limit} permits of the semaphore {self.name!r} are held; "
-            f"{claim.position - self._limit} other clients were waiting ahead of this one"
         )
 
 
 def semaphore_queue(items: Iterable[KeyValue]) -> list[Claim]:
     """Return the entries of a semaphore in order, from its keys.
 
-    An entry of release 0.5 records neither its holder nor the limit, and counts as held.
+    An entry that records no limit counts as held.
     """
     claims = []
     entries = sorted((item for item in items if item.lease), key=lambda item: item.create_revision)
@@ -591,6 +536,12 @@ class HeldEntry:
         with suppress(IndexError):
             return [self._callbacks.pop()]
         return []
+
+    def stop_watching(self) -> None:
+        """Leave the lease's table, so that a release is not reported as a loss."""
+        entries = self.lost.validity.entries
+        if entries.get(self.key) is self:
+            entries.pop(self.key, None)
 
     def mark_removed(self) -> None:
         """Report that the entry is gone. The callbacks are left to the lease's keep-alives."""

@@ -39,7 +39,7 @@ class Reader(Protocol):
 class SavedKeys(Struct):
     """The keys below ``prefix`` at one revision, which a mirror read at the Unix time ``time_s``.
 
-    Release 0.6.0 wrote no ``origin``, and releases up to 0.10 no time.
+    A stored file can lack ``origin`` and ``time_s``.
     """
 
     prefix: str

@@ -10,9 +10,8 @@ part deletes the older ones. So an interrupted or late writer does no harm.
 A copy has all keys below the prefix, so a worker can start from that of any type of its release. It
 writes and deletes only those of its own type.
 
-Release 0.10 kept one record for all types of a release, without the ``@TYPE/`` in its keys. Such a
-copy is read, but never written or deleted. Its workers in turn leave the newer keys alone, because
-"@" sorts after the digits.
+A store can also hold a record for all types of a release, without the ``@TYPE/`` in its keys. Such
+a copy is read, but never written or deleted.
 """
 
 import re

@@ -3,7 +3,7 @@
 import logging
 import math
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from copy import copy
 from datetime import timedelta
@@ -25,7 +25,7 @@ from kvorum.client.mirrors.mirror_record import MirrorRecord
 from kvorum.client.mirrors.mirror_report import ValidationReport, changed_keys, report_of
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
-from kvorum.client.typed_settings.fields import Checked, Fields, StandIn
+from kvorum.client.typed_settings.fields import Checked, Fields, KeysByPrefix
 from kvorum.client.wire.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.schemas.verdicts import Remark, is_record
 from kvorum.util.text import printable
@@ -86,6 +86,7 @@ class MirrorState(Generic[T]):
         reader: Reader,
         *,
         application: tuple[str, str] | None = None,
+        default: T = MISSING,
     ) -> None:
         self._fields = Fields(prefix)
         self.prefix = self._fields.prefix
@@ -95,6 +96,7 @@ class MirrorState(Generic[T]):
         self.on_change: list[Callable[[T], object]] = []
         self.on_error: list[Callable[[TypeMismatch], object]] = []
         self._kind = kind
+        self._default = default
         self._heartbeat_s = whole_seconds(heartbeat_s)
         self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
         self._items: dict[str, KeyValue] = {}  # Kept only for the cache and the record.
@@ -118,9 +120,9 @@ class MirrorState(Generic[T]):
         if (error := self.error) is not None:
             raise copy(error)  # Raising the same one would extend its traceback each time.
         raise Unavailable(
-            f"the keys below {self.prefix!r} have not been read yet, and the mirror has "
-            "neither a cache_file with their last values nor a default for every field. "
-            "If its type reads a second prefix, it also needs those keys, or their cached values"
+            f"the keys below {self.prefix!r} have not been read yet. To start during an outage, "
+            "give the mirror a cache_file, which must hold the last values of every prefix that "
+            "its type reads, or a default"
         )
 
     def feed(self, pulse: Pulse) -> WatchFeed:
@@ -148,21 +150,15 @@ class MirrorState(Generic[T]):
         return self._valid is not None
 
     def fall_back(self) -> None:
-        """Unless there is a value, take the cached one, or else the type's defaults.
-
-        If a source of the type cannot read its keys, there is no value until the mirror has loaded.
-        """
+        """Unless there is a value, take the cached one, or else the application's default."""
         with suppress(ClientError):  # The mirror's first read meets it again, and reports it.
             if self.value is MISSING and self._cache and (saved := self._cache.load()):
                 self._unchecked_cache = saved
-                self._take_cache(StandIn(has_keys=True, other_keys=saved.other_keys))
+                self._take_cache(saved.other_keys)
                 if saved.other_keys:  # They may be outdated, such as a revoked password.
                     self._unchecked_cache = saved
-            if self.value is MISSING:
-                unknown = StandIn(has_keys=False, other_keys={})
-                defaults = Fields(self.prefix).check(self._kind, unknown)
-                self.value = defaults.value
-                self._other_keys.update(defaults.other_keys)
+        if self.value is MISSING:
+            self.value = self._default
 
     def load(self, items: Iterable[KeyValue], revision: int) -> Checked:
         """Replace all keys, and validate them for :meth:`publish`.
@@ -179,21 +175,43 @@ class MirrorState(Generic[T]):
             self._valid_revision = 0
         for item in items:
             if not is_record(item.key):
-                self._set(item.key, item)
+                self._fields.set(item.key, item)
+                self._keep(item.key, item)
         return self._fields.check(self._kind)
 
-    def apply(self, change: Change) -> list[Callback]:
-        """Apply one revision, and return the callbacks to run."""
-        self._read_revision = change.revision
-        events = [event for event in change.events if not is_record(event.key)]
+    def apply(self, changes: Sequence[Change]) -> list[Callback] | None:
+        """Apply consecutive revisions with one validation, and return the callbacks to run.
+
+        If several revisions make valid keys invalid, apply none and return None. The caller then
+        applies them in parts, so that the value is the last valid one, and the verdict names the
+        revision that is at fault.
+        """
+        events = [
+            (change.revision, event)
+            for change in changes
+            for event in change.events
+            if not is_record(event.key)
+        ]
         if not events:
+            self._read_revision = changes[-1].revision
             return []
+        fields = self._fields.copy()
+        for _revision, event in events:
+            fields.set(event.key, event.item)
+        checked = fields.check(self._kind)
+        first, last = events[0][0], events[-1][0]
+        if self.error is None and checked.error is not None and first != last:
+            return None
         if self.error is None:
             # The keys were valid until now. Their own revision may have been compacted long ago.
-            self._valid_revision = change.revision - 1
-        for event in events:
-            self._set(event.key, event.item)
-        return self.publish(self._fields.check(self._kind))
+            self._valid_revision = first - 1
+        self._fields = fields
+        for _revision, event in events:
+            self._keep(event.key, event.item)
+        self._read_revision = last
+        callbacks = self.publish(checked)
+        self._read_revision = changes[-1].revision
+        return callbacks
 
     def publish(
         self, checked: Checked, copies: Iterable[SavedKeys] = (), *, is_first: bool = False
@@ -222,8 +240,7 @@ class MirrorState(Generic[T]):
             callbacks += (partial(callback, self.value) for callback in self.on_change)
         return callbacks
 
-    def _set(self, key: str, item: KeyValue | None) -> None:
-        self._fields.set(key, item)
+    def _keep(self, key: str, item: KeyValue | None) -> None:
         if item is None:
             self._items.pop(key, None)
         elif self._cache is not None or self.record is not None:
@@ -239,19 +256,19 @@ class MirrorState(Generic[T]):
                 self._save(saved)
                 return
 
-    def _take_cache(self, stand_in: StandIn | None = None) -> None:
+    def _take_cache(self, cached: KeysByPrefix | None = None) -> None:
         """Take the keys of the cache file, if they are valid and have not been validated before."""
         saved = self._unchecked_cache
         if self._cache is None or saved is None:
             return
-        is_taken = self._take(saved, f"the cache file {self._cache.path}", stand_in)
+        is_taken = self._take(saved, f"the cache file {self._cache.path}", cached)
         self._unchecked_cache = None
-        if is_taken and stand_in is None:  # The other prefixes have just been read.
+        if is_taken and cached is None:  # The other prefixes have just been read.
             self._save(saved)
 
-    def _take(self, saved: SavedKeys, source: str, stand_in: StandIn | None = None) -> bool:
+    def _take(self, saved: SavedKeys, source: str, cached: KeysByPrefix | None = None) -> bool:
         """Take saved keys if they are valid, and return whether they are."""
-        checked = Fields(self.prefix, saved.items).check(self._kind, stand_in)
+        checked = Fields(self.prefix, saved.items).check(self._kind, cached)
         if checked.error is not None:
             _log.warning("ignoring %s: %s", source, printable(str(checked.error)))
             return False
@@ -306,7 +323,7 @@ def _age_text(saved: SavedKeys, now_s: float) -> str:
     from kvorum.util.sizes import duration_text  # noqa: PLC0415  # It would slow every CLI start.
 
     if not saved.time_s:
-        return "whose age is unknown because an earlier release of kvorum wrote it"
+        return "whose age is unknown"
     return f"which is {duration_text(max(now_s - saved.time_s, 0))} old"
 
 

@@ -15,6 +15,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
+from kvorum.client.coordination.admission import Admission
 from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryOwners,
@@ -50,10 +51,10 @@ class Lost(threading.Event):
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self, lease: "Lost | None" = None, *others: "Lost") -> None:
-        """Create an event that is also set once the event ``lease`` or one of ``others`` is."""
+    def __init__(self, lease: "Lost | None" = None) -> None:
+        """Create an event that is also set once the event ``lease`` is."""
         super().__init__()
-        self._sources = others if lease is None else (lease, *others)
+        self._lease = lease
         self.validity: LeaseValidity = LeaseValidity() if lease is None else lease.validity
         self.refusal: Refused | None = None
         """The error with which the cluster rejected the last keep-alive, if any."""
@@ -62,9 +63,7 @@ class Lost(threading.Event):
         return self._was_set() or self.validity.is_over
 
     def _was_set(self) -> bool:
-        return super().is_set() or any(
-            Lost._was_set(source) or source.validity.is_lost for source in self._sources
-        )
+        return super().is_set() or (self._lease is not None and Lost._was_set(self._lease))
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait until the lease is lost, and return False on timeout.
@@ -124,6 +123,7 @@ class _State:
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
+        self.admission = Admission()
         self.lock = threading.RLock()  # Reentrant, because a signal handler may call close().
 
     @property

@@ -5,6 +5,7 @@ import socket
 from collections.abc import Callable, Iterator
 from time import monotonic
 from typing import ClassVar
+from weakref import WeakValueDictionary
 
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
@@ -27,18 +28,35 @@ from kvorum.client.wire.retry import NoResponse, Send
 from kvorum.util.dns import host_and_port
 
 
+class _OwnConnections(httpx.BaseTransport):
+    """Gives each request its own pool. A shared one scans all its connections for each request."""
+
+    def __init__(self, config: Config) -> None:
+        self._tls = config.tls or httpx.create_ssl_context(verify=False)  # Creating one is slow.
+        self._socket_file = str(config.socket_file) if config.socket_file else None
+        self._in_use: WeakValueDictionary[int, httpx.HTTPTransport] = WeakValueDictionary()
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        transport = httpx.HTTPTransport(verify=self._tls, uds=self._socket_file, limits=POOL)
+        self._in_use[id(transport)] = transport
+        response = transport.handle_request(request)
+        response.extensions["kvorum_transport"] = transport  # It is in use as long as the response.
+        return response
+
+    def close(self) -> None:
+        for reference in self._in_use.valuerefs():  # A copy, which other threads do not change.
+            if (transport := reference()) is not None:
+                transport.close()
+
+
 class HttpxAdapter:
     """The httpx client of one process."""
 
     def __init__(self, config: Config, pool: Callable[[], ConnectionPool]) -> None:
         self._pool = pool
-        transport, tls, socket_file = config.transport, config.tls, config.socket_file
-        if transport is None and socket_file is not None:
-            transport = httpx.HTTPTransport(uds=str(socket_file), limits=POOL)
-        self._has_transport = transport is not None
-        self._client = httpx.Client(
-            transport=transport, verify=tls or False, limits=POOL, trust_env=False
-        )
+        self._has_transport = config.transport is not None or config.socket_file is not None
+        transport = config.transport or _OwnConnections(config)
+        self._client = httpx.Client(transport=transport, trust_env=False)
 
     def exchange(
         self, step: Send, headers: Query, streams: list["OpenStream"]
@@ -121,7 +139,7 @@ class OpenStream:
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
-        self.response = response  # Callers of the frozen `open` method may read it.
+        self._response = response
         self._events = EventSource(response).iter_sse()
         self._parts: Iterator[bytes] | None = None
         self._pid = os.getpid()
@@ -142,7 +160,7 @@ class OpenStream:
         if self.is_inherited:
             self.leave()
         else:
-            self.response.close()  # The iterator was abandoned without close().
+            self._response.close()  # The iterator was abandoned without close().
 
     def next_event(self) -> ServerSentEvent | None:
         """Return the next server-sent event, or None at the end. Raise ``StreamInterrupted``."""
@@ -155,7 +173,7 @@ class OpenStream:
     def next_part(self) -> bytes:
         """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
-            self._parts = self.response.iter_raw()
+            self._parts = self._response.iter_raw()
         try:
             return next(self._parts, b"")
         except (httpx.RequestError, httpx.StreamError) as error:
@@ -173,9 +191,9 @@ class OpenStream:
 
     def close(self) -> None:
         """Close the stream. Only the reading thread may call this."""
-        self.response.close()
+        self._response.close()
 
     def _socket(self) -> socket.socket | None:
-        network = self.response.extensions.get("network_stream")
+        network = self._response.extensions.get("network_stream")
         sock = network.get_extra_info("socket") if network is not None else None
         return sock if isinstance(sock, socket.socket) else None

@@ -5,7 +5,7 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Protocol, Self
+from typing import Self
 
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.coordination.leasing import (
@@ -19,7 +19,6 @@ from kvorum.client.coordination.leasing import (
 )
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.model import Duration, LeaseInfo
-from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.background import Background, Work, contained
 from kvorum.client.sync.connections import Lost
@@ -29,13 +28,6 @@ from kvorum.client.wire import calls
 OnLost = Callable[[], object]
 
 _log = logging.getLogger("kvorum.client")
-
-
-class Debt(Protocol):
-    """The argument of ``Lease.owe``, which is kept for compatibility."""
-
-    def is_paid(self, due_s: float) -> bool:
-        """Retry the lock release until the time ``due_s``, and return whether it is complete."""
 
 
 class LateRevocation:
@@ -145,7 +137,7 @@ class EntryChecks:
             self._reading.stop()
 
 
-class Lease(OldLeaseNames):
+class Lease:
     """A lease that ``with`` grants, keeps alive in the background, and revokes on exit.
 
     Blocks can nest or overlap, and the last one to exit revokes the lease.
@@ -159,7 +151,7 @@ class Lease(OldLeaseNames):
 
     def __init__(
         self,
-        shell: Executor,
+        executor: Executor,
         ttl_s: Duration,
         *,
         lease_id: str = "",
@@ -169,14 +161,14 @@ class Lease(OldLeaseNames):
         self.id = lease_id or new_lease_id()
         self.lost: Lost = lost or Lost()
         self._has_own_id = not lease_id
-        self._executor = shell
+        self._executor = executor
         self._ttl_s = to_seconds(ttl_s)
-        self._listeners = [] if on_lost is None else [on_lost]
+        self._on_lost = on_lost
         self._keeper: Keeper | None = None
         self._renewing = Background()
         self._granting = Exclusive("this lease is already being granted: create a new one")
         self._has_failed = False  # Whether the keep-alives ended because of an error.
-        self._checks = EntryChecks(shell, self.lost.validity.entries)
+        self._checks = EntryChecks(executor, self.lost.validity.entries)
         self._blocks: list[object] = []  # A token for each open block. The first one grants.
 
     @property
@@ -261,7 +253,7 @@ class Lease(OldLeaseNames):
                 self.lost.set()
                 self._executor.disown(self)
         if not self._renewing.stopped.is_set():
-            callbacks = [*self._listeners]
+            callbacks = [] if self._on_lost is None else [self._on_lost]
             for entry in tuple(self.lost.validity.entries.values()):
                 callbacks += entry.lose(self.lost.refusal)
             self._renewing.notify(callbacks)
@@ -277,19 +269,10 @@ class Lease(OldLeaseNames):
             self._has_failed = True
             reason = self.lost.refusal or "no keep-alive succeeded within its TTL"
             entries = tuple(self.lost.validity.entries.values())
-            has_callback = self._listeners or any(entry.has_callback for entry in entries)
+            has_callback = self._on_lost or any(entry.has_callback for entry in entries)
             # An application with an on_lost callback decides itself whether to warn.
             level = logging.INFO if has_callback else logging.WARNING
             _log.log(level, "lost the lease %s: %s", self.id, reason)
-
-    def _add_listener(self, on_lost: OnLost) -> None:
-        self._listeners.append(on_lost)
-
-    def _remove_listener(self, on_lost: OnLost) -> None:
-        self._listeners.remove(on_lost)
-
-    def _owe(self, debt: Debt) -> None:
-        self.lost.validity.pending_releases.append(debt.is_paid)
 
     def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""

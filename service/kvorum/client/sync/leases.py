@@ -2,6 +2,7 @@
 """Operations on leases by ID."""
 
 from kvorum.client.model import Duration, LeaseInfo
+from kvorum.client.sync.changesets import Changeset, run_write
 from kvorum.client.sync.executor import Namespace
 from kvorum.client.sync.streams import Items
 from kvorum.client.wire import calls
@@ -33,14 +34,20 @@ class Leases(Namespace):
         return self._run(calls.keep_alive(lease_id), timeout_s)
 
     def revoke(
-        self, lease_id: str, *, request_id: str = "", timeout_s: Duration | None = None
+        self,
+        lease_id: str,
+        *,
+        message: str = "",
+        changeset: Changeset | None = None,
+        request_id: str = "",
+        timeout_s: Duration | None = None,
     ) -> int:
         """Revoke a lease, and return the number of keys that were deleted with it.
 
-        Below format level 8, keys beyond the first 10,000 are deleted shortly afterwards.
         Raises ``LeaseNotFound`` if the lease does not exist.
         """
-        return self._run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
+        call = calls.revoke_lease(lease_id, request_id=request_id)
+        return run_write(self._executor, call, message, changeset, timeout_s)
 
     def show(
         self, lease_id: str, *, keys: bool = False, timeout_s: Duration | None = None

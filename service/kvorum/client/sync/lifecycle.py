@@ -339,8 +339,8 @@ class Recipe(ABC, Generic[W]):
 
         This waits up to ``wait_s`` for the cluster. During an outage it then returns, and the
         recipe keeps trying. It raises only errors that no retry would fix, such as
-        ``PermissionDenied``. A leader job does not wait, and logs such errors. If this call raises
-        or is cancelled, the recipe is not started.
+        ``PermissionDenied``. A leader job waits to become a candidate, not to be elected. If this
+        call raises or is cancelled, the recipe is not started.
 
         The recipe runs until :meth:`stop`, until the client is closed, or until the process
         ends. With ``Client``, it also runs in every process that is forked from this one.

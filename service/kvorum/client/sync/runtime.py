@@ -19,8 +19,10 @@ import logging
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
+from contextvars import ContextVar
 from functools import cache
 from importlib import import_module
 from typing import Any, TypeVar
@@ -64,9 +66,35 @@ def run_in(_other: object, work: Callable[[], T], _within_s: float) -> T:
     return work()
 
 
-def current_runner() -> int:
-    """Return a value that identifies the running thread."""
-    return threading.get_ident()
+class _Caller:
+    def __init__(self) -> None:
+        self.thread = weakref.ref(threading.current_thread())
+
+
+_caller: ContextVar[_Caller | None] = ContextVar("kvorum_caller", default=None)
+
+
+def current_caller() -> object:
+    """Return the identity of the running thread in its context.
+
+    ``asyncio.to_thread`` runs each job in a copied context, so each is a caller of its own.
+    """
+    caller = _caller.get()
+    if caller is None or caller.thread() is not threading.current_thread():
+        _caller.set(caller := _Caller())
+    return caller
+
+
+def is_pooled() -> bool:
+    """Return whether a pool of the standard library runs this thread, for the jobs of many callers.
+
+    Only a thread's private target shows that. Nothing shows which job it is running.
+    """
+    target = getattr(threading.current_thread(), "_target", None)
+    return getattr(target, "__module__", "") in (
+        "concurrent.futures.thread",
+        "multiprocessing.pool",
+    )
 
 
 def wait_for(event: threading.Event, within_s: float) -> bool:

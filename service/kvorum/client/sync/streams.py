@@ -26,8 +26,8 @@ _IN_USE = "another thread is reading from this iterator: create one for each rea
 class Items(Iterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
 
-    def __init__(self, shell: Executor, pager: Pager[T], timeout_s: Duration | None) -> None:
-        self._executor = shell
+    def __init__(self, executor: Executor, pager: Pager[T], timeout_s: Duration | None) -> None:
+        self._executor = executor
         self._pager = pager
         self._timeout_s = timeout_s
         self._reading = Exclusive(_IN_USE)
@@ -73,6 +73,11 @@ class PastChanges(Items[PastChange]):
         time_ms = None if self._pager.last is None else self._pager.last.oldest_time_ms
         return None if time_ms is None else utc(time_ms)
 
+    @property
+    def complete(self) -> bool | None:
+        """Whether the history has all of the selected changeset, as of the last page read."""
+        return None if self._pager.last is None else self._pager.last.complete
+
 
 class Stream(Generic[I]):
     """An iterator over events that reconnects, to any endpoint, when its connection is lost.
@@ -83,13 +88,13 @@ class Stream(Generic[I]):
 
     def __init__(
         self,
-        shell: Executor,
+        executor: Executor,
         feed: Feed[I],
         *,
         timeout_s: Duration | None,
         outage_s: Duration | None,
     ) -> None:
-        self._executor = shell
+        self._executor = executor
         self._feed = feed
         self._timeout_s = timeout_s
         self._outage_s = float("inf") if outage_s is None else to_seconds(outage_s)

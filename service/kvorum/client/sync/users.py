@@ -16,7 +16,7 @@ from kvorum.client.model import (
     UsersMode,
     UsersModeName,
 )
-from kvorum.client.request import whole_seconds
+from kvorum.client.request import explicit_selector, whole_seconds
 from kvorum.client.sync.executor import Executor, Namespace
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import (
@@ -57,13 +57,17 @@ class Roles(Namespace):
         prefix: str | None = None,
         start: str | None = None,
         end: str | None = None,
+        everything: bool = False,
         timeout_s: Duration | None = None,
     ) -> Role:
         """Give a role "read", "write" or "both" access to a key, a prefix or a range.
 
-        ``end`` is exclusive, and ``prefix=""`` selects all keys. Returns the updated role.
+        ``end`` is exclusive. Omit a bound for an open range, or pass ``everything=True`` for all
+        keys. An empty string raises ``InvalidRequest``. Returns the updated role.
         """
-        keys = calls.named_keys(key, prefix, start, end)
+        keys = explicit_selector(
+            key=key, prefix=prefix, start=start, end=end, everything=everything
+        )
         call = auth_write("POST", f"{role_path(name)}/permissions", Role, access=access, **keys)
         return self._run(call, timeout_s)
 
@@ -75,13 +79,16 @@ class Roles(Namespace):
         prefix: str | None = None,
         start: str | None = None,
         end: str | None = None,
+        everything: bool = False,
         timeout_s: Duration | None = None,
     ) -> Role:
-        """Remove a role's permission for exactly this key, prefix or range.
+        """Remove a role's permission for exactly these keys, selected as in :meth:`grant`.
 
         Returns the updated role. Raises ``Conflict`` if the role has no such permission.
         """
-        keys = calls.named_keys(key, prefix, start, end)
+        keys = explicit_selector(
+            key=key, prefix=prefix, start=start, end=end, everything=everything
+        )
         call = auth_write("DELETE", f"{role_path(name)}/permissions", Role, (*keys.items(),))
         return self._run(call, timeout_s)
 
@@ -155,7 +162,7 @@ class Tokens(Namespace):
         return self._run(call, timeout_s)
 
     def logout(self, *, timeout_s: Duration | None = None) -> UserChange:
-        """Revoke the token that this client uses."""
+        """Revoke this client's login token. Raise ``Conflict`` if it uses another credential."""
         return self._run(auth_write("POST", "/auth/logout", UserChange), timeout_s)
 
 
@@ -167,10 +174,10 @@ class Users(Namespace):
     change that would leave no user able to manage users.
     """
 
-    def __init__(self, shell: Executor) -> None:
-        super().__init__(shell)
-        self.roles = Roles(shell)
-        self.tokens = Tokens(shell)
+    def __init__(self, executor: Executor) -> None:
+        super().__init__(executor)
+        self.roles = Roles(executor)
+        self.tokens = Tokens(executor)
 
     def me(self, *, timeout_s: Duration | None = None) -> Me:
         """Return this client's user, roles and permissions."""

@@ -7,30 +7,23 @@ from msgspec import Struct
 
 
 class Number(Struct, frozen=True):
-    """A JSON number: its text, such as ``12.50``, and what ``json.loads`` makes of that."""
+    """A JSON number whose text, such as ``12.50``, may differ from that of its value."""
 
     text: str
     value: int | float
 
 
-def loads(text: str | bytes) -> Any:
-    """Parse like ``json.loads``, but return each number as a :class:`Number`."""
-    return json.loads(
-        text,
-        parse_int=lambda digits: Number(digits, int(digits)),
-        parse_float=lambda digits: Number(digits, float(digits)),
-    )
+_decoder = json.JSONDecoder(
+    parse_int=lambda digits: Number(digits, 0) if digits == "-0" else int(digits),
+    parse_float=lambda digits: Number(digits, float(digits)),
+)
 
 
-def text_of(value: Number | bool) -> str:
+def loads(text: str) -> Any:
+    """Parse like ``json.loads``, but return a :class:`Number` where digits would be lost."""
+    return _decoder.decode(text)
+
+
+def text_of(value: Number | int) -> str:
     """Return a number or a boolean as it was written."""
     return value.text if isinstance(value, Number) else str(value).lower()
-
-
-def plain(value: Any) -> Any:
-    """Return a copy of nested values in which each :class:`Number` is an int or a float."""
-    if isinstance(value, dict):
-        return {name: plain(member) for name, member in value.items()}
-    if isinstance(value, list):
-        return list(map(plain, value))
-    return value.value if isinstance(value, Number) else value

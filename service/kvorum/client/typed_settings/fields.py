@@ -1,28 +1,22 @@
 """The keys below a prefix as settings, for ``mirror`` and ``KvorumSettingsSource``. No I/O."""
 
 import threading
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, NamedTuple, Protocol
 
 from kvorum.client.errors import ClientError, TypeMismatch
 from kvorum.client.model import MISSING, KeyValue
+from kvorum.client.rejections import FieldPath, Rejection, dotted
 from kvorum.client.request import to_text
 from kvorum.client.typed_settings import exact_json
-from kvorum.client.typed_settings.construction import build_settings
-from kvorum.client.typed_settings.field_matching import FieldPath, Matcher
-from kvorum.client.typed_settings.redaction import texts_of
-from kvorum.client.typed_settings.stored_strings import StoredStrings
-from kvorum.client.typed_settings.validation import (
-    drop_invalid,
-    failures_as_given,
-    fitted_to_types,
-    is_at,
-    validate,
-)
-from kvorum.client.typed_settings.wording import Wording, dotted
+from kvorum.client.typed_settings.construction import build
+from kvorum.client.typed_settings.matching import Matched
+from kvorum.client.typed_settings.readings import Invalid
+from kvorum.client.typed_settings.shapes import Context
+from kvorum.client.typed_settings.wording import Wording
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
 
@@ -43,7 +37,7 @@ def _parse(item: KeyValue) -> _Stored:
         return _Stored(text, text)
     if item.is_json:
         with suppress(ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
-            return _Stored(item.value, exact_json.loads(item.raw))
+            return _Stored(item.value, exact_json.loads(item.raw.decode()))
     return _Stored(item.raw, item.raw)
 
 
@@ -67,14 +61,8 @@ class Checked(NamedTuple):
     """What the type's sources have read beyond the keys under validation."""
     unknown: Mapping[FieldPath, Remark] = MappingProxyType({})
     """The warnings about names that match no field, by their public path in the keys."""
-
-
-class StandIn(NamedTuple):
-    """Marks the validation of a value that a mirror uses until it has read its keys."""
-
-    has_keys: bool
-    """Whether the keys come from a cache file. Otherwise they are unknown."""
-    other_keys: KeysByPrefix
+    overridden: Sequence[Remark] = ()
+    """The warnings about names whose field gets its value from another name."""
 
 
 @dataclass
@@ -83,13 +71,10 @@ class Validation:
 
     fields: "Fields"
     kind: Any
-    stand_in: StandIn | None = None
+    cached: KeysByPrefix | None = None
+    """If the keys come from a cache file and stand in for unread ones, that file's other keys."""
     arguments: dict[str, Any] = field(default_factory=dict)
     """The values from which ``kind`` is being built."""
-    source_values: dict[str, Any] | None = None
-    """If ``kind`` is built as outside a mirror, the values whose text its source falls back on."""
-    has_source: bool = False
-    """Whether ``kind`` has a source that reads ``arguments``."""
     has_own_source: bool = False
     """Whether ``kind`` has a source for exactly the prefix of ``fields``."""
     unread_prefixes: set[str] = field(default_factory=set)
@@ -111,22 +96,28 @@ class Validation:
                 ambiguous.add(prefix)
         return {prefix: items for prefix, items in found.items() if prefix not in ambiguous}
 
-    def build(self, values: dict[str, Any]) -> Any:
-        """Build the type. This is the current validation while the application's code runs."""
-        self.arguments = values
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Make this the current validation while the application's code runs."""
         outer = current_validation()
         _thread.validation = self
+        try:
+            yield
+        finally:
+            _thread.validation = outer
+
+    def construct(self, values: dict[str, Any]) -> Any:
+        """Call the constructor of a model, which reads the sources of a ``BaseSettings`` class."""
+        self.arguments = values
         had_own_source = self.has_own_source
         try:
-            return build_settings(values, self.kind)
+            return self.kind(**values)
         except ClientError:
             if had_own_source or not self.has_own_source:
                 raise
             # A source that precedes the class's own one has read late. This time it raises in its
             # constructor, where the class may catch the error. No validator has run yet.
-            return build_settings(values, self.kind)
-        finally:
-            _thread.validation = outer
+            return self.kind(**values)
 
 
 _thread = threading.local()  # Not a ContextVar, which a task that a validator starts would inherit.
@@ -169,13 +160,18 @@ class Fields:
         else:
             self._values[path] = _parse(item)
 
-    def check(self, kind: Any, stand_in: StandIn | None = None) -> Checked:
+    def copy(self) -> "Fields":
+        other = Fields(self.prefix, cluster=self.cluster)
+        other._values = dict(self._values)
+        return other
+
+    def check(self, kind: Any, cached: KeysByPrefix | None = None) -> Checked:
         """Build a ``kind``, or nested dictionaries if that is None, and report what is wrong.
 
         Raises the ``ClientError`` of a source that could not read another prefix, because it is
         then unknown whether these keys are valid.
         """
-        validation = Validation(self, kind, stand_in)
+        validation = Validation(self, kind, cached)
         checked = self._check(validation)
         if checked.error is not None and validation.read_error is not None:
             raise validation.read_error
@@ -204,57 +200,48 @@ class Fields:
                 part._values[tuple(key.removeprefix(part.prefix).split("/"))] = stored
         return part
 
-    def matched(self, kind: Any) -> tuple[dict[str, Any], list[Remark]]:
+    def for_source(self, kind: Any) -> tuple[dict[str, Any], list[Remark]]:
         """Return the values for a settings source, and their conflicts. Raises ``TypeMismatch``."""
-        matcher = Matcher(kind, has_one_attempt=True)
-        values = matcher.match(self._nested(is_exact=True))
-        return values, list(Wording(self.prefix, self._values, matcher).conflicts())
+        from kvorum.client.typed_settings.models import source_values  # noqa: PLC0415 - pydantic is optional
 
-    def source_problems(self, kind: Any, check_types: Callable[[Any], object]) -> list[Remark]:
-        """Return what a class with a source rejects outside a mirror, where it has one attempt."""
-        matcher = Matcher(kind, has_one_attempt=True)
-        values = fitted_to_types(matcher.match(self._nested(is_exact=True)), check_types)
-        validation = Validation(self, kind, source_values=values)
-        failures = failures_as_given(exact_json.plain(values), validation.build)
-        if failures and validation.read_error is not None:
-            raise validation.read_error
-        if not validation.has_source:
-            return []
-        wording = Wording(self.prefix, self._values, matcher)
-        return [wording.problem(failure, kind.__name__) for failure in failures]
+        context = Context(is_lax=False, has_one_attempt=True)
+        matched = Matched(self._nested(is_exact=True), kind, context)
+        conflicts = Wording(self.prefix, self._values, matched).conflicts()
+        return source_values(matched.root, matched.shape), list(conflicts)
 
     def _validate(self, validation: Validation) -> Checked:
         kind = validation.kind
-        matcher = Matcher(kind)
-        values = matcher.match(self._nested(is_exact=True))
-        wording = Wording(self.prefix, self._values, matcher)
-        strings = StoredStrings(matcher.strings)
-        for path, annotation in matcher.optional.items():
-            strings.offer(values, annotation, path)
-        drop_invalid(values, matcher.optional)
-        private = [*wording.private_names(values)]
-        value, failures = validate(values, kind, validation.build, private)
-        if failures:
-            private += texts_of([values, list(matcher.strings.values())])
-            if strings.offer(values, kind):
-                value, failures = validate(values, kind, validation.build, private)
-        for path in matcher.optional:
-            if not is_at(values if failures else validation.arguments, path):  # It was dropped.
-                matcher.unknown.append((matcher.sources[path], ()))
+        # pydantic would call such a constructor too, but then run "after" validators twice.
+        is_called = getattr(kind, "__pydantic_custom_init__", False)
+        is_called = is_called and not kind.__pydantic_root_model__
+        matched = Matched(self._nested(is_exact=True), kind, Context(is_lax=not is_called))
+        value = MISSING
+        rejections: list[Rejection] = []
+        try:
+            with validation.running():
+                construct = validation.construct if is_called else None
+                value = build(matched.root, matched.shape, construct)
+        except Invalid as invalid:
+            rejections = invalid.rejections
+        wording = Wording(self.prefix, self._values, matched)
         unknown = dict(wording.unknown())
-        warnings = [*wording.conflicts(), *unknown.values()]
+        overridden = list(wording.conflicts())
+        warnings = [*overridden, *unknown.values()]
         for prefix in sorted(validation.unread_prefixes):
             text = f"the source for {prefix!r} is skipped, because it is not below {self.prefix!r}"
             warnings.append(Remark(self.prefix, text))
-        if not failures:
-            return Checked(value, None, [], warnings, validation.other_keys, unknown)
+        if not rejections:
+            return Checked(value, None, [], warnings, validation.other_keys, unknown, overridden)
         name = printable(kind.__name__ if isinstance(kind, type) else str(kind))
-        problems = [wording.problem(failure, name) for failure in failures]
+        worded = list(wording.problems(rejections, name))
+        problems = [problem for _field, problem in worded]
         key = problems[0].key
         detail = f"key {key!r} does not match {name}: {summary(problems)}"
-        error = TypeMismatch(detail, key=key, field=dotted(failures[0].path))
-        vars(error)["field"] = wording.field_of(failures[0])
-        return Checked(MISSING, error, problems, warnings, validation.other_keys, unknown)
+        error = TypeMismatch(detail, key=key, field=dotted(rejections[0].path))
+        vars(error)["field"] = worded[0][0]
+        return Checked(
+            MISSING, error, problems, warnings, validation.other_keys, unknown, overridden
+        )
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:
         """Build new nested dictionaries. A key overrides that field of its parent's JSON object.

@@ -6,60 +6,66 @@ is replaced with its position, as in ``quotas.<member 2>``.
 """
 
 from collections.abc import Collection, Iterator
-from functools import cached_property
+from difflib import get_close_matches
+from functools import cached_property, lru_cache
+from typing import Any, NamedTuple
 
-from kvorum.client.typed_settings.field_matching import FieldPath, Matcher
-from kvorum.client.typed_settings.validation import Failure
+from kvorum.client.rejections import FieldPath, Rejection, dotted, without_quotations
+from kvorum.client.typed_settings.exact_json import Number
+from kvorum.client.typed_settings.matching import Matched, Node, Place
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
 
 
+class _Paths(NamedTuple):
+    """The ways to name a value."""
+
+    stored: FieldPath = ()
+    public_stored: FieldPath = ()
+    public_field: FieldPath = ()
+    mask: str = ""
+    """What stands for its last stored name, if that is private."""
+
+
 class Wording:
-    """Describes the keys below ``prefix``, which ``matcher`` has matched to a type.
+    """Describes the keys below ``prefix``, which are ``matched`` to a type."""
 
-    A path is either that of a field in the type, or that of a value in the stored keys.
-    """
-
-    def __init__(self, prefix: str, keys: Collection[tuple[str, ...]], matcher: Matcher) -> None:
+    def __init__(self, prefix: str, keys: Collection[tuple[str, ...]], matched: Matched) -> None:
         self._prefix = prefix
         self._keys = keys
-        self._matcher = matcher
+        self._matched = matched
 
-    def problem(self, failure: Failure, type_name: str) -> Remark:
-        text = f"{self.field_of(failure) or type_name} {failure.reason}"
-        if failure.message:
-            text += f" ({failure.message})"
-        return self._remark(self._source_of(failure.path), text)
-
-    def field_of(self, failure: Failure) -> str:
-        """Return the path of an invalid field, without the names of a mapping's members."""
-        return dotted(self._public_field(failure.path, ends_in_field=failure.is_missing))
+    def problems(self, rejections: list[Rejection], type_name: str) -> Iterator[tuple[str, Remark]]:
+        """Yield the public path of each invalid field, and a remark about it."""
+        if any(rejection.message for rejection in rejections):
+            rejections = without_quotations(rejections, [*self._private(self._matched.root)])
+        for rejection in rejections:
+            node, rest = _descend(self._matched.root, rejection.path)
+            paths = self._paths(node.place)
+            field = dotted(paths.public_field + rest)
+            text = f"{field or type_name} {rejection.text}"
+            yield field, self._remark(paths.stored + rest, text)
 
     def conflicts(self) -> Iterator[Remark]:
         """Yield a remark for each name whose value another name overrides."""
-        for used, ignored in self._matcher.conflicts:
-            reason = f"{self._shown(used)} names the same field"
-            yield self._remark(ignored, f"{self._shown(ignored)} is ignored, because {reason}")
+        for places in self._matched.conflicts:
+            used, ignored = map(self._paths, places)
+            reason = f"{_joined(used.public_stored)} names the same field"
+            text = f"{_joined(ignored.public_stored)} is ignored, because {reason}"
+            yield self._remark(ignored.stored, text)
 
     def unknown(self) -> Iterator[tuple[FieldPath, Remark]]:
         """Yield a path and a remark for each unknown name, or for each key in such a folder."""
-        for stored, nearest in self._matcher.unknown:
-            suggestion = _joined(self._public_field(nearest, ends_in_field=True))
-            hint = f" (did you mean {suggestion}?)" if nearest else ""
-            for path in self._keys_at.get(stored, [stored]):
-                text = f"{self._shown(path)} matches no field{hint}"
-                yield self._public_path(path), self._remark(path, text)
-
-    def private_names(self, value: object, field: FieldPath = ()) -> Iterator[str]:
-        """Yield the names in matched values that no text may contain."""
-        if isinstance(value, dict):
-            for name, member in value.items():
-                if not self._is_public(self._source_of((*field, name))):
-                    yield name
-                yield from self.private_names(member, (*field, name))
-        elif isinstance(value, list):
-            for index, item in enumerate(value):
-                yield from self.private_names(item, (*field, index))
+        for place, form in self._matched.unknown:
+            paths = self._paths(place)
+            name = str(place.field).lower().removeprefix(self._matched.env_prefix).split("__")[0]
+            hint = ""
+            if nearest := _nearest(name, tuple(form.fields)):
+                hint = f" (did you mean {_joined((*paths.public_field[:-1], nearest))}?)"
+            for key in self._keys_at.get(paths.stored, [None]):
+                shown = key or paths.public_stored
+                text = f"{_joined(shown)} matches no field{hint}"
+                yield shown, self._remark(key or paths.stored, text)
 
     @cached_property
     def _keys_at(self) -> dict[FieldPath, list[FieldPath]]:
@@ -70,39 +76,29 @@ class Wording:
                 found.setdefault(key[:depth], []).append(key)
         return found
 
-    def _is_public(self, stored: FieldPath) -> bool:
-        """Return whether the last step of a stored path may be shown."""
-        if len(stored) == 1 or isinstance(stored[-1], int):
-            return True
-        return stored in self._matcher.declared or stored in self._keys_at
+    def _paths(self, place: Place) -> _Paths:
+        if place.parent is None:
+            return _Paths()
+        stored, public_stored, public_field, mask = self._paths(place.parent)
+        if place.stored is not None:
+            stored += (place.stored,)
+            is_private = place.position and stored not in self._keys_at
+            mask = f"<member {place.position}>" if is_private else ""
+            public_stored += (mask or place.stored,)
+        return _Paths(stored, public_stored, (*public_field, mask or place.field), mask)
 
-    def _public_step(self, step: str | int, stored: FieldPath) -> str | int:
-        if isinstance(step, int) or self._is_public(stored):
-            return step
-        position = self._matcher.positions.get(stored)
-        return "<member>" if position is None else f"<member {position}>"
-
-    def _public_field(self, field: FieldPath, *, ends_in_field: bool) -> FieldPath:
-        """Replace the private names. With ``ends_in_field``, the last name is from the type."""
-        checked = field[:-1] if ends_in_field else field
-        steps = [
-            self._public_step(step, self._source_of(field[:depth]))
-            for depth, step in enumerate(checked, start=1)
-        ]
-        return *steps, *field[len(checked) :]
-
-    def _public_path(self, stored: FieldPath) -> FieldPath:
-        depths = enumerate(stored, start=1)
-        return tuple(self._public_step(step, stored[:depth]) for depth, step in depths)
-
-    def _shown(self, stored: FieldPath) -> str:
-        return _joined(self._public_path(stored))
-
-    def _source_of(self, field: FieldPath) -> FieldPath:
-        """Return where a field is stored. A missing one belongs into its parent."""
-        if not field or field in self._matcher.sources:
-            return self._matcher.sources.get(field, ())
-        return *self._source_of(field[:-1]), field[-1]
+    def _private(self, node: Node) -> Iterator[object]:
+        """Yield the values and names that no text may contain."""
+        if node.place.position and self._paths(node.place).mask:
+            yield node.place.field
+        if node.members is not None:
+            members = node.members.values() if isinstance(node.members, dict) else node.members
+            for member in members:
+                yield from self._private(member)
+        elif isinstance(node.value, Number):
+            yield from (node.value.text, node.value.value)
+        else:
+            yield node.value
 
     def _remark(self, stored: FieldPath, text: str) -> Remark:
         """Return a remark about the key that holds a nested value, or that would hold it."""
@@ -111,10 +107,20 @@ class Wording:
         return Remark(self._prefix + _joined(key), printable(text))
 
 
-def dotted(path: FieldPath) -> str:
-    """Format the path of a field, as in ``db.hosts[0]``."""
-    steps = (f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
-    return printable("".join(steps).removeprefix("."))
+def _descend(node: Node, path: FieldPath) -> tuple[Node, FieldPath]:
+    """Follow a path as far as there are values. Return the last one, and the rest of the path."""
+    for depth, step in enumerate(path):
+        members: Any = node.members or {}
+        if step not in (range(len(members)) if isinstance(members, list) else members):
+            return node, path[depth:]
+        node = members[step]
+    return node, ()
+
+
+@lru_cache(maxsize=256)  # The entries of a collection often have the same unknown name.
+def _nearest(name: str, fields: tuple[str, ...]) -> str | None:
+    by_lower = {field.lower(): field for field in fields}
+    return next((by_lower[each] for each in get_close_matches(name, by_lower, n=1)), None)
 
 
 def _joined(path: FieldPath) -> str:

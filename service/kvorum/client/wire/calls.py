@@ -48,8 +48,8 @@ from kvorum.client.request import (
     Response,
     WireKeyValue,
     decoded,
-    delete_selector,
     encode,
+    explicit_selector,
     flag,
     json_text,
     lifetime_fields,
@@ -60,7 +60,7 @@ from kvorum.client.request import (
     value_fields,
     write_id,
 )
-from kvorum.client.txn import AllOf, Comparison, Operation, Write, many_of, wire_operation
+from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
 
 T = TypeVar("T")
 
@@ -343,15 +343,10 @@ def delete_range(
     keys: Range, limit: int | None, everything: bool, request_id: str
 ) -> Call[RangeDeleted]:
     """Build a range delete. Deleting all keys requires ``everything``."""
-    selected = tuple(delete_selector(prefix=keys.prefix, start=keys.start, end=keys.end).items())
-    is_whole = selected == (("prefix", ""),)
-    if is_whole is not everything:
-        raise InvalidRequest(
-            "this would delete every key: pass everything=True to confirm"
-            if is_whole
-            else "everything=True cannot be combined with prefix, start or end"
-        )
-    query = flag("all", True) if everything else selected
+    selected = explicit_selector(
+        prefix=keys.prefix, start=keys.start, end=keys.end, everything=everything
+    )
+    query = flag("all", True) if everything else tuple(selected.items())
     if limit is not None:
         query += (("limit", str(limit)),)
 
@@ -385,11 +380,8 @@ def txn(
     *,
     request_id: str = "",
 ) -> Call[TxnResult]:
-    conditions: list[Comparison] = []
-    for condition in many_of(Comparison, when):
-        conditions += condition.parts if isinstance(condition, AllOf) else (condition,)
     body = {
-        "compare": [condition.fields for condition in conditions],
+        "compare": [condition.fields for condition in many_of(Comparison, when)],
         "then": [wire_operation(operation) for operation in many_of(Operation, then)],
         "else": [wire_operation(operation) for operation in many_of(Operation, otherwise)],
     }
@@ -740,15 +732,6 @@ def role_path(name: str) -> str:
 
 def token_path(token_id: str) -> str:
     return f"/auth/tokens/{quoted(token_id, 'token ID')}"
-
-
-def named_keys(
-    key: str | None, prefix: str | None, start: str | None, end: str | None
-) -> Mapping[str, str]:
-    """Return the request fields that select a permission's keys. Reject an empty selection."""
-    if key is prefix is start is end is None:
-        raise InvalidRequest('specify key, prefix, or start and end; prefix="" selects all keys')
-    return selector(key=key, prefix=prefix, start=start, end=end)
 
 
 def revoke_tokens(owner: str, *, everybody: bool) -> Call[UserChange]:

@@ -19,7 +19,7 @@ followed only at an endpoint that used to lead to the original. Data without a U
 cluster ID on as the UID. No restore is followed at an address that DNS has not just returned
 (:mod:`kvorum.client.wire.dialing`).
 
-Earlier releases neither send nor check tags. A cluster that has a UID has no such member, so an
+A server that sends no tag, such as another service at a reused address, checks none either. So an
 endpoint is probed before its first request, and skipped if it responds without a tag.
 """
 
@@ -83,7 +83,7 @@ class KnownCluster:
         return endpoint not in self._confirmed and bool(self.uid)
 
     def observe(self, endpoint: str, tag: str) -> Mismatch | None:
-        """Learn from a node's tag, which is "" for an earlier release. Return None to accept it."""
+        """Learn from a node's tag, which is "" if it sent none. Return None to accept it."""
         if tag != self.tag or self.pinned_uid:
             mismatch = self._mismatch(endpoint, tag)
             if mismatch is not None:

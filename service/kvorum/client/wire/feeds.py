@@ -76,7 +76,6 @@ class _Change(Struct):
 class _Cancelled(Struct, rename="camel"):
     reason: str
     resume_revision: int = 0
-    oldest_revision: int = 0
     detail: str = ""
 
 
@@ -135,10 +134,7 @@ class WatchFeed:
         return None  # Unknown events, from newer nodes, are ignored.
 
     def opened(self, head: Response) -> None:
-        """Record a new watch's start revision, so that an early reconnect misses no events.
-
-        It comes from the ``kvorum-revision`` header, which older nodes do not send.
-        """
+        """Record a new watch's start revision, so that an early reconnect misses no events."""
         revision = head.headers.get("kvorum-revision", "")
         if self.progress is None and revision.isdecimal():
             self.progress = int(revision)
@@ -157,12 +153,11 @@ class WatchFeed:
 
     def _cancelled(self, parsed: _Cancelled) -> None:
         if parsed.reason == "compacted":
-            oldest = parsed.oldest_revision or parsed.resume_revision
             raise Compacted(
                 parsed.detail
                 or f"the changes after revision {self.progress} have been compacted: "
                 "read the keys again, and watch from the revision of that read",
-                oldest_revision=oldest,
+                oldest_revision=parsed.resume_revision,
             )
         is_whole = parsed.reason in ("stopping", "lagging")  # All earlier changes were sent.
         if is_whole and parsed.resume_revision > (self.progress or 0):

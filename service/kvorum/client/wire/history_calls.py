@@ -3,7 +3,7 @@
 import math
 from datetime import UTC, datetime, timedelta
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import Struct
 
 from kvorum.client.model import (
     Author,
@@ -29,10 +29,7 @@ def utc(time_ms: int) -> datetime:
 
 
 class WireChange(Struct, rename="camel"):
-    """An item of `GET /history/changes`. Below format level 10, it has only the ages.
-
-    Nodes up to 0.11 omit ``unchanged``.
-    """
+    """An item of `GET /history/changes`. Below format level 10, it has only the ages."""
 
     revision: int
     key: str
@@ -43,16 +40,21 @@ class WireChange(Struct, rename="camel"):
     time_ms: int | None = None
     author: Author | None = None
     user: str | None = None
-    unchanged: bool | None = None
+    unchanged: bool = False
+    changeset: int = 0  # A node without format level 11 omits it.
+    message: str | None = None
 
     def change(self) -> PastChange:
         old, new = (side.item() if side else None for side in (self.old, self.new))
         time = None if self.time_ms is None else utc(self.time_ms)
-        return PastChange(self.revision, self.key, old, new, time, self.author, self.user)
+        changeset = self.changeset or self.revision
+        return PastChange(
+            self.revision, self.key, old, new, time, self.author, self.user, changeset, self.message
+        )
 
 
 class ChangesPage(Struct, rename="camel"):
-    """A response of `GET /history/changes`. Nodes up to 0.10 leave ``retention`` unset."""
+    """A response of `GET /history/changes`."""
 
     items: list[WireChange]
     revision: int
@@ -60,8 +62,15 @@ class ChangesPage(Struct, rename="camel"):
     oldest_age_ms: int
     cursor: str = ""
     oldest_time_ms: int | None = None
-    retention: RetainedPrefix | UnsetType | None = UNSET
+    retention: RetainedPrefix | None = None
     retained_prefixes: tuple[str, ...] = ()
+    complete: bool | None = None
+    hidden: int = 0
+
+
+def cursor_at(revision: int) -> str:
+    """Return the cursor of the page of changes that goes back from ``revision``."""
+    return f"{revision}.0"
 
 
 def changes(selection: Query, cursor: str, limit: int, *, values: bool) -> Call[ChangesPage]:

@@ -398,8 +398,10 @@ class ResponseReader:
         self.is_complete = True
 
     def response(self, endpoint: str) -> Response:
-        """Return the response. Call this only once ``is_complete`` is true."""
-        return Response(self._status, self._headers, b"".join(self._body), endpoint)
+        """Return the response. Call this one time, when ``is_complete`` is true."""
+        body = b"".join(self._body)
+        self._body.clear()  # The parser refers to this object, so only a collection frees it.
+        return Response(self._status, self._headers, body, endpoint)
 
     # --- httptools callbacks -----------------------------------------------------------------
 

@@ -11,10 +11,8 @@ from kvorum.client.request import Query, Response
 from kvorum.client.wire.http import NO_REST_PORT, base_url, connection_failure, context_headers
 from kvorum.client.wire.retry import NoResponse, Send
 
-POOL = httpx.Limits(max_connections=1000, max_keepalive_connections=0)
-"""No keep-alive: each stream has its own connection. The next stream may go to another node, and
-idle connections of a replaced httpx client would never be closed.
-"""
+POOL = httpx.Limits(max_keepalive_connections=0)
+"""No keep-alive: each stream has its own connection, because the next may go to another node."""
 
 _NO_HTTP = "illegal request line"
 """The error of h11 for a response that starts with a control character (h11/_readers.py)."""

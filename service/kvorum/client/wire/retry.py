@@ -36,7 +36,7 @@ from msgspec.structs import replace
 
 from kvorum.client import errors
 from kvorum.client.errors import ClientError, InvalidRequest, OutcomeUnknown, Problem
-from kvorum.client.request import Call, Query, Response, also_dataclass, from_json
+from kvorum.client.request import Call, Query, Response, from_json
 from kvorum.client.wire.cluster_tag import KnownCluster, cluster_id_of
 
 # --- Endpoint selection ----------------------------------------------------------------------
@@ -59,6 +59,11 @@ def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
     given = (endpoints,) if isinstance(endpoints, str) else tuple(endpoints)
     if socket_in(given):
         return given
+    if "@" in (text := ",".join(given)):  # before splitting, because a password can have a comma
+        raise InvalidRequest(
+            f"***@{text.rpartition('@')[2]} is not a valid endpoint, because it has credentials; "
+            "put them into KVORUM_USER and KVORUM_PASSWORD_FILE, or KVORUM_TOKEN_FILE"
+        )
     parts = endpoints.split(",") if isinstance(endpoints, str) else given
     urls = tuple(dict.fromkeys(_url(part.strip()) for part in parts if part.strip()))
     if not urls:
@@ -78,7 +83,7 @@ def _url(text: str) -> str:
         labels = (url.hostname or "").removesuffix(".").split(".")
         is_host = all(0 < len(label) < 64 for label in labels)
         is_url = url.scheme in ("http", "https") and is_host and url.port != 0
-        if is_url and not (url.path.strip("/") or url.query or url.fragment or url.username):
+        if is_url and not (url.path.strip("/") or url.query or url.fragment):
             return f"{url.scheme}://{url.netloc}"
     raise InvalidRequest(
         f"{text!r} is not a valid endpoint; use a URL such as http://localhost:8081"
@@ -238,6 +243,7 @@ _BY_KIND: Mapping[str, type[ClientError]] = {
     "unauthenticated": errors.NotSignedIn,
     "permission-denied": errors.PermissionDenied,
     "future-revision": errors.FutureRevision,
+    "request-id-reused": errors.RequestIdReused,
 }
 """Errors for the problem kinds that the status code alone does not identify."""
 
@@ -368,11 +374,15 @@ class Send(Struct, frozen=True):
     headers: Query = ()
 
 
-@also_dataclass
 class Pause(Struct, frozen=True):
     """A step: sleep, and reply with None."""
 
     seconds: float
+
+
+def seconds_text(seconds: float) -> str:
+    """Format a measured duration for a message, such as ``0.25 s``, ``3.1 s`` or ``120 s``."""
+    return f"{seconds:.2g} s" if 0.01 <= seconds < 10 else f"{seconds:.0f} s"
 
 
 class Cause(Enum):
@@ -492,8 +502,8 @@ class _RetryState(Struct, Generic[T]):
         self.failed(endpoint, reason, cause, is_unknown=is_unknown, retry_after_s=wait_s)
 
     def timed_out(self) -> ClientError:
-        took_s = self.clock() - self.started_s
-        error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
+        took = seconds_text(self.call.waited_s + self.clock() - self.started_s)
+        error = self._error(f"gave up after {took} ({self._summary() or 'not tried'})")
         error.reasons = dict(self.reasons)
         error._causes = dict(self.causes)  # noqa: SLF001  # not part of the public API
         return error

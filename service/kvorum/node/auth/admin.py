@@ -16,7 +16,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import Conflict, InvalidRequest, TooLarge, UserChangeRefused, UsersCountNow
-from kvorum.mvcc.auth import FIXED_ROLES, ROOT, AuthReason, Role, Token, User, UsersTable
+from kvorum.mvcc.auth import (
+    FIXED_ROLES,
+    ROOT,
+    AuthReason,
+    Role,
+    Token,
+    User,
+    UsersTable,
+    limit_text,
+)
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -26,6 +35,7 @@ from kvorum.mvcc.commands import (
     DeleteRole,
     DeleteUser,
     GrantPermission,
+    GrantRole,
     Mode,
     Permission,
     RevokeAllTokens,
@@ -33,6 +43,7 @@ from kvorum.mvcc.commands import (
     RevokeRole,
     RevokeTokens,
     RotateToken,
+    SetMode,
     SetPassword,
     SetUp,
 )
@@ -50,7 +61,6 @@ from kvorum.node.auth.security import (
     digest_of,
     token_text,
 )
-from kvorum.node.bootstrap.first_users import is_new
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from kvorum.node.consensus.proposals import Proposals
@@ -72,14 +82,12 @@ _Result = TypeVar("_Result")
 class UsersStatus(Struct, frozen=True, gc=False):
     """The state of authentication in the cluster.
 
-    ``revision`` is etcd's auth revision. ``has_changed`` is false if no user or role was ever
-    created.
+    ``revision`` is etcd's auth revision.
     """
 
     mode: Mode
     revision: int
     users: int
-    has_changed: bool
 
 
 class UserView(Struct, frozen=True, gc=False):
@@ -169,6 +177,8 @@ def token_view(token: Token, user_of: Callable[[int], User | None], now_ms: int)
 # --- Administration ---------------------------------------------------------------------------
 
 DAY_MS = 86_400_000
+_LINEAGE_DIGITS: Final = 8
+"""How many digits at the start of its ID a token shares with the login that created it."""
 _REVOKING: Final = (
     DeleteUser,
     SetPassword,
@@ -181,9 +191,10 @@ _REVOKING: Final = (
     RevokeAllTokens,
 )
 """The repeatable changes that can revoke a permission or a credential."""
-_MARKER_KEY: Final = b"_first_users"
-_MARKER_TTL_MS: Final = 60_000
-"""How long the marker key lives, in addition to the write timeout."""
+_OPEN_PEERS: Final = (
+    "authentication was not enabled, because other machines could bypass it through the peer port. "
+    "First give all nodes a CLUSTER_SECRET_FILE without a line `-`, or PEER_TLS_MODE=required"
+)
 
 _TOKEN_ALREADY_CREATED: Final = (
     "already carried out: the token was created, and its secret is returned only once. Nothing "
@@ -209,6 +220,7 @@ class AdminContext(Struct, frozen=True):
     pause: Callable[[], Awaitable[None]]  # awaited before each revocation
     wait_ms: int  # the write timeout
     key_bytes_max: int  # applies to new permissions only
+    has_open_peers: bool = False
 
 
 class NewUser(Struct, frozen=True):
@@ -243,7 +255,12 @@ class AuthAdmin:
 
     async def change(self, change: Change, request_id: str = "") -> None:
         """Validate and commit a change to users, roles or tokens, whose secrets are hashed."""
-        _validate(change, self._context.key_bytes_max)
+        context = self._context
+        _validate(change, context.key_bytes_max)
+        is_enabling = change == SetMode(Mode.ON) and context.machine.users.mode is not Mode.ON
+        if is_enabling and context.has_open_peers:
+            self.check(change)
+            raise Conflict(_OPEN_PEERS)
         await self._check_format_version()
         *others, last = await self._expand(change)
         for other in others:
@@ -281,7 +298,11 @@ class AuthAdmin:
         change = _limit_lifetime(change, context, now_ms=now_ms, end_ms=end_ms(now_ms))
         outcome = await self._service.change_users(request_id, change)
         if outcome.status is Status.USERS_REFUSED:
-            raise UserChangeRefused.because(AuthReason(outcome.message))
+            reason = AuthReason(outcome.message)
+            text = (
+                limit_text(context.machine.users, change) if reason is AuthReason.FULL else reason
+            )
+            raise UserChangeRefused(str(text), reason=reason)
         if not outcome.success or outcome.changed:
             raise Conflict(
                 f"request id {outcome.request_id} was used by another request; nothing was changed"
@@ -307,10 +328,10 @@ class AuthAdmin:
         roles: tuple[str, ...] = (),
         permissions: tuple[GrantPermission, ...] = (),
     ) -> None:
-        """Atomically create the initial users and roles, and enable authentication.
+        """Create those of the users and roles that are missing, and require authentication.
 
-        This works only if no user or role was ever created. One user must be ``root`` with the root
-        role. If the store is already in use, authentication becomes optional instead of required.
+        A user ``root`` must exist afterwards. This is atomic for a cluster without keys or users.
+        Raises ``UserChangeRefused`` if another node interferes; it can then be repeated.
         """
         await self._check_format_version()
         added = [
@@ -318,26 +339,17 @@ class AuthAdmin:
                 user.name, await self._hash(user.password, 1) if user.password else "", user.roles
             )
             for user in users
+            if user.name not in self._context.machine.users.users
         ]
-        machine = self._context.machine
-        # Another node may have created the users meanwhile, and then ``SetUp`` is rejected anyway.
-        if machine.users.is_untouched and not is_new(machine):
-            await self._mark_in_use()
-        await self.change(SetUp(tuple(added), roles, permissions))
-
-    async def _mark_in_use(self) -> None:
-        """Write a temporary key, so that initial auth setup does not lock out existing clients.
-
-        ``SetUp`` requires authentication at once if the store has no keys, and makes it optional
-        otherwise. A store in use can be empty too, for example if its clients only take locks.
-        """
-        ttl_ms = self._context.wait_ms + _MARKER_TTL_MS
-        request_id = self._context.new_request_id()
-        outcome = await self._service.put(request_id, _MARKER_KEY, b"null", ttl_ms=ttl_ms)
-        if not outcome.success and not len(self._context.machine.store):
-            raise Conflict(
-                f"creating users now would lock out the store's clients: {outcome.message}"
-            )
+        table = self._context.machine.users
+        changes: list[Change] = [SetUp(tuple(added), roles, permissions)]
+        if not table.is_untouched:
+            changes = [AddRole(role) for role in roles if role not in table.roles]
+            changes += [*permissions, *added, GrantRole(ROOT, ROOT)]
+        for change in changes:
+            await self.change(change)
+        if self._context.machine.users.mode is not Mode.ON:  # ``SetUp`` spares a store with keys.
+            await self._propose(SetMode(Mode.ON), self._context.new_request_id())
 
     async def set_password(
         self, name: str, password: str, *, request_id: str = "", characters_min: int = 12
@@ -352,10 +364,13 @@ class AuthAdmin:
     ) -> NewToken:
         """Create a service token. If ``lasts_ms`` is 0, it is valid until it is revoked.
 
-        It never outlives the token or certificate of the caller. A retry with the same
-        ``request_id`` raises ``Conflict``, because the secret is returned only once.
+        It never outlives the caller's OIDC token or certificate, and is revoked with the caller's
+        login. A retry with the same ``request_id`` raises ``Conflict``, because the secret is
+        returned only once.
         """
         token_id, secret, digest = new_secret()
+        lineage = self._permissions.token[:_LINEAGE_DIGITS]
+        token_id = lineage + token_id[len(lineage) :]
         await self.change(AddToken(token_id, user, digest, name, lasts_ms), request_id)
         table = self._context.machine.users
         owner = table.users.get(user)
@@ -375,6 +390,33 @@ class AuthAdmin:
         exists = token_id in self._context.machine.users.tokens.by_id
         return _new_token(self._context, token_id, secret, exists, _TOKEN_ALREADY_ROTATED)
 
+    async def revoke_token(self, token_id: str, *, request_id: str = "") -> None:
+        """Revoke a token, and if it is a login, the tokens that it has created.
+
+        Those go first, so that a retry still finds them.
+        """
+        await self._service.catch_up()
+        revocation = RevokeTokens((token_id,))
+        self.check(revocation)
+        is_login = self._is_login(token_id)
+        if is_login:
+            await self._revoke_created_by(token_id)
+        await self.change(revocation, request_id)
+        if is_login:  # It may have created another one meanwhile.
+            await self._revoke_created_by(token_id)
+
+    async def _revoke_created_by(self, login: str) -> None:
+        if created := self._created_by(login):
+            await self.change(RevokeTokens(created))
+
+    def _is_login(self, token_id: str) -> bool:
+        token = self._context.machine.users.tokens.by_id.get(token_id)
+        return token is not None and token.is_login
+
+    def _created_by(self, login: str) -> tuple[str, ...]:
+        lineage, tokens = login[:_LINEAGE_DIGITS], self._context.machine.users.tokens.by_id
+        return tuple(each for each in tokens if each.startswith(lineage) and each != login)
+
     # --- Queries --------------------------------------------------------------------------
 
     async def status(self) -> UsersStatus:
@@ -382,8 +424,7 @@ class AuthAdmin:
         await self._service.catch_up()
         table = self._context.machine.users
         counters = table.counters
-        has_changed = not table.is_untouched
-        return UsersStatus(counters.mode, counters.revision, len(table.users), has_changed)
+        return UsersStatus(counters.mode, counters.revision, len(table.users))
 
     async def current_user(self) -> UserView | None:
         """Return the caller's user, or None if the caller is anonymous."""
@@ -447,12 +488,18 @@ class AuthAdmin:
         )
 
     async def count_revoked(self, change: RevokeTokens | RevokeAllTokens) -> int:
-        """Return how many tokens the change would revoke. Raise if the caller may not make it."""
+        """Return how many tokens would be revoked, including those that a named login created.
+
+        Raises if the caller may not make the change.
+        """
         await self._service.catch_up()
         self._permissions.check_change(change)
         table = self._context.machine.users
         if isinstance(change, RevokeTokens):
-            return sum(token in table.tokens.by_id for token in change.ids)
+            created = sum(
+                len(self._created_by(each)) for each in change.ids if self._is_login(each)
+            )
+            return created + sum(token in table.tokens.by_id for token in change.ids)
         if change.user:
             return table.tokens.count_of(_user_named(table, change.user).number)
         return len(table.tokens)
@@ -526,8 +573,8 @@ def _validate(change: Change, key_bytes_max: int) -> None:
 _ALL_KEYS: Final = (EVERYTHING, KeyRange(b"\0", None))
 r"""The two encodings of "all keys": from the empty key, or from ``\0`` as in etcd.
 
-They are equivalent because no key is empty. New permissions use the first. Roles created by older
-releases can have the second, or both.
+They are equivalent because no key is empty. New permissions use the first. Stored roles can have
+the second, or both.
 """
 
 

@@ -150,6 +150,8 @@ class Caller(Struct, frozen=True):
     address: str = ""
     is_owner: bool = False
     """Whether the request came through the admin socket, which only the data's owner can open."""
+    unknown_host: bytes = b""
+    """The Host header, if it is not a name of this node. A web page may then be the sender."""
 
 
 class AssertedIdentity(NamedTuple):

@@ -46,15 +46,21 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Lease, Record, prefix_range, single_key
 from kvorum.node.access import Need, Permissions, needs_of, retention_action
+from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
 from kvorum.schemas.role_names import OIDC, is_applied_role
 from kvorum.util.shell import option, positionals, shell_line
+from kvorum.util.text import ends_in_separator
 
 _READ: Final = Access.READ  # a global is faster than an enum lookup
 _WRITE: Final = Access.WRITE
 _VERBS: Final = {Access.READ: "read", Access.WRITE: "write"}
 _ON: Final = Mode.ON
+_API_TOKEN_CREATES_NONE: Final = (
+    "an API token cannot create or rotate other tokens, which would outlive its revocation; "
+    "authenticate with a password, a login or a certificate, or use the admin socket"
+)
 _PASSWORD_REQUIRED: Final = (
     "a token or certificate is not enough to change a password: send the current password as "
     "currentPassword, or authenticate with it. Only root can set a user's first password"
@@ -75,11 +81,13 @@ class UserPermissions(Permissions):
     __slots__ = (
         "_counters",
         "_grants",
+        "_is_admitted",
         "_is_unrestricted",
         "_machine",
         "_merged",
         "_on_denied",
         "_on_tolerated",
+        "_replay",
         "_roles",
         "_stale_ms_max",
         "identity",
@@ -90,7 +98,9 @@ class UserPermissions(Permissions):
         identity: Identity,
         machine: StateMachine,
         merged: MergedRoles,
+        replay: Replay,
         *,
+        is_admitted: bool,
         stale_ms_max: int,
         on_tolerated: OnTolerated,
         on_denied: OnDenied,
@@ -98,12 +108,16 @@ class UserPermissions(Permissions):
         """Load the user's permissions. Raise ``Unauthenticated`` if the identity is not valid.
 
         ``merged`` is the node's cache of merged roles. ``stale_ms_max`` limits how far this node
-        may lag and still serve local reads; 0 disables the limit.
+        may lag and still serve local reads; 0 disables the limit. ``is_admitted`` means that the
+        caller would be served without credentials. The permissions of any other caller are
+        enforced in every authentication mode.
         """
         super().__init__(prefix_of(identity.user), via=identity.via)
         self.identity = identity
         self._machine = machine
         self._merged = merged
+        self._replay = replay
+        self._is_admitted = is_admitted
         self._stale_ms_max = stale_ms_max
         self._on_tolerated = on_tolerated
         self._on_denied = on_denied
@@ -112,6 +126,9 @@ class UserPermissions(Permissions):
         self._roles: frozenset[str] = frozenset()
         self._is_unrestricted = False
         self.refresh()
+
+    def _is_enforced(self) -> bool:
+        return not self._is_admitted or self._machine.users.counters.mode is _ON
 
     # --- Keys, leases and roles -----------------------------------------------------------
 
@@ -150,12 +167,14 @@ class UserPermissions(Permissions):
         if not self._is_unrestricted and role not in self._roles:
             message = f"user {self.user!r} lacks the role {role}, which is required"
             grant = shell_line(["user", "grant", *positionals(self.user, role)])
-            self._deny(message, action, grant=grant)
+            deny = self._deny_always if _reaches_users(role, action) else self._deny
+            deny(message, action, grant=grant)
 
     def check_age(self, behind_ms: int | None) -> None:
-        if not self._stale_ms_max or self._machine.users.mode is not _ON:
-            return
-        if behind_ms is None or behind_ms > self._stale_ms_max:
+        if not self._is_enforced():
+            if behind_ms is None:
+                self._replay.check()
+        elif self._stale_ms_max and (behind_ms is None or behind_ms > self._stale_ms_max):
             why = (
                 "has not caught up with a leader since it started"
                 if behind_ms is None
@@ -201,6 +220,10 @@ class UserPermissions(Permissions):
         for lease in leases:
             self.check_lease(_WRITE, self._machine.lease(lease))
 
+    @property
+    def token(self) -> str:
+        return self.identity.token
+
     def end_ms(self, now_ms: int) -> int:
         """Return when the caller's token, secret or certificate expires, or 0 for no fixed time.
 
@@ -233,9 +256,14 @@ class UserPermissions(Permissions):
         """Authorize an auth change: require root, except for one's own password or tokens.
 
         Users must authenticate by password to change their password. Otherwise a stolen token or
-        certificate would give permanent access.
+        certificate would give permanent access. An API token gets no secret but its own, which
+        ends when it is revoked.
         """
         self.refresh()
+        if isinstance(change, AddToken | RotateToken) and change.id != self.identity.token:
+            own = self._machine.users.tokens.by_id.get(self.identity.token)
+            if own is not None and not own.is_login:
+                self._deny_always(_API_TOKEN_CREATES_NONE, Action(change=change))
         match change:
             case SetPassword(user):
                 is_own = user == self.user
@@ -243,13 +271,18 @@ class UserPermissions(Permissions):
                     self._deny_always(_PASSWORD_REQUIRED, Action(change=change))
             case AddToken(user=user):
                 is_own = user == self.user
-            case RotateToken(token) | RevokeTokens((token,)):
-                row = self._machine.users.tokens.by_id.get(token)
-                is_own = row is None or row.user == self.identity.user
+            case RotateToken(token):
+                is_own = self._owns(token)
+            case RevokeTokens(tokens):
+                is_own = all(map(self._owns, tokens))
             case _:
                 is_own = False
         if not is_own and not self._is_unrestricted:
             self._require_root(Action(change=change))
+
+    def _owns(self, token: str) -> bool:
+        row = self._machine.users.tokens.by_id.get(token)
+        return row is None or row.user == self.identity.user
 
     def check_view(self, user: str | None, role: str | None) -> None:
         """Authorize viewing a user or role: require root, except for oneself or one's roles."""
@@ -287,7 +320,7 @@ class UserPermissions(Permissions):
             permissions.append(_BACKUP_PERMISSIONS)
         self.user = user.name
         self._roles = roles
-        self._is_unrestricted = ROOT in roles or table.mode is Mode.OFF
+        self._is_unrestricted = ROOT in roles or (self._is_admitted and table.mode is Mode.OFF)
         self._grants = (
             _NO_GRANTS if self._is_unrestricted else self._merged.grants(tuple(permissions))
         )
@@ -340,8 +373,8 @@ class UserPermissions(Permissions):
         raise PermissionDenied(message + advice)
 
     def _deny(self, message: str, action: Action, detail: str = "", grant: str = "") -> None:
-        """Raise ``PermissionDenied``, or only record the denial if authentication is optional."""
-        if self._machine.users.counters.mode is _ON:
+        """Raise ``PermissionDenied``, or only record the denial if permissions are not enforced."""
+        if self._is_enforced():
             self._deny_always(message, action, detail, grant)
         self._on_tolerated(self.user, message)
 
@@ -427,12 +460,13 @@ class AnonymousPermissions(Permissions):
     that were ignored. It gets a retryable ``UsersCountNow`` instead of ``Unauthenticated``.
     """
 
-    __slots__ = ("_machine", "_mode")
+    __slots__ = ("_machine", "_mode", "_replay")
 
-    def __init__(self, machine: StateMachine, mode: Mode = Mode.OFF) -> None:
+    def __init__(self, machine: StateMachine, replay: Replay, mode: Mode = Mode.OFF) -> None:
         """Create the permissions for requests that are admitted in authentication mode ``mode``."""
         super().__init__()
         self._machine = machine
+        self._replay = replay
         self._mode = mode
 
     def check_command(self, command: Command) -> None:
@@ -456,8 +490,14 @@ class AnonymousPermissions(Permissions):
     def check_lease(self, _access: Access, _lease: Lease | None) -> None:
         self.check_key(b"")
 
-    def check_role(self, _role: str, _action: Action) -> None:
+    def check_role(self, role: str, action: Action) -> None:
+        if _reaches_users(role, action):
+            self.check_view(None, None)
         self.check_key(b"")
+
+    def check_age(self, behind_ms: int | None) -> None:
+        if behind_ms is None:
+            self._replay.check()
 
     def check_root(self, _action: Action) -> None:
         self.check_view(None, None)
@@ -477,6 +517,14 @@ class AnonymousPermissions(Permissions):
         if self._machine.users.mode is self._mode:
             raise Unauthenticated(CREDENTIALS_REQUIRED)
         raise UsersCountNow("the authentication mode has just changed; retry the request")
+
+
+def _reaches_users(role: str, action: Action) -> bool:
+    """Return whether an action needs its role even while authentication is optional.
+
+    A backup, the log and a new member all have the users' password hashes.
+    """
+    return role != OPERATOR or action.operation.startswith("member")
 
 
 def invalid_token(table: UsersTable, token_id: str, digest: bytes) -> Unauthenticated:
@@ -523,13 +571,13 @@ def _grant_command(role: str, access: str, keys: KeyRange) -> str:
     start = keys.start.decode(errors="replace")
     if keys == single_key(keys.start):
         words = positionals(role, access, start)
-    elif keys == prefix_range(keys.start):
+    elif keys == prefix_range(keys.start) and ends_in_separator(start):
         words = positionals(role, access, options=option("--prefix", start))
     else:
-        bounds = option("--start", start)
+        bounds = option("--start", start) if start else []
         if keys.end is not None:
             bounds += option("--end", keys.end.decode(errors="replace"))
-        words = positionals(role, access, options=bounds)
+        words = positionals(role, access, options=bounds or ["--all"])
     if any("\0" in word or "\ufffd" in word for word in words):  # The latter was not UTF-8.
         return ""
     return shell_line(["role", "grant", *words])

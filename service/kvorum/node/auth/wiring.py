@@ -22,6 +22,7 @@ class Users:
             pause=self.revocations.pause,
             wait_ms=int(2 * options.request_timeout_s * 1000),  # doubled in a slow cluster
             key_bytes_max=options.key_bytes_max,
+            has_open_peers=options.has_open_peers,
         )
 
     def tick(self) -> None:

@@ -11,15 +11,11 @@ what they do with it.
 
 from collections.abc import Callable
 from hashlib import sha256
-from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Introduce
-from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL, FIRST_LEVEL
+from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.mvcc.member_records import CLUSTER
-from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
-from kvorum.node.bootstrap.first_users import is_new
-from kvorum.node.bootstrap.format_level import common_level
 from kvorum.node.consensus.context import NodeContext
 
 NO_TAG: Final = b"none"
@@ -36,7 +32,6 @@ class ClusterUid:
         self._machine = context.machine
         self._propose = propose
         self._next_attempt_s = 0.0
-        self._level_expected_until_s = inf
         self._tagged_uid: str | None = None
         self._tag = NO_TAG
 
@@ -56,23 +51,16 @@ class ClusterUid:
     @property
     def is_awaited(self) -> bool:
         """Whether a new cluster is about to get its UID, which its first clients should learn."""
-        context = self._context
-        if self._machine.cluster_uid or not is_new(self._machine):
-            return False
-        # A leader of release 0.9 or older waits for absent members, which may never start.
-        is_expected = context.clock.monotonic_s() < self._level_expected_until_s
-        is_new_cluster = is_expected and self._machine.level == FIRST_LEVEL
-        supported = common_level(context, is_new_cluster=is_new_cluster)
-        return max(self._machine.level, supported) >= CLUSTER_UID_LEVEL
+        machine = self._machine
+        is_new = machine.revision <= 1 and not len(machine.store)  # Revision 1 needs no write.
+        return not machine.cluster_uid and is_new
 
     def tick(self) -> None:
         context = self._context
-        if self._machine.cluster_uid or context.leadership.leader is None:
+        if self._machine.cluster_uid or self._machine.level < CLUSTER_UID_LEVEL:
             return
         now_s = context.clock.monotonic_s()
-        if self._machine.level < CLUSTER_UID_LEVEL:
-            self._level_expected_until_s = min(self._level_expected_until_s, now_s + LEVEL_WAIT_S)
-        elif context.leadership.is_leader and now_s >= self._next_attempt_s:
+        if context.leadership.is_leader and now_s >= self._next_attempt_s:
             self._next_attempt_s = now_s + _RETRY_S
             # The incarnation is random, but request ids must not be guessable from the tag.
             random_uid = sha256(b"%d" % context.options.incarnation).hexdigest()[:16]

@@ -1,49 +1,35 @@
-"""Blocks clients of a new cluster until its initial users exist."""
+"""Blocks the clients of a node with AUTH_SETUP_DIR until authentication is enabled."""
 
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.commands import Mode
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.restrictions import Cause
 
 
 class FirstUsers:
-    """Blocks clients of a new cluster until its initial users (AUTH_SETUP_DIR) are created."""
+    """Blocks clients from the node's start until the users of AUTH_SETUP_DIR protect the store."""
 
     def __init__(self, context: NodeContext) -> None:
-        self._begins_with_users = context.options.begins_with_users
         self._machine = context.machine
         self._restrictions = context.restrictions
-        self._levels = context.levels_of_peers
-        self._name_of = context.name_of
+        self._least = Mode.OPTIONAL if context.options.allows_anonymous else Mode.ON
+        self.is_done = not context.options.begins_with_users
+        """Set when the set-up has finished. An operator's later change of the mode then applies."""
+
+    @property
+    def are_in_effect(self) -> bool:
+        """Whether authentication is required, or is optional on a node with ALLOW_ANONYMOUS."""
+        return self._machine.users.mode >= self._least
 
     @property
     def are_awaited(self) -> bool:
-        """Whether clients must be rejected because the initial users do not exist yet.
+        """Whether clients must be rejected because authentication is not enabled yet.
 
-        This is false for a store that is already in use, whose clients must not be locked out. It
-        is also false while a member runs a release without authentication. That member serves all
-        clients anyway, and a rolling upgrade only reaches it once this node is ready. A node whose
-        log is damaged only looks new: it runs on empty storage, and rejects clients.
+        A node whose log is damaged only looks new: it runs on empty storage, and rejects clients.
         """
-        return (
-            self._begins_with_users
-            and self._machine.users.is_untouched
-            and is_new(self._machine)
-            and not self._restrictions.has(Cause.LOG_DAMAGED)
-            and not any(0 < level < USERS_LEVEL for level in self._levels().values())
-        )
+        return not (self.is_done or self.are_in_effect or self._restrictions.has(Cause.LOG_DAMAGED))
 
     def reason(self) -> str:
         """Return the error message for clients while the initial users are missing, or ""."""
         if not self.are_awaited:
             return ""
-        text = "the cluster is creating its initial users (AUTH_SETUP_DIR)"
-        absent = [self._name_of(member) for member, level in self._levels().items() if not level]
-        if self._machine.level >= USERS_LEVEL or not absent:
-            return text
-        return f"{text} and needs all its members for that: start {', '.join(sorted(absent))}"
-
-
-def is_new(machine: StateMachine) -> bool:
-    """Return whether no key was ever written to the store. Revision 1 can exist without a write."""
-    return machine.revision <= 1 and not len(machine.store)
+        return "the cluster is creating its initial users (AUTH_SETUP_DIR)"

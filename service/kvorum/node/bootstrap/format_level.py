@@ -1,18 +1,11 @@
-"""Raises the cluster's format level once every member supports a newer one.
-
-A new or restored cluster starts at the highest level that its connected members and the previous
-minor release support. The leader appends that entry before the first write, and the handshake tells
-an older node that comes later to upgrade. A cluster that must create its initial users
-(AUTH_SETUP_DIR) waits for all members.
-"""
+"""Raises the cluster's format level once every member supports a newer one."""
 
 import logging
 from collections.abc import Callable
 
-from kvorum.mvcc.format_level import FIRST_LEVEL, NEW_CLUSTER_LEVEL, decode_level
-from kvorum.node.bootstrap.first_users import is_new
+from kvorum.mvcc.format_level import FIRST_LEVEL, decode_level
 from kvorum.node.consensus.context import NodeContext
-from kvorum.raft.types import EntryKind, Index, Role
+from kvorum.raft.types import EntryKind, Role
 from kvorum.raft.view import LogView
 
 _log = logging.getLogger("kvorum.node")
@@ -25,9 +18,11 @@ class FormatLevel:
     cannot read. Afterwards, peers and data directories reject releases that do not support the
     level (see :mod:`kvorum.mvcc.format_level`).
 
-    A new or restored cluster has no upgrade to roll back, so it does not wait for members that are
-    absent. A leader checks as soon as it is elected, so the level precedes the first write in the
-    log. If that leader fails, the next one has the level too, or no write.
+    The handshake admits no peer below ``level_min``, so that level needs no absent member. A leader
+    checks as soon as it is elected, so it precedes that leader's first write in the log.
+
+    A new cluster has no upgrade to roll back, so it waits for no absent member at all. If one comes
+    later with an older release, the handshake tells it to upgrade.
     """
 
     def __init__(self, context: NodeContext, *, propose: Callable[[int], None]) -> None:
@@ -36,7 +31,6 @@ class FormatLevel:
         self._raft = context.raft
         self._machine = context.machine
         self._propose = propose
-        self._needs_all_members = False
         self._freshness = context.leadership.freshness
         self._logged_level = max(context.machine.level, _highest_level_in(context.raft.log))
         # A joining node replays old level changes, which are not logged.
@@ -52,52 +46,24 @@ class FormatLevel:
             self._is_joining = self._freshness.age_s(self._raft.log) is None
         if level >= self._options.level_max or self._raft.role is not Role.LEADER:
             return
-        is_new_cluster = not self._needs_all_members and self._leads_new_cluster()
-        common = common_level(self._context, is_new_cluster=is_new_cluster)
+        common = self._common_level()
         if common > self._context.level_of_log():  # That includes this node's last proposal.
             self._propose(common)
-        elif is_new_cluster:  # A member that has kept the level down still counts when it is away.
-            self._needs_all_members = True
 
-    def _leads_new_cluster(self) -> bool:
-        """Return whether the cluster has yet to choose its level.
+    def _common_level(self) -> int:
+        """Return the highest level that all members support, even if an absent one is older."""
+        options, peers = self._options, self._context.levels_of_peers()
+        assumed = options.level_max if self._is_new_cluster() else options.level_min
+        return min([options.level_max, *(level or assumed for level in peers.values())])
 
-        A leader of an older release may have appended writes without choosing one. The cluster then
-        still counts as new if no key was written, which this node knows only after it has applied
-        an entry of its own term. The first leader need not wait for that.
-        """
-        log, term = self._raft.log, self._raft.term
-        if self._has_recorded_nothing():
-            return True
-        if self._context.level_of_log() > FIRST_LEVEL:
-            return False
-        if log.term_at(Index(1)) == term:
-            return True
-        return log.term_at(log.applied) == term and is_new(self._machine)
-
-    def _has_recorded_nothing(self) -> bool:
-        """Return whether the cluster has only held elections since it was created or restored.
-
-        Members record their names at once, so only a restored snapshot has none.
-        """
-        if any(member.name for member in self._machine.members.values()):
-            return False
+    def _is_new_cluster(self) -> bool:
+        """Return whether the cluster has done nothing but hold elections."""
         log = self._raft.log
-        entries = log.page(log.first_index, log.last_index)
-        return all(entry.kind is EntryKind.NOOP for entry in entries)
-
-
-def common_level(context: NodeContext, *, is_new_cluster: bool) -> int:
-    """Return the highest format level that all members support.
-
-    This is 0 while a member is disconnected, because it may return with an older release. A new
-    cluster assumes ``NEW_CLUSTER_LEVEL`` for it, unless its initial users need all members.
-    """
-    options = context.options
-    creates_users = options.begins_with_users and context.machine.users.is_untouched
-    assumed = NEW_CLUSTER_LEVEL if is_new_cluster and not creates_users else 0
-    levels = [level or assumed for level in context.levels_of_peers().values()]
-    return min([options.level_max, *levels])
+        if log.first_index > 1 or self._machine.level > FIRST_LEVEL:
+            return False
+        return all(
+            entry.kind is EntryKind.NOOP for entry in log.page(log.first_index, log.last_index)
+        )
 
 
 def _highest_level_in(log: LogView) -> int:

@@ -1,6 +1,6 @@
 """Delays requests that need a newer format level while the cluster is raising it.
 
-A new or just upgraded cluster serves requests a moment before its leader has raised the level
+A just upgraded cluster serves requests a moment before its leader has raised the level
 (:class:`kvorum.node.bootstrap.format_level.FormatLevel`). What a request does then depends on the
 members:
 

@@ -14,8 +14,8 @@ class SelfIntroduction:
     This binds the member id to the data directory. If the directory is lost, its replacement is not
     mistaken for this member, whose votes and acknowledgements it does not have (§3.8).
 
-    From format level 7 on, the member also records its client address, so that every node can
-    list that address while the member is down.
+    The member also records its client address, so that every node can list that address while the
+    member is down.
     """
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:

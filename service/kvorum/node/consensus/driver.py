@@ -156,7 +156,6 @@ class Driver:
         self._tracing = context.tracing
         self._scheduler = scheduler
         self._subscribers = subscribers
-        self._level_of_log = context.level_of_log
         self._build_health(context)
         self._build_requests(context, admission)
         self._build_snapshots(context)
@@ -164,6 +163,7 @@ class Driver:
         self._periodic = PeriodicSchedule(self._options.heartbeat_ticks)
         self._periodic_leader: NodeId | None = None  # as the periodic work last saw it
         self._is_starting = True
+        self._registered = set(context.machine.members)
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
         self._saving: Save | None = None
@@ -184,9 +184,7 @@ class Driver:
     def _build_health(self, context: NodeContext) -> None:
         options, clock, metrics = context.options, context.clock, context.metrics
         self._restrictions.when_changed(self._on_restrictions_changed)
-        self._monitor = LatencyMonitor(
-            options, self._state, clock, self._leadership.latency, lambda: self._machine.level
-        )
+        self._monitor = LatencyMonitor(options, self._state, clock, self._leadership.latency)
         set_healthy = partial(self._restrictions.require, otherwise=Cause.DISK_STALLED)
         self.stall = StallDetector(
             options,
@@ -290,10 +288,6 @@ class Driver:
     def propose_level(self, level: int) -> None:
         """Propose to raise the cluster's format level. Call this in a tick or ``on_elected``."""
         self._core.propose(INTERNAL_TICKET, encode_level(level), EntryKind.LEVEL)
-        self._note_leader_level()
-
-    def _note_leader_level(self) -> None:
-        self.stamps.leader_level = self._level_of_log() if self._state.role is Role.LEADER else 0
 
     def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
         """Install a snapshot from the leader, already loaded into ``machine``, at the next step.
@@ -476,11 +470,18 @@ class Driver:
         self.membership_changes.expire()
         self._sender.tick()
         self._log_memory.tick()
+        self._save_registrations()
         self.links.publish()
         self._subscribers.on_tick()
         self._periodic_leader = self._leadership.leader
         if self._is_starting:
             self._is_starting = self._subscribers.is_starting()
+
+    def _save_registrations(self) -> None:
+        """Store that new registrations are committed, or a restart would make their voters late."""
+        if self._machine.members.keys() != self._registered:
+            self._registered = set(self._machine.members)
+            self._core.save_commit()
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`.leader`)."""
@@ -644,7 +645,6 @@ class Driver:
         self._term_and_leader = (state.term, state.leader)
         self._leadership.report(state.leader)
         self.links.publish()
-        self._note_leader_level()
         if state.role is Role.LEADER:
             self._subscribers.on_elected()
         if state.leader is not None:

@@ -5,12 +5,14 @@ from a leader ends that state, because the node adopts the leader's term. The ha
 rejects an empty directory if the log registers another one for the member. But a leader that was
 paused or partitioned may lack that registration, and may not know that it has been deposed.
 
-**A leader opens its link to an empty data directory only if it was elected, or confirmed by a
-ReadIndex round (§6.4), after it first saw that directory.** Its log then has every registration
-that was committed before the directory appeared (§3.6.3), so the handshake's check is reliable.
+**A leader opens its link to a process with an empty data directory only if it was elected, or
+confirmed by a ReadIndex round (§6.4), after it first saw that process.** Its log then has every
+registration that was committed before the process started (§3.6.3), so the handshake's check is
+reliable. Having seen the directory proves nothing: the one under a mount point returns whenever the
+volume is missing, and the volume may have registered in between.
 
 Other nodes open the link at once, because an election may need the empty node's vote. A candidate
-first abandons its campaign, whose votes may be older than the directory.
+first abandons its campaign, whose votes may be older than the process.
 """
 
 import logging
@@ -24,14 +26,14 @@ _log = logging.getLogger("kvorum.node")
 
 
 class _Sighting(Struct, frozen=True):
-    """An empty data directory, and the ReadIndex round that a leader needs to reach it."""
+    """An empty node's process, and the ReadIndex round that a leader needs to reach it."""
 
-    uid: str
+    incarnation: int
     awaited_round: int
 
 
 class EmptyDirectories:
-    """The last empty data directory that this process has seen for each member."""
+    """The last process with an empty data directory that this one has seen for each member."""
 
     def __init__(self, context: NodeContext) -> None:
         self._core = context.core
@@ -40,19 +42,19 @@ class EmptyDirectories:
         self._name_of = context.name_of
         self._seen: dict[NodeId, _Sighting] = {}
 
-    def admit(self, member: NodeId, uid: str) -> bool:
-        """Note that ``member`` runs on the empty directory ``uid``; return whether to link to it.
+    def admit(self, member: NodeId, incarnation: int) -> bool:
+        """Note a process of ``member`` whose directory is empty; return whether to link to it.
 
         A leader starts a ReadIndex round with each heartbeat, so the caller only needs to retry.
         """
         seen = self._seen.get(member)
-        if seen is None or seen.uid != uid:
+        if seen is None or seen.incarnation != incarnation:
             self._forget_former_members()
-            seen = self._seen[member] = _Sighting(uid, self._on_new_directory(member))
+            seen = self._seen[member] = _Sighting(incarnation, self._on_new_process(member))
         is_confirmed = self._freshness.confirmed_round >= seen.awaited_round
         return is_confirmed or self._raft.role is not Role.LEADER
 
-    def _on_new_directory(self, member: NodeId) -> int:
+    def _on_new_process(self, member: NodeId) -> int:
         """Return the round that must confirm this leader, or 0 if it has yet to be elected."""
         if self._raft.role is not Role.LEADER:
             self._core.abandon_campaign()

@@ -14,7 +14,6 @@ from collections.abc import Callable, Sequence
 from math import inf
 from typing import Final
 
-from kvorum.mvcc.format_level import EARLY_COMMIT_LEVEL
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.raft.core import Core
@@ -156,18 +155,10 @@ class _Wait:
 class LatencyMonitor:
     """Feeds :class:`Latency` from the state of the Raft core, and sets the core's delays.
 
-    It also decides whether this node asks to commit early. ``level`` returns the format level.
+    It also decides whether this node asks to commit early.
     """
 
-    def __init__(
-        self,
-        options: NodeOptions,
-        state: State,
-        clock: Clock,
-        latency: Latency,
-        level: Callable[[], int],
-    ) -> None:
-        self._level = level
+    def __init__(self, options: NodeOptions, state: State, clock: Clock, latency: Latency) -> None:
         self._options = options
         self._state = state
         self._clock = clock
@@ -252,7 +243,7 @@ class LatencyMonitor:
         if state.role is Role.LEADER:
             self._time_followers(now_s)
         self._set_delays()
-        state.wants_reports = self._level() >= EARLY_COMMIT_LEVEL and self._is_prompt(writing_s)
+        state.wants_reports = self._is_prompt(writing_s)
 
     def _is_prompt(self, writing_s: float) -> bool:
         """Return whether this node can be expected to store and acknowledge an entry promptly.

@@ -47,6 +47,7 @@ class Freshness:
         "_trusted_s",
         "_trusted_until_s",
         "confirmed_round",
+        "has_caught_up",
         "needs_confirmation",
     )
 
@@ -65,6 +66,9 @@ class Freshness:
         self._last_asked_s = 0.0
         self.needs_confirmation = True
         self.confirmed_round = 0  # the ticket of the latest request that a quorum has confirmed
+        # A linearizable read or a write of this process has completed. That can precede the first
+        # bound, and shows that everything committed before its start is applied.
+        self.has_caught_up = False
 
     @property
     def started_round(self) -> int:
@@ -260,7 +264,7 @@ class KnownLeader:
     def no_leader_message(self) -> str:
         """Return the error message for a request that no leader accepted.
 
-        Released clients match the text after the semicolon, so it must not change.
+        Clients match the text after the semicolon, so it must not change.
         """
         if self.leader is None and self.why_leaderless:
             why = f"no leader: {self.why_leaderless}"

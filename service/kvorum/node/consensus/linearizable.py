@@ -343,6 +343,7 @@ class LinearizableReads:
         """Execute ready reads up to one step's cost limit, and return whether all are done."""
         confirmed, weight = self._confirmed, 0
         while confirmed and confirmed[0][0].is_reached(applied, self._log.term_at(applied)):
+            self._leadership.freshness.has_caught_up = True
             reads = confirmed[0][1].reads
             while reads:
                 if weight >= SERVED_WEIGHT_MAX:

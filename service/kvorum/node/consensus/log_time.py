@@ -15,7 +15,6 @@ from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp
-from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL, RECENT_HISTORY_LEVEL
 from kvorum.mvcc.types import is_implicit
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import Clock
@@ -225,9 +224,6 @@ class Stamps:
     more outcomes than configured, so that retried writes are still deduplicated.
 
     Recent history is kept beyond its limits, unless ``keeps_recent_history`` is cleared.
-
-    A leader's batch is applied after all entries in its log. It therefore gets a Unix time as soon
-    as that log has the format level for it. The driver keeps ``leader_level`` up to date for that.
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
@@ -238,7 +234,6 @@ class Stamps:
         self._outcomes = context.options.outcomes_count_max
         self._counted_ms = 0  # the log time of the last count
         self.keeps_recent_history = True
-        self.leader_level = 0  # the format level at the end of the log; 0 unless this node leads
 
     def now(self) -> Stamp:
         options, time_ms = self._options, self._log_time.stamp_ms()
@@ -252,12 +247,10 @@ class Stamps:
         elif not 0 <= time_ms - self._counted_ms < _COUNTED_MS:
             self._counted_ms, self._outcomes = time_ms, self._outcomes_count(time_ms)
         recent_s = recent_bytes = 0
-        level = self._machine.level
-        if self.keeps_recent_history and level >= RECENT_HISTORY_LEVEL:
+        if self.keeps_recent_history:
             recent_s = min(options.history_age_s_min, options.history_age_s_max)
         if recent_s:
             recent_bytes = max(options.history_recent_bytes_max, options.history_bytes_max)
-        has_time = level >= ATTRIBUTION_LEVEL or self.leader_level >= ATTRIBUTION_LEVEL
         return Stamp(
             time_ms,
             self._outcomes,
@@ -268,7 +261,7 @@ class Stamps:
             options.quota_bytes,
             recent_s,
             recent_bytes,
-            self._unix_ms() if has_time else 0,
+            self._unix_ms(),
         )
 
     def _outcomes_count(self, time_ms: int) -> int:

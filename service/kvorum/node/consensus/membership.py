@@ -13,12 +13,10 @@ import asyncio
 import logging
 from asyncio import Future
 from collections.abc import Callable
-from functools import partial
 
 from msgspec import Struct
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected, Stopped
-from kvorum.mvcc.format_level import MOVES_LEVEL
 from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.waiters import complete
@@ -34,7 +32,7 @@ from kvorum.raft.membership import (
 )
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import EntryId, EntryKind, NodeId, Ticket
-from kvorum.util.logs import LONG_S, RecurrenceTracker
+from kvorum.util.logs import RecurrenceTracker
 
 _log = logging.getLogger("kvorum.node")
 
@@ -79,7 +77,6 @@ class MembershipChanges:
         self._wake = context.wake
         self._options = context.options
         self._core = context.core
-        self._machine = context.machine
         self._clock = context.clock
         self._leadership = context.leadership
         self._last_ticket = context.options.incarnation + _TICKET_OFFSET
@@ -87,7 +84,6 @@ class MembershipChanges:
         self._retries: list[_PendingChange] = []  # not appended; expire() retries them
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
-        self._to_promote: dict[str, float] = {}  # by address: until when it may still be added
 
     def change(self, change: Change) -> "Future[None]":
         """Propose a membership change, and return a future for its completion.
@@ -98,37 +94,7 @@ class MembershipChanges:
         """
         if self._leadership.leader is None:
             raise NoLeader(self._leadership.no_leader_message())
-        if self._machine.level >= MOVES_LEVEL:
-            return self._start(change)
-        match change:
-            case Move():
-                raise Conflict(
-                    f"changing a member's address needs format level {MOVES_LEVEL}; upgrade and "
-                    "start all members"
-                )
-            case AddLearner(address, promote=True):
-                added = self._start(AddLearner(address))
-                added.add_done_callback(partial(self._promote_later, address))
-                return asyncio.shield(added)
         return self._start(change)
-
-    def _promote_later(self, address: str, added: "Future[None]") -> None:
-        """Promote a new learner from this node, because the leader may be of an older release."""
-        if not isinstance(added.exception(), Conflict | Rejected):
-            self._to_promote[address] = self._clock.monotonic_s() + LONG_S
-
-    def _promote_learners(self, now_s: float) -> None:
-        membership = self._core.membership
-        for address, until_s in tuple(self._to_promote.items()):
-            member = membership.at_address(address)
-            if member is not None and member in membership.learners:
-                self._to_promote[address] = 0.0  # If it disappears now, it was removed.
-                if self._leadership.leader is not None and self._may_propose_for(member):
-                    failed = partial(_log.debug, "cannot promote the new member yet: %s")
-                    done = "promoted the new member to voter"
-                    self._propose_internally(Promote(member), member, done, failed)
-            elif member is not None or now_s > until_s:
-                del self._to_promote[address]
 
     def _start(self, change: Change) -> "Future[None]":
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
@@ -196,7 +162,6 @@ class MembershipChanges:
         """Retry membership changes that the leader did not accept or confirm; fail overdue ones."""
         retries, self._retries = self._retries, []
         now_s = self._clock.monotonic_s()
-        self._promote_learners(now_s)
         for pending in retries:
             if pending.deadline_s > now_s:
                 self._propose(pending)

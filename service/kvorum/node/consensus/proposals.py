@@ -25,8 +25,18 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from kvorum.errors import KvorumError, NoLeader, OutcomeUnknown, Overloaded, Rejected, Stopped
+from kvorum.errors import (
+    Conflict,
+    KvorumError,
+    NoLeader,
+    OutcomeUnknown,
+    Overloaded,
+    Rejected,
+    RequestIdReused,
+    Stopped,
+)
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
+from kvorum.mvcc.fingerprints import are_different
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
@@ -38,6 +48,7 @@ from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
 
 _EXPIRED = Status.EXPIRED  # A global is faster to load than an enum member.
+_CHANGESET_REFUSED = Status.CHANGESET_REFUSED
 
 IN_DOUBT_MIN = 10_000
 """The least number of request ids in doubt that are remembered. The oldest are dropped first."""
@@ -47,19 +58,38 @@ IN_DOUBT_FACTOR = 4
 NEVER_S = float("-inf")
 
 
+def deliver(outcome: Outcome, fingerprint: int, waiter: Waiter[Outcome]) -> None:
+    """Complete a request with the outcome of its ID, unless that is another request's outcome.
+
+    ``fingerprint`` is that of the request, or 0 if its ID is newly generated.
+    """
+    if are_different(outcome.fingerprint, fingerprint):
+        waiter.set_exception(
+            RequestIdReused(
+                f"request ID {outcome.request_id} was already used for a different request, so "
+                "nothing was applied; give each write its own ID"
+            )
+        )
+    elif outcome.status is _CHANGESET_REFUSED:
+        waiter.set_exception(Conflict(outcome.message))
+    else:
+        waiter.set_result(outcome)
+
+
 class Write:
     """An encoded command and the clients that wait for its outcome.
 
     ``queued`` is true while no attempt is in flight. ``in_doubt`` is true once an attempt has ended
     without a result, so that the command may still be applied. ``weight`` is its estimated cost
     (:func:`kvorum.node.access.weight_of`). ``is_held`` is true while it waits for other costly
-    writes (:mod:`kvorum.node.consensus.costly_writes`).
+    writes (:mod:`kvorum.node.consensus.costly_writes`). ``fingerprint`` is for :func:`deliver`.
     """
 
     __slots__ = (
         "_others",
         "command",
         "deadline_s",
+        "fingerprint",
         "holder",
         "in_doubt",
         "is_held",
@@ -90,15 +120,16 @@ class Write:
         self.in_doubt = False
         self.is_held = False
         self.waiter = waiter
-        self._others: tuple[Waiter[Outcome], ...] = ()
+        self.fingerprint = 0
+        self._others: tuple[tuple[Waiter[Outcome], int], ...] = ()  # with their fingerprints
 
-    def join(self, waiter: Waiter[Outcome]) -> None:
+    def join(self, waiter: Waiter[Outcome], fingerprint: int) -> None:
         """Add a client that retried this write's request id, so that it gets the same outcome."""
-        self._others += (waiter,)
+        self._others += ((waiter, fingerprint),)
 
     def is_done(self) -> bool:
         """Return whether every client that waits for this write has a result or has gone away."""
-        return self.waiter.done() and (not self._others or all(w.done() for w in self._others))
+        return self.waiter.done() and (not self._others or all(w.done() for w, _ in self._others))
 
     def resolve(self, outcome: Outcome) -> None:
         """Deliver the outcome to the clients that still wait."""
@@ -108,10 +139,13 @@ class Write:
         if self.permissions.prefix:
             outcome = replace(outcome, request_id=self._client_id())
         if not self.waiter.done():
-            self.waiter.set_result(outcome)
-        for waiter in self._others:
+            if self.fingerprint in (0, outcome.fingerprint) and not outcome.status:  # Most writes.
+                self.waiter.set_result(outcome)
+            else:
+                deliver(outcome, self.fingerprint, self.waiter)
+        for waiter, fingerprint in self._others:
             if not waiter.done():
-                waiter.set_result(outcome)
+                deliver(outcome, fingerprint, waiter)
 
     def recheck(self) -> None:
         """Re-check this write's permissions after access was revoked, and fail it if now denied."""
@@ -130,7 +164,7 @@ class Write:
         return self.request_id.removeprefix(self.permissions.prefix)
 
     def fail(self, error: Exception) -> None:
-        for waiter in (self.waiter, *self._others):
+        for waiter in (self.waiter, *(other for other, _ in self._others)):
             if not waiter.done():
                 waiter.set_exception(error)
 
@@ -451,6 +485,7 @@ class Proposals:
         self._machine = context.machine
         self._traces = None if context.tracing is None else context.tracing.writes
         self._timeline = context.timeline
+        self._freshness = context.leadership.freshness
         self._timeout_s = context.options.request_timeout_s
         self._flow = _FlowControl(context.options)
         self._clock = context.clock
@@ -474,13 +509,14 @@ class Proposals:
 
     # --- From clients ------------------------------------------------------------------
 
-    def submit(
+    def submit(  # noqa: PLR0917 - positional arguments are faster on the request path
         self,
         request_id: str,
         command: bytes,
         waiter: Waiter[Outcome],
         weight: int = 1,
         permissions: Permissions = UNRESTRICTED,
+        fingerprint: int = 0,
     ) -> None:
         """Queue an encoded command, or join the pending write with the same request id.
 
@@ -491,11 +527,12 @@ class Proposals:
         if known is not None and not known.is_done():
             if self._traces is not None:
                 waiter = self._traces.submitted(request_id, waiter)
-            known.join(waiter)
+            known.join(waiter, fingerprint)
         else:
             if known is not None:  # All of its clients have gone away.
                 self.writes.forget(known)
             write = self.writes.admit(request_id, command, waiter, weight, permissions)
+            write.fingerprint = fingerprint
             if self._traces is not None:
                 write.waiter = self._traces.submitted(request_id, waiter)
             if weight > len(command) or weight >= self._weight_max:
@@ -582,6 +619,7 @@ class Proposals:
         """Complete the writes of an applied entry, and requeue proposals that it overwrote."""
         for batch in self._placed.get(entry.index, ()):
             if batch.entry == entry.id:
+                self._freshness.has_caught_up = True
                 first_s = batch.writes[0].deadline_s - self._timeout_s
                 last_s = batch.writes[-1].deadline_s - self._timeout_s
                 self._timeline.batch_applied(first_s, last_s, batch.sent_s)

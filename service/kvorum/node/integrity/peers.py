@@ -41,8 +41,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
     that a member at the node's address had another directory, and ``is_replaced`` that a later
     member has taken the place of the one that it runs as. ``is_excluded`` means that it accepts no
-    peer, because another member has rejected it. ``is_too_old`` means that its release is not
-    supported as a peer, so that only an empty log is known of it.
+    peer, because another member has rejected it.
     """
 
     name: str
@@ -58,7 +57,6 @@ class Condition(Struct, frozen=True, kw_only=True):
     has_lost_disk: bool = False
     is_replaced: bool = False
     is_excluded: bool = False
-    is_too_old: bool = False
 
     @property
     def is_empty(self) -> bool:

@@ -19,7 +19,7 @@ from kvorum.node.integrity.quarantine_rules import (
     HistoryFacts,
     RepairPlan,
     Report,
-    allows_backup,
+    allows_stale_backup,
     assess_history,
     includes_majority,
     plan_repair,
@@ -274,22 +274,9 @@ class Quarantine:
         forked = {address_of(report.peer) for report in reports if report.comparison.is_forked}
         return forked.union(self.suspects.other_clusters())
 
-    def allows_backup(self, *, stale: bool) -> bool:
-        """Return whether this node gives a backup although it does not serve."""
-        causes = self._restrictions.causes
-        return bool(causes) and allows_backup(
-            causes, stale=stale, is_last_copy=self._is_last_copy()
-        )
-
-    def _is_last_copy(self) -> bool:
-        """Return whether no majority can be left without this node, and none has newer data."""
-        raft, peers = self._context.raft, self.suspects.conditions()
-        voters, last = raft.membership.voters, self._backup_end() or raft.log.last
-        stopped = {address for address, peer in peers.items() if peer.quarantine or peer.is_empty}
-        stopped.add(address_of(raft.node))
-        others = [voter for voter in voters if address_of(voter) not in stopped]
-        is_newest = all((peer.data_end or last) <= last for peer in peers.values())
-        return is_newest and not includes_majority(others, voters)
+    def allows_stale_backup(self) -> bool:
+        """Return whether this node gives a backup of its memory although it does not serve."""
+        return allows_stale_backup(self._restrictions.causes)
 
     # --- Evidence from handshakes ------------------------------------------------------
 

@@ -226,7 +226,7 @@ RESTORE_OR_RESCUE: Final = (
 """For a node whose state is correct. An import of its lost writes brings back only keys."""
 _REMOUNT: Final = "If it started without one of its volumes, mount that and restart it"
 _PUT_BACK: Final = "Put the directory back if you can, and restart it"
-_SAVE: Final = "run `kvorum snapshot save FILE` against it"
+_SAVE: Final = "run `kvorum snapshot save FILE --stale` against it"
 
 
 def keep_hidden_directory(node: str) -> str:
@@ -314,10 +314,7 @@ def _advice_without_directory(
     )
 
 
-def allows_backup(causes: Collection[Cause], *, stale: bool, is_last_copy: bool) -> bool:
-    """Return whether a node gives a backup although it does not serve, to rescue its memory.
-
-    Unless the caller accepts stale data, no majority may be left, and no peer have a newer log.
-    """
+def allows_stale_backup(causes: Collection[Cause]) -> bool:
+    """Return whether a node gives a backup although it does not serve, to rescue its memory."""
     is_endangered = not {Cause.DIRECTORY_LOST, Cause.FILE_DAMAGED}.isdisjoint(causes)
-    return is_endangered and NO_BACKUP.isdisjoint(causes) and (stale or is_last_copy)
+    return is_endangered and NO_BACKUP.isdisjoint(causes)

@@ -11,12 +11,17 @@ before the node's start has no maximum age.
 
 from array import array
 from bisect import bisect_left
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from math import inf
 
-from kvorum.mvcc.history_sources import HistorySource, PageLimits
+from msgspec.structs import replace
+
+from kvorum.errors import InvalidRequest
+from kvorum.mvcc.changesets import Label
+from kvorum.mvcc.history_sources import ChangesPage, HistorySource, PageLimits
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import Attribution, Change, single_key
+from kvorum.mvcc.store import check_readable
+from kvorum.mvcc.types import Attribution, Change, KeyRange, single_key
 from kvorum.node.kv.declarations import describe_table, prefix_text
 from kvorum.node.options import RANGE_BYTES_MAX
 from kvorum.node.ports import Clock
@@ -106,12 +111,43 @@ class HistoryReader:
             changes = list(self._machine.store.changes(query.key, query.before, query.limit))
         ages_ms = [self._age_of_change_ms(change) for change in changes]
         reach = self._reach(source)
-        return KeyHistory(query.request_id, changes, ages_ms, source.revision, reach, staleness)
+        labels = _labels_of(source, (change.revision for change in changes))
+        return KeyHistory(
+            query.request_id, changes, ages_ms, source.revision, reach, staleness, labels
+        )
 
     def of_range(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
         source = self._machine.history_of(query.keys)
         limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
         page = source.changes(query.revision, query.ordinal, limits)
+        return self._read_of(page, source, self._reach(source), staleness)
+
+    def of_changeset(
+        self, query: ChangesQuery, may_read: Callable[[KeyRange], bool], staleness: Staleness | None
+    ) -> ChangesRead:
+        """Read a page of a changeset. Raises ``InvalidRequest`` if no changeset has its number."""
+        number = query.changeset
+        source = self._machine.history_of_changeset(number)
+        check_readable(number, 0, source.revision)
+        if number > source.oldest_revision and (other := source.labels.find(number).changeset):
+            raise InvalidRequest(f"revision {number} is a part of changeset {other}; use {other}")
+        may_read_all, hidden = may_read(query.keys), set[bytes]()
+
+        def is_selected(key: bytes) -> bool:
+            if not (may_read_all or may_read(single_key(key))):
+                hidden.add(key)
+                return False
+            return key in query.keys
+
+        limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
+        page = source.changes_in(number, (query.revision, query.ordinal), limits, is_selected)
+        reach = Reach(source.oldest_revision, source.oldest_unix_ms, None, ())
+        read = self._read_of(page, source, reach, staleness)
+        return replace(read, is_complete=source.has_all_of(number), hidden=len(hidden))
+
+    def _read_of(
+        self, page: ChangesPage, source: HistorySource, reach: Reach, staleness: Staleness | None
+    ) -> ChangesRead:
         self.ages.tick()
         changes = [
             (
@@ -122,8 +158,9 @@ class HistoryReader:
             for past in page.events
         ]
         rest = None if page.rest is None else HistoryPosition(*page.rest)
-        reach, oldest_age_ms = self._reach(source), self._oldest_age_ms(source)
-        return ChangesRead(changes, rest, source.revision, reach, oldest_age_ms, staleness)
+        oldest_age_ms = self._oldest_age_ms(source)
+        labels = _labels_of(source, {past.event.revision for past in page.events})
+        return ChangesRead(changes, rest, source.revision, reach, oldest_age_ms, staleness, labels)
 
     def keys_at(self, query: PastKeysQuery, staleness: Staleness | None) -> KeyRead:
         limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
@@ -159,3 +196,8 @@ class HistoryReader:
 
     def _since_ms(self, unix_ms: int) -> int:
         return max(0, self._unix_ms() - unix_ms)
+
+
+def _labels_of(source: HistorySource, revisions: Iterable[int]) -> dict[int, Label]:
+    known = (revision for revision in revisions if revision > source.oldest_revision)
+    return {revision: source.labels.find(revision) for revision in known}

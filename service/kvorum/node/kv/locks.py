@@ -37,6 +37,7 @@ from kvorum.errors import (
     Overloaded,
     PermissionDenied,
     Rejected,
+    RequestIdReused,
     WatchEnded,
 )
 from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation
@@ -227,6 +228,8 @@ class WaitQueues:
 
         This uses a stale read. Raises ``Overloaded`` if the rest is reserved for other clients.
         """
+        if store.staleness().behind_ms is None:  # A node that has just started rejects stale reads.
+            await store.catch_up()
         queue = await store.count(store.new_request_id(), keys, stale=True)
         if 2 * queue.count < QUEUE_LENGTH_MAX:
             return True
@@ -463,7 +466,7 @@ async def _grant_lease(store: WriteService, request_id: str, lease: str, ttl_ms:
     """
     outcome = await store.grant_lease(request_id, lease, ttl_ms)
     if outcome.status is Status.FULL:
-        raise Full(outcome.message, is_lease_limit=outcome.is_lease_limit)
+        raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
     if outcome.changed:  # a grant never changes keys
         raise Conflict(
             f"the Idempotency-Key {request_id} was already used by a different kind of request; "
@@ -549,7 +552,7 @@ async def _cancel_withdrawal(store: WriteService, key: bytes, lease: str) -> Non
         unchanged = _unchanged_since(key, record.create_revision)
         outcome = await store.write(store.new_request_id(), (unchanged,), (again,))
         if outcome.status is Status.FULL:
-            raise Full(outcome.message, is_lease_limit=outcome.is_lease_limit)
+            raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
 
 
 def _unchanged_since(key: bytes, revision: int) -> Compare:
@@ -733,10 +736,20 @@ class LockService:
             raise
 
     async def release(self, name: str, lease: str, request_id: str = "") -> bool:
-        """Release the lock or leave its queue, and return whether the lease had an entry."""
+        """Release the lock or leave its queue, and return whether the lease had an entry.
+
+        A client that gives up an acquire releases with that request's ID, so that a late attempt
+        cannot enqueue it again. If the acquire has used the ID, the release gets a derived one.
+        """
         check_lease_id(lease)
         request_id = request_id or self._store.new_request_id()
-        outcome = await self._store.write(request_id, (), (DeleteOp(self._key(name, lease)),))
+        store, delete = self._store, (DeleteOp(self._key(name, lease)),)
+        try:
+            outcome = await store.write(request_id, (), delete)
+        except RequestIdReused:
+            await store.write(request_id, (), delete, is_derived=True)  # Raises for another key.
+            release_id = "release-" + sha256(request_id.encode()).hexdigest()[:32]
+            outcome = await store.write(release_id, (), delete)
         return outcome.changed > 0
 
     async def proclaim(
@@ -835,7 +848,9 @@ class LockService:
         free = [Compare(key, Field.VERSION, Relation.EQUAL, 0)]
         if not queue:  # keys without a lease are not entries
             free.append(Compare(keys.start, Field.LEASE, Relation.EQUAL, b"", keys.end))
-        outcome = await self._store.write(request_id, free, (PutOp(key, value, lease),))
+        # Only the key is compared with an earlier request, which may be this one's withdrawal.
+        put = PutOp(key, value, lease)
+        outcome = await self._store.write(request_id, free, (put,), is_derived=True)
         _check_outcome(outcome, lease)
         return outcome
 
@@ -878,7 +893,7 @@ def _check_outcome(outcome: Outcome, lease: str) -> None:
             f"there is no lease {lease!r}: it expired, was revoked or never existed"
         )
     if outcome.status is Status.FULL:
-        raise Full(outcome.message, is_lease_limit=outcome.is_lease_limit)
+        raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
 
 
 def _still_queued(request_id: str) -> OutcomeUnknown:

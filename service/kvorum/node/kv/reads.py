@@ -1,6 +1,6 @@
 """The read path of a caller: linearizable reads by read index, or stale reads from local state."""
 
-from asyncio import Future
+from asyncio import Future, sleep
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from functools import partial
@@ -8,7 +8,7 @@ from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from kvorum.errors import Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
+from kvorum.errors import Compacted, Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.history_sources import EXAMINED_MAX
 from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
@@ -33,6 +33,7 @@ from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX
 from kvorum.node.types import (
     ADDRESS,
+    ChangesetRead,
     ChangesQuery,
     ChangesRead,
     CountQuery,
@@ -44,6 +45,7 @@ from kvorum.node.types import (
     KeyRead,
     LeaseView,
     LevelRead,
+    NetChange,
     PastKeysQuery,
     Query,
     RangeQuery,
@@ -54,6 +56,8 @@ from kvorum.node.waiters import Waiter
 from kvorum.util.compiling import mypyc_attr
 
 _READ: Final = Access.READ  # A global is faster to load than an enum member.
+
+_CHANGESET_PAGE: Final = 1000
 
 _Result = TypeVar("_Result")
 _Executor = Callable[[Any, Staleness | None], Any]
@@ -221,7 +225,7 @@ class ReadService:
             self._check_key(query.key)
             return self._history, self._weight(query.limit, query.before)
         if isinstance(query, ChangesQuery):
-            self._permissions.check_keys(_READ, query.keys)
+            self._check_changes(query)
             return self._range_history, self._weight(EXAMINED_MAX, 0)
         if isinstance(query, PastKeysQuery):
             self._permissions.check_keys(_READ, query.keys)
@@ -239,6 +243,10 @@ class ReadService:
         self._permissions.check_key(key)
         if len(key) > self.options.key_bytes_max:
             raise TooLarge(f"the key has {len(key)} bytes, which exceeds KEY_BYTES_MAX")
+
+    def _check_changes(self, query: ChangesQuery) -> None:
+        if not query.changeset or query.keys != EVERYTHING:
+            self._permissions.check_keys(_READ, query.keys)
 
     def _weight(self, limit: int, revision: int) -> int:
         return weight_of_page(limit, self._machine.revision - revision if revision else 0)
@@ -288,7 +296,9 @@ class ReadService:
         return self._shared.history.of_key(query, staleness)
 
     def _range_history(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
-        self._permissions.check_keys(_READ, query.keys)
+        self._check_changes(query)
+        if query.changeset:
+            return self._shared.history.of_changeset(query, self._permissions.may_read, staleness)
         return self._shared.history.of_range(query, staleness)
 
     def _past_keys(self, query: PastKeysQuery, staleness: Staleness | None) -> KeyRead:
@@ -381,6 +391,40 @@ class ReadService:
         except NoLeader:
             before = min(query.before, self._machine.complete_revision + 1)
         return await self._query(replace(query, before=before))
+
+    async def read_changeset(self, number: int) -> ChangesetRead:
+        """Read a whole changeset linearizably, as far as the caller may read its keys.
+
+        The result shares its records with the history, so it copies no value. Raises ``Compacted``
+        unless the history has every change, and ``InvalidRequest`` if there is no such changeset.
+        """
+        query = ChangesQuery(EVERYTHING, _CHANGESET_PAGE, value_bytes_max=0, changeset=number)
+        changes: dict[bytes, NetChange] = {}
+        interrupted: set[bytes] = set()  # Another client wrote these between two of the changes.
+        hidden, attribution, message = 0, None, ""
+        while True:
+            page = await self._query(query)
+            if not page.is_complete:
+                raise Compacted(
+                    f"the history no longer has all of changeset {number}",
+                    oldest_revision=self._machine.compacted_revision,
+                )
+            hidden += page.hidden
+            for event, _, attribution in page.changes:  # noqa: B007 - the last one is returned
+                message = page.labels[event.revision].message
+                later = changes.get(event.key)
+                if later is None:
+                    changes[event.key] = NetChange(event.key, event.previous, event.record)
+                elif later.before != event.record or event.key in interrupted:
+                    interrupted.add(event.key)
+                else:
+                    changes[event.key] = NetChange(event.key, event.previous, later.after)
+            if page.rest is None:
+                by_key = [changes[key] for key in sorted(changes)]
+                return ChangesetRead(by_key, hidden, attribution, message)
+            await sleep(0)  # A stale read never yields.
+            revision, ordinal = page.rest
+            query = replace(query, revision=revision, ordinal=ordinal, stale=True)
 
     def level(
         self,

@@ -13,7 +13,6 @@ from kvorum.errors import Conflict, Full, InvalidRequest, KvorumError, Retention
 from kvorum.mvcc import retention_table
 from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
 from kvorum.mvcc.format_level import RETENTION_LEVEL
-from kvorum.mvcc.retention import DECLARATIONS_MAX
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.types import (
     NO_ROOM_FOR_BUDGET_MESSAGE,
@@ -28,6 +27,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.declarations import describe_table, prefix_text
 from kvorum.node.kv.writes import WriteService
 from kvorum.schemas.budgets import advice_for_space
+from kvorum.schemas.limits import DECLARATIONS_MAX
 from kvorum.schemas.retention import (
     AGE_S_MAX,
     BUDGET_BYTES_MAX,

@@ -66,7 +66,9 @@ async def find_verdicts(
             if span not in differences:
                 differences[span] = await find_differences(machine, *span, stored.revision)
             if changed := differences[span]:
-                rejected = Rejected(verdict.rollback_keys, stored.rejected_revisions)
+                fix = stored.rollback_keys
+                is_readable = all(may_read(single_key(key.encode())) for key in fix)
+                rejected = Rejected(fix if is_readable else [], stored.rejected_revisions)
                 remedy = choose_remedy(name.prefix, changed, rejected, may_read)
         verdicts.append(replace(verdict, remedy=remedy))
         if stored.problems or stored.warnings:  # Each of them takes a permission check.
@@ -108,7 +110,6 @@ def _report(
         return [remark.for_display() for remark in remarks if is_readable(remark.key)]
 
     may_read_all = may_read(prefix_range(name.prefix.encode()))
-    can_fix = is_current and valid_revision > 0 and all(map(is_readable, stored.rollback_keys))
     return Verdict(
         prefix=name.prefix,
         application=printable(name.application),
@@ -122,7 +123,6 @@ def _report(
         warnings=readable(stored.warnings),
         omitted_problems=stored.omitted_problems if may_read_all else 0,
         omitted_warnings=stored.omitted_warnings if may_read_all else 0,
-        rollback_keys=stored.rollback_keys if can_fix else [],
     )
 
 

@@ -14,6 +14,7 @@ from kvorum.node.kv.declarations import describe_tables
 from kvorum.node.kv.history_reads import HistoryReader, RevisionAges
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
+from kvorum.node.kv.reverts import HeldChangesets
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.node.ports import Clock
@@ -50,6 +51,7 @@ class Kv:
         ages = RevisionAges(machine, boot_clock, behind_s)
         history = HistoryReader(machine, ages, driver.log_time.now_ms, context.unix_ms)
         self.shared = Shared(self.hub, self.new_request_id, history)
+        self.held_changesets = HeldChangesets(boot_clock)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)
         self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
         limits.add(*self.hub.limits)
@@ -60,6 +62,7 @@ class Kv:
     def tick(self) -> None:
         self.isolation.tick()
         self.shared.history.ages.tick()
+        self.held_changesets.tick()
 
     def new_request_id(self) -> str:
         """Return a request id that is unique across all nodes and restarts."""

@@ -15,34 +15,42 @@ proxy or a kernel can deliver an abandoned attempt much later. A client can ther
 index that precedes all of its attempts (:data:`~kvorum.node.types.ATTEMPT`). If outcomes after that
 index were evicted, the attempt is rejected with a newer index. A client that is still waiting
 retries with it, and an abandoned attempt has no client to do so.
+
+A write with a ``label`` starts or continues a changeset. Below format level 11 it is applied
+without that label, and its outcome has no ``changeset``.
 """
 
 import re
-from asyncio import Future
+from asyncio import Future, ensure_future
 from collections.abc import Sequence
+from contextlib import suppress
 from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, TooLarge
+from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, Rejected, TooLarge
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     REPEATABLE,
+    Begin,
     Change,
+    ChangesetWrite,
     ChangeUsers,
-    Command,
     Compact,
     Compare,
     CompareAndSet,
     Delete,
     DeleteOp,
     EtcdTxn,
+    InChangeset,
     Increment,
     IncrementWithTtl,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseKeepAlives,
     LeaseRevoke,
+    PlainCommand,
     Put,
     PutOp,
     RetentionCommand,
@@ -52,12 +60,14 @@ from kvorum.mvcc.commands import (
     encode_command,
     parts_of,
 )
-from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL
+from kvorum.mvcc.fingerprints import fingerprint_of, outline_of
+from kvorum.mvcc.format_level import ALARMS_LEVEL, BEGIN_LEVEL, CHANGESETS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
 from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
 from kvorum.node.bootstrap.format_wait import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
+from kvorum.node.consensus.proposals import deliver
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.reads import ReadService, Shared
 from kvorum.node.kv.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
@@ -77,6 +87,7 @@ WriteRequest = (
     | LeaseKeepAlive
     | LeaseKeepAlives
     | LeaseRevoke
+    | Begin
     | Compact
     | SetAlarm
     | ChangeUsers
@@ -264,6 +275,11 @@ _UNIT_WEIGHT: Final = frozenset(
 """Commands whose cost does not depend on the contents of the store."""
 
 
+def _labelled(command: PlainCommand, label: Label) -> InChangeset:
+    assert isinstance(command, ChangesetWrite), "only writes of keys are in changesets"
+    return InChangeset(command, label)
+
+
 @mypyc_attr(allow_interpreted_subclasses=True)
 class WriteService(ReadService):
     """Adds the writes of one caller to its reads, checked against the same permissions.
@@ -293,20 +309,28 @@ class WriteService(ReadService):
         return FormatWait(self._context, self.catch_up)  # Stored, it would be a reference cycle.
 
     def submit(
-        self, request: WriteRequest, waiter: Waiter[Outcome], *, may_repeat: bool = False
+        self,
+        request: WriteRequest,
+        waiter: Waiter[Outcome],
+        *,
+        may_repeat: bool = False,
+        label: Label | None = None,
+        is_derived: bool = False,
     ) -> None:
         """Validate and authorize a write, and queue it. ``waiter`` receives its outcome.
 
         The request id must be newly generated unless ``may_repeat`` is set. The request's own
-        ``after_index`` is ignored; see the module docstring.
+        ``after_index`` is ignored; see the module docstring. ``is_derived`` means that the request
+        depends on what this node has read, so a retry may differ (:mod:`kvorum.mvcc.fingerprints`).
 
         Raises ``InvalidRequest`` or ``Rejected`` if the write is not accepted. Later, the waiter
-        can fail with ``Rejected`` (certainly not applied) or ``OutcomeUnknown``. A failed
+        can fail with ``Rejected`` (certainly not applied), ``OutcomeUnknown``, ``RequestIdReused``,
+        or ``Conflict`` if the caller may not continue the changeset in ``label``. A failed
         comparison or a missing lease is not an exception but the status of the outcome.
         """
         machine, permissions = self._machine, self._permissions
         txn: Transaction | None = None
-        command: Command
+        command: PlainCommand
         if type(request) is Put and not (request.lease or request.ttl_ms):  # The common case.
             self._checks.check_key(request.key, request.value)
             command = request
@@ -328,12 +352,15 @@ class WriteService(ReadService):
 
         self._restrictions.check()
         permissions.check_command(command)
-        encoded = encode_command(command)
+        encoded = encode_command(command if label is None else _labelled(command, label))
         if txn is not None or type(command) is EtcdTxn:  # Others are far below the limit.
             self._checks.check_command_size(encoded)
         # A repeatable command, such as a keep-alive, must run even if its id was used before.
         first: Outcome | None = None
+        fingerprint = 0
         if may_repeat and type(command) not in REPEATABLE:
+            fingerprint = fingerprint_of(command)
+            fingerprint = outline_of(fingerprint) if is_derived else fingerprint
             first = machine.outcome(request_id)
             if first is None:
                 self._check_attempt(request.request_id)
@@ -341,10 +368,10 @@ class WriteService(ReadService):
             waiter = self._auditor.follow_write(command, txn, waiter)
 
         if first is not None:
-            waiter.set_result(Repeated.of(replace(first, request_id=request.request_id)))
+            deliver(Repeated.of(replace(first, request_id=request.request_id)), fingerprint, waiter)
             return
         weight = 1 if type(command) in _UNIT_WEIGHT else weight_of(command, machine)
-        self._proposals.submit(request_id, encoded, waiter, weight, permissions)
+        self._proposals.submit(request_id, encoded, waiter, weight, permissions, fingerprint)
 
     def _check_attempt(self, request_id: str) -> None:
         """Raise ``AttemptTooOld`` if another attempt's outcome may have been evicted."""
@@ -359,10 +386,23 @@ class WriteService(ReadService):
                 index=machine.applied_index,
             )
 
-    def _write(self, request: WriteRequest) -> "Future[Outcome]":
+    def _write(
+        self, request: WriteRequest, label: Label | None = None, is_derived: bool = False
+    ) -> "Future[Outcome]":
+        if label is not None and self._machine.level < CHANGESETS_LEVEL:
+            return ensure_future(self._write_after_catch_up(request, label, is_derived))
         future = self._futures.new()
-        self.submit(request, future, may_repeat=True)
+        self.submit(request, future, may_repeat=True, label=label, is_derived=is_derived)
         return future
+
+    async def _write_after_catch_up(
+        self, request: WriteRequest, label: Label, is_derived: bool
+    ) -> Outcome:
+        """Drop a write's label only if the cluster lacks the format level, not just this node."""
+        with suppress(Rejected):  # Only the write knows whether an earlier attempt is in doubt.
+            await self.catch_up()
+        has_level = self._machine.level >= CHANGESETS_LEVEL
+        return await self._write(request, label if has_level else None, is_derived)
 
     # --- Keys --------------------------------------------------------------------------
 
@@ -375,34 +415,37 @@ class WriteService(ReadService):
         lease: str = "",
         ttl_ms: int = 0,
         content_type: str = "",
+        label: Label | None = None,
     ) -> "Future[Outcome]":
         """Set ``key`` to ``value``, which is JSON text unless ``content_type`` is given.
 
         ``lease`` attaches the key to an existing lease; ``ttl_ms`` gives it an implicit one.
         """
-        return self._write(
-            Put(request_id, key, value, lease=lease, ttl_ms=ttl_ms, content_type=content_type)
-        )
+        put = Put(request_id, key, value, lease=lease, ttl_ms=ttl_ms, content_type=content_type)
+        return self._write(put, label)
 
     def compare_and_set(
-        self, request_id: str, key: bytes, expected: bytes, value: bytes
+        self,
+        request_id: str,
+        key: bytes,
+        expected: bytes,
+        value: bytes,
+        *,
+        label: Label | None = None,
     ) -> "Future[Outcome]":
         """Set ``key`` to ``value`` if its current value equals ``expected`` as JSON."""
-        return self._write(CompareAndSet(request_id, key, expected, value))
+        return self._write(CompareAndSet(request_id, key, expected, value), label)
 
-    def delete(self, request_id: str, key: bytes) -> "Future[Outcome]":
-        return self._write(Delete(request_id, key))
+    def delete(self, request_id: str, key: bytes, label: Label | None = None) -> "Future[Outcome]":
+        return self._write(Delete(request_id, key), label)
 
-    async def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int = 0) -> Outcome:
-        """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it has a lease or TTL.
-
-        Raises ``Conflict`` during a rolling upgrade.
-        """
+    async def increment(
+        self, request_id: str, key: bytes, by: int, ttl_ms: int = 0, label: Label | None = None
+    ) -> Outcome:
+        """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it can expire."""
         if ttl_ms:
-            await self.formats.require(INCREMENT_TTL_LEVEL, "increment with a TTL")
-            return await self._write(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms))
-        await self.formats.require(INCREMENT_LEVEL, "increment")
-        return await self._write(Increment(request_id, key, by))
+            return await self._write(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms), label)
+        return await self._write(Increment(request_id, key, by), label)
 
     def write(
         self,
@@ -410,9 +453,12 @@ class WriteService(ReadService):
         compares: Sequence[Compare],
         then: Sequence[WriteOp],
         orelse: Sequence[WriteOp] = (),
+        *,
+        label: Label | None = None,
+        is_derived: bool = False,
     ) -> "Future[Outcome]":
         """Apply ``then`` atomically if all comparisons hold, and ``orelse`` otherwise."""
-        return self._write(Transaction(request_id, compares, then, orelse))
+        return self._write(Transaction(request_id, compares, then, orelse), label, is_derived)
 
     async def txn(
         self,
@@ -420,9 +466,10 @@ class WriteService(ReadService):
         compares: Sequence[Compare],
         then: Sequence[TxnOp],
         orelse: Sequence[TxnOp],
+        label: Label | None = None,
     ) -> TxnResult:
         """Run a transaction and return the result of each operation, including its reads."""
-        outcome = await self._write(Transaction(request_id, compares, then, orelse))
+        outcome = await self._write(Transaction(request_id, compares, then, orelse), label)
         return await self._txn_reads.any(outcome, then, orelse)
 
     def previous(self, outcome: Outcome, key: bytes) -> Record | None:
@@ -444,25 +491,34 @@ class WriteService(ReadService):
         return self._write(LeaseKeepAlive(request_id, lease))
 
     def keep_all_alive(self, request_id: str, leases: Sequence[str]) -> "Future[Outcome]":
-        """Restart the TTLs of leases. The caller must have checked for ``KEEP_ALIVES_LEVEL``."""
+        """Restart the TTLs of several leases with one command."""
         return self._write(LeaseKeepAlives(request_id, tuple(leases)))
 
     def check_renewal(self, lease: str) -> None:
         """Raise ``PermissionDenied`` unless the caller may renew a lease."""
         self._permissions.check_command(LeaseKeepAlive("", lease))
 
-    def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]":
+    def revoke_lease(
+        self, request_id: str, lease: str, label: Label | None = None
+    ) -> "Future[Outcome]":
         """Revoke a lease and delete its keys."""
-        return self._write(LeaseRevoke(request_id, lease))
+        return self._write(LeaseRevoke(request_id, lease), label)
 
     # --- Administration ----------------------------------------------------------------
 
-    def compact(self, request_id: str, revision: int) -> "Future[Outcome]":
+    async def begin(self, request_id: str) -> None:
+        """Move an empty store to revision 1. Any other store stays as it is."""
+        await self.formats.require(BEGIN_LEVEL, "the first revision")
+        await self._write(Begin(request_id))
+
+    def compact(
+        self, request_id: str, revision: int, *, is_derived: bool = False
+    ) -> "Future[Outcome]":
         """Discard the history before ``revision``."""
-        return self._write(Compact(request_id, revision))
+        return self._write(Compact(request_id, revision), None, is_derived)
 
     async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
-        """Raise or clear a member's NOSPACE alarm. Raises ``Conflict`` during a rolling upgrade."""
+        """Raise or clear a member's NOSPACE alarm."""
         await self.formats.require(ALARMS_LEVEL, "setting an alarm")
         return await self._write(SetAlarm(request_id, member, is_on))
 

@@ -10,7 +10,6 @@ from math import ceil
 from typing import Final, Generic, TypeVar
 
 from kvorum.mvcc.commands import LeaseGrant, decode_command
-from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL
 from kvorum.mvcc.store import LEASE_BYTES
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
@@ -116,7 +115,7 @@ class WriteAdmission:
         """Return the number of leases, and the most that their limit and the quota allow."""
         machine, quota_bytes = self._machine, self._options.quota_bytes
         granted, limit = machine.granted_leases, self._options.thresholds.leases_max
-        if quota_bytes and machine.level >= LEASE_QUOTA_LEVEL:
+        if quota_bytes:
             fitting = granted + (quota_bytes - machine.size_bytes) // LEASE_BYTES
             limit = min(limit, max(fitting, quota_bytes // _QUOTA_SHARE_MIN // LEASE_BYTES, 1))
         return granted, limit

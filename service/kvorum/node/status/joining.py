@@ -156,11 +156,7 @@ class Joining:
         rejected = {
             address
             for address, peer in self._suspects.conditions().items()
-            if peer.quarantine
-            or peer.has_lost_disk
-            or peer.is_excluded
-            or peer.is_other_cluster
-            or peer.is_too_old
+            if peer.quarantine or peer.has_lost_disk or peer.is_excluded or peer.is_other_cluster
         }
         stopped = [voter for voter in absent if address_of(voter) not in rejected]
         if not context.raft.log.last_index:

@@ -48,7 +48,6 @@ from kvorum.schemas import health_issues
 from kvorum.schemas.expiring_credentials import ExpiringCredential, check_credentials
 from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
-from kvorum.schemas.peer_releases import explain_old_peers
 from kvorum.schemas.retention import RetentionItem, check_retention
 
 # --- This node's report ---------------------------------------------------------------
@@ -97,10 +96,9 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``followers``: empty unless it is the leader.
     * ``refusal``: why it stopped serving, or "" if it is serving.
     * ``mismatches``: the state hash mismatches that it found since all voters last agreed.
-    * ``sync_ms``, ``memory_bytes``, ``disk_free_bytes``: None if they cannot be measured.
+    * ``sync_ms``, ``memory_bytes``, ``disk_free_bytes``, ``disk_size_bytes``: None if unknown.
     * ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
     * ``is_disk_stalled``: a log write is taking longer than an election timeout.
-    * ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
     * ``duplicates``: the members of which two processes call it.
     * ``limits``: the shared limits that it has nearly reached.
     * ``lost_writes``: its evidence that the cluster has lost acknowledged writes, or "".
@@ -128,10 +126,10 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     sync_ms: float | None = None
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None
+    disk_size_bytes: int | None = None
     restore_notice: str = ""
     has_open_peers: bool = False
     is_disk_stalled: bool = False
-    allows_anonymous: bool = False
     duplicates: tuple[str, ...] = ()
     limits: tuple[LimitIssue, ...] = ()
     last_term: int = 0
@@ -187,7 +185,6 @@ class OwnReport:
             or "",
             mismatches=integrity.state_check.mismatches,
             has_open_peers=options.has_open_peers and is_secured,
-            allows_anonymous=options.has_client_ca and not is_secured,
             is_disk_stalled=self._stall.is_disk_stalled,
             duplicates=integrity.suspects.duplicates(),
             limits=self._limits(),
@@ -416,7 +413,6 @@ class Overviews:
         issues = [
             *self._integrity_issues(members, reports, own.lost_writes, condition, heard),
             *self._issues(membership, members, reports, margin),
-            *_check_old_peers(condition, heard),
             *check_retention(declared, retention),
         ]
         if stalemate is not None:
@@ -553,15 +549,11 @@ class Overviews:
         open_peers = [
             member.name or member.id for member, report in reports if report.has_open_peers
         ]
-        anonymous = [
-            member.name or member.id for member, report in reports if report.allows_anonymous
-        ]
         duplicates = {member_id for _, report in reports for member_id in report.duplicates}
         yield from health_issues.check_duplicates(
             [member.name or member.id for member in members if member.id in duplicates]
         )
         yield from health_issues.check_peers(open_peers)
-        yield from health_issues.check_anonymous_access(anonymous)
         for member, report in reports:
             yield from health_issues.check_limits(
                 member.name or member.id, map(self._visible, report.limits)
@@ -583,11 +575,6 @@ def _newest_leader(own: MemberReport, latest: Iterable[tuple[MemberReport, int]]
         if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
             leader = report
     return leader
-
-
-def _check_old_peers(own: Condition, heard: dict[str, Condition]) -> Iterator[HealthIssue]:
-    if too_old := sorted(peer.name for peer in heard.values() if peer.is_too_old):
-        yield HealthIssue(Kind.VERSIONS, explain_old_peers(too_old, own.name), own.name)
 
 
 def _kinds_unknown_to(own: Condition, heard: dict[str, Condition]) -> set[Kind]:
@@ -628,6 +615,7 @@ def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) 
         sync_ms=report.sync_ms,
         memory_bytes=report.memory_bytes,
         disk_free_bytes=report.disk_free_bytes,
+        disk_size_bytes=report.disk_size_bytes,
         up_ms=report.up_ms,
     )
 

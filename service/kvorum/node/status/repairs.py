@@ -102,7 +102,7 @@ class KnownNode(Struct, frozen=True):
 
     @property
     def is_unknown(self) -> bool:
-        """Whether it may have data of which nothing is known. An older release does not say."""
+        """Whether it may have data of which nothing is known."""
         return self.condition is None or (self.can_vote and self.condition.last_entry is None)
 
     def in_previous_configuration(self) -> "KnownNode":
@@ -312,8 +312,8 @@ def _advice_to_reopen(nodes: Sequence[KnownNode]) -> str:
     first = f"{keep_hidden_directory(_names(unreliable))}. " if unreliable else ""
     if holders := [node for node in nodes if node.last_entry is not None]:
         return (
-            f"{first}Run `kvorum snapshot save FILE` against {_names(holders)}, to keep what is in "
-            f"memory. {_UNLESS_OLDER}. Otherwise, {restart}. {_AFTERWARDS}"
+            f"{first}Run `kvorum snapshot save FILE --stale` against {_names(holders)}, to keep "
+            f"what is in memory. {_UNLESS_OLDER}. Otherwise, {restart}. {_AFTERWARDS}"
         )
     return f"{first}Nothing in memory needs to be kept, so {restart}"
 
@@ -347,5 +347,5 @@ def _keep(nodes: Sequence[KnownNode]) -> str:
         return ""
     return (
         f"Keep the data of {_names(holders)}: copy each data directory or, if the original is "
-        "gone, run `kvorum snapshot save FILE` against the node. "
+        "gone, run `kvorum snapshot save FILE --stale` against the node. "
     )

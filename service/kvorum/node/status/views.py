@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection
 
 from msgspec import Struct
 
-from kvorum.mvcc.commands import Command, EtcdTxn, Txn, decode_batch, parts_of
+from kvorum.mvcc.commands import Command, EtcdTxn, Txn, decode_batch, parts_of, unwrapped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.options import NodeOptions
 from kvorum.raft.membership import Membership, decode_membership
@@ -232,6 +232,7 @@ def log_page(log: LogView, first_index: int, limit: int, last_index: int | None 
 
 
 def _command_count(command: Command) -> int:
+    command = unwrapped(command)
     return 1 + sum(1 for _ in parts_of(command)) if isinstance(command, Txn | EtcdTxn) else 1
 
 

@@ -41,7 +41,7 @@ class Status:
             limits=kv.limits.issues,
             expiring=expiring,
         )
-        self.allows_backup = integrity.quarantine.allows_backup
+        self.allows_stale_backup = integrity.quarantine.allows_stale_backup
         self.accounts = Accounts(context, kv.hub.watches)
         self.reports = Reports(
             context, own_report, LoadExchange(context, self.accounts), driver.links, self._joining

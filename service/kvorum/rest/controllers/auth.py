@@ -44,7 +44,7 @@ from kvorum.rest.keys import key_text
 from kvorum.rest.middleware import caller_of
 from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, WRITE_ERRORS, Json, errors, header
 from kvorum.rest.schemas import IdentifiedResponse, Model, RequestBody, common_fields, doc
-from kvorum.rest.txn import select_fields
+from kvorum.rest.txn import select_explicit_fields
 
 LASTS_S_MAX = 100 * 366 * 86_400
 _View = TypeVar("_View")
@@ -52,8 +52,9 @@ _View = TypeVar("_View")
 ModeName = Annotated[
     Literal["off", "optional", "on"],
     doc(
-        "`off`: all requests are allowed. `optional`: requests that `on` would reject are allowed "
-        "and recorded, but only root can change users. `on`: authentication is required.",
+        "`on`: authentication is required. `off`: callers that are served without credentials, by "
+        "default those on the node's machine, have full access. `optional`: their requests that "
+        "`on` would reject are allowed and recorded, but only root can change users.",
         "on",
     ),
 ]
@@ -255,11 +256,11 @@ class SessionController(Controller):
     ) -> Response[DoneResponse]:
         """Log out.
 
-        Revokes the token that this request was sent with. Returns 409 if there is none. An API
-        token in a cookie stays valid, because applications may use it too.
+        Revokes the login token that this request was sent with. Returns 409 if there is none. An
+        API token stays valid; if it is in a cookie, the cookie is emptied.
         """
         auth, by_cookie = request.backend.auth, b"authorization" not in request.raw_headers
-        await auth.logout(caller_of(request.scope), keep_api_token=by_cookie)
+        await auth.logout(caller_of(request.scope), is_browser=by_cookie)
         cookie = login_cookie(request.scope, auth.cluster_id, "")
         return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
 
@@ -268,7 +269,7 @@ class SessionController(Controller):
         """Get the caller's user, roles and permissions."""
         status, own = await kv.users.status(), await kv.users.current_user()
         permissions = [Permission(Access.BOTH, EVERYTHING)]
-        if own is not None and ROOT not in own.roles and status.mode is not Mode.OFF:
+        if own is not None and ROOT not in own.roles:
             roles = [await kv.users.role(name) for name in own.roles]
             permissions = [permission for role in roles for permission in role.permissions]
         return MeResponse(
@@ -475,8 +476,8 @@ class RolesResponse(IdentifiedResponse, frozen=True, kw_only=True):
     roles: list[RoleItem]
 
 
-class PermissionBody(schemas.KeySelector, frozen=True, kw_only=True):
-    """Access to the keys selected by `key`, by `prefix`, or by `start` and `end`."""
+class PermissionBody(schemas.ExplicitSelector, frozen=True, kw_only=True):
+    """Access to the keys selected by `key`, by `prefix`, by `start` and `end`, or by `all`."""
 
     example: ClassVar = {"access": "both", "prefix": "jobs/"}
 
@@ -528,7 +529,7 @@ class RoleController(Controller):
 
         Replaces an existing permission on exactly the same keys.
         """
-        keys = select_fields(data, "permission.", request.options.key_bytes_max).range
+        keys = select_explicit_fields(data, "permission.", request.options.key_bytes_max).range
         change = commands.GrantPermission(name, Permission(_ACCESSES[data.access], keys))
         return await _change_role(kv, request_id, name, change)
 
@@ -546,7 +547,8 @@ class RoleController(Controller):
     ) -> RoleResponse:
         """Revoke a permission from a role.
 
-        Returns 409 unless the role has a permission on exactly these keys.
+        Returns 409 unless the role has a permission on exactly these keys. Name them as the role
+        lists them: the permission on every key has an empty `prefix`.
         """
         change = commands.RevokePermission(name, request.key_range(key, prefix, start, end))
         return await _change_role(kv, request_id, name, change)
@@ -637,7 +639,8 @@ class TokenController(Controller):
     ) -> NewTokenResponse:
         """Create an API token.
 
-        Returns 409 if the user already has a token with this name.
+        Returns 409 if the user already has a token with this name, and 403 if the request is
+        authenticated with an API token.
         """
         lasts_ms, user = _milliseconds(data.lasts_seconds, "lastsSeconds"), data.user
         if not data.name:
@@ -669,7 +672,8 @@ class TokenController(Controller):
     async def revoke(self, kv: Kv, request_id: RequestId, token_id: TokenInPath) -> EndedResponse:
         """Revoke a token.
 
-        Returns `ended: 0` if the token does not exist.
+        A login token takes the API tokens that it created with it. Returns `ended: 0` if the token
+        does not exist.
         """
         return await _revoke(kv, request_id, commands.RevokeTokens((token_id,)))
 
@@ -745,7 +749,10 @@ async def _revoke(
     ended: int | UnsetType = await kv.users.count_revoked(change)
     if kv.find_command(request_id) is not None:
         ended = UNSET
-    await kv.users.change(change, request_id)
+    if isinstance(change, commands.RevokeTokens):
+        await kv.users.revoke_token(*change.ids, request_id=request_id)
+    else:
+        await kv.users.change(change, request_id)
     return EndedResponse(**common_fields(kv, request_id), ended=ended)
 
 

@@ -41,7 +41,7 @@ ClusterUid = Annotated[
     str,
     doc(
         "Random id, which differs if the cluster is created again, and survives a restore. Empty "
-        "below format level 9.",
+        "until the cluster has recorded it.",
         "c41d7e09a2b65f38",
     ),
 ]
@@ -247,7 +247,7 @@ class MembersResponse(NodeResponse, frozen=True, kw_only=True):
     is_joint: IsJoint
     margin: Annotated[
         int | None,
-        doc(f"{member_status.MARGIN} Null without a leader, or if its release is too old.", 1),
+        doc(f"{member_status.MARGIN} Null without a leader.", 1),
     ]
     member: Annotated[Member | UnsetType, doc("The member that was added or promoted.")] = UNSET
     members: list[Member]

@@ -10,6 +10,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.types import EVERYTHING, Attribution, AuthorKind, Event, KeyRange
 from kvorum.node.api import (
     RANGE_BYTES_MAX,
@@ -55,6 +56,15 @@ Before = Annotated[
 HistoryCursor = Annotated[
     str | None, in_query("The `cursor` of the previous page. Select the same keys again.")
 ]
+SelectChangeset = Annotated[
+    int | None,
+    in_query(
+        "Return only the changes of this changeset. Without a selection of keys, those that the "
+        "caller may not read are omitted.",
+        ge=1,
+        le=REVISION_MAX,
+    ),
+]
 PastRevision = Annotated[
     int, in_query("List the keys as of this revision.", ge=1, le=REVISION_MAX, examples=[42])
 ]
@@ -76,6 +86,7 @@ AuthorText = Annotated[
     ),
 ]
 UserName = Annotated[str | None, doc("The name of the user, if `author` is `user`.", "ann")]
+Message = Annotated[str | None, doc("The message of the changeset, if it has one.", "deploy 1a2b")]
 
 
 class ReachResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
@@ -107,6 +118,11 @@ class HistoryItem(schemas.Model, frozen=True, kw_only=True):
     time_ms: TimeMs
     author: AuthorText
     user: UserName
+    changeset: Annotated[
+        int | None,
+        doc("The changeset of the change. Null if the change is older than the history.", 40),
+    ]
+    message: Message
     age_ms: Annotated[
         int | None,
         doc(
@@ -146,6 +162,8 @@ class KeyChange(schemas.Model, frozen=True, kw_only=True):
     time_ms: TimeMs
     author: AuthorText
     user: UserName
+    changeset: Annotated[int, doc("The revision at which the change's changeset starts.", 40)]
+    message: Message
     age_ms: Annotated[int, doc("The change is at least this many milliseconds old.", 120000)]
     age_max_ms: Annotated[
         int | None,
@@ -163,6 +181,13 @@ class KeyChangesResponse(ReachResponse, frozen=True, kw_only=True):
     items: list[KeyChange]
     cursor: Annotated[str, doc("Start of the next page, if any.", "17.0")] | UnsetType = UNSET
     oldest_age_ms: Annotated[int, doc("The history reaches back at least this far.", 86400000)]
+    complete: Annotated[
+        bool | UnsetType, doc("With `changeset`: whether the history has all of its changes.")
+    ] = UNSET
+    hidden: Annotated[
+        int | UnsetType,
+        doc("With `changeset`: how many keys this page omits for lack of permission.", 0),
+    ] = UNSET
 
 
 class HistoryController(Controller):
@@ -200,8 +225,16 @@ class HistoryController(Controller):
         for change, age_ms in zip(read.changes[:limit], read.ages_ms, strict=False):
             if size >= RANGE_BYTES_MAX:
                 break
-            fields = _attribution_fields(change.attribution)
-            item = partial(HistoryItem, revision=change.revision, age_ms=age_ms, **fields)
+            fields = attribution_fields(change.attribution)
+            label = read.labels.get(change.revision)
+            item = partial(
+                HistoryItem,
+                revision=change.revision,
+                age_ms=age_ms,
+                changeset=None if label is None else label.changeset or change.revision,
+                message=None if label is None else label.message or None,
+                **fields,
+            )
             if change.record is None:
                 items.append(item(deleted=True))
             else:
@@ -226,6 +259,7 @@ class HistoryController(Controller):
         prefix: SelectPrefix = None,
         start: SelectStart = None,
         end: SelectEnd = None,
+        changeset: SelectChangeset = None,
         limit: Limit = PAGE_LIMIT,
         cursor: HistoryCursor = None,
         preview: PreviewLength = None,
@@ -244,6 +278,7 @@ class HistoryController(Controller):
             limit,
             ordinal,
             _value_bytes_max(preview),
+            changeset or 0,
             revision=revision,
             stale=consistency == "stale",
         )
@@ -251,10 +286,15 @@ class HistoryController(Controller):
         request.context.keys = keys, len(read.changes)
         return KeyChangesResponse(
             **common_fields(kv, request_id),
-            items=[_item(*change, preview or 0) for change in read.changes],
+            items=[
+                _item(event, age, attribution, read.labels[event.revision], preview or 0)
+                for event, age, attribution in read.changes
+            ],
             cursor=UNSET if read.rest is None else f"{read.rest.revision}.{read.rest.ordinal}",
             revision=read.revision,
             oldest_age_ms=read.oldest_age_ms,
+            complete=read.is_complete if changeset else UNSET,
+            hidden=read.hidden if changeset else UNSET,
             **_reach_fields(read.reach),
             **staleness_fields(read.staleness),
         )
@@ -336,7 +376,7 @@ class _AttributionFields(TypedDict):
     user: str | None
 
 
-def _attribution_fields(attribution: Attribution | None) -> _AttributionFields:
+def attribution_fields(attribution: Attribution | None) -> _AttributionFields:
     if attribution is None:
         return {"time_ms": None, "author": None, "user": None}
     author = attribution.author
@@ -360,14 +400,18 @@ def _keeps_value(event: Event) -> bool:
     return old.content_type == new.content_type and old.value == new.value
 
 
-def _item(event: Event, age: Age, attribution: Attribution | None, preview: int) -> KeyChange:
+def _item(
+    event: Event, age: Age, attribution: Attribution | None, label: Label, preview: int
+) -> KeyChange:
     return KeyChange(
         revision=event.revision,
         key=key_text(event.key),
         old=None if event.previous is None else key_value(event.key, event.previous, preview),
         new=None if event.record is None else key_value(event.key, event.record, preview),
         unchanged=_keeps_value(event),
+        changeset=label.changeset or event.revision,
+        message=label.message or None,
         age_ms=age.min_ms,
         age_max_ms=age.max_ms,
-        **_attribution_fields(attribution),
+        **attribution_fields(attribution),
     )

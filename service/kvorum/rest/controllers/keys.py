@@ -11,12 +11,12 @@ from litestar import Controller, delete, get, patch, post, put
 from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType
 
-from kvorum.errors import InvalidRequest, PermissionDenied, Rejected
+from kvorum.errors import PermissionDenied, Rejected
 from kvorum.mvcc.apply import COUNTER_MAX, COUNTER_MIN
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.results import incremented_value, with_result_in_message
 from kvorum.mvcc.types import (
-    EVERYTHING,
     READ_MISSING_MESSAGE,
     SUCCESS_MESSAGE,
     KeyRange,
@@ -54,6 +54,7 @@ from kvorum.rest.framework import (
     SelectKey,
     SelectPrefix,
     SelectStart,
+    WriteLabel,
     in_header,
     in_path,
     in_query,
@@ -85,9 +86,9 @@ from kvorum.rest.openapi import (
     ETAG,
     NOT_MODIFIED,
     READ_ERRORS,
+    changeset_route,
     errors,
     header,
-    write_route,
 )
 from kvorum.rest.schemas import PAGE_LIMIT, KeyValue, common_fields, doc, leader_fields
 from kvorum.rest.txn import batch_response, parse_batch, parse_txn, txn_response
@@ -96,10 +97,9 @@ from kvorum.rest.types import (
     LevelCursor,
     ListQuery,
     NewValue,
-    Selection,
     TxnRequest,
 )
-from kvorum.rest.urls import SELECTORS, check_length, empty_end_error
+from kvorum.rest.urls import check_length, select_explicitly
 from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.rest")
@@ -167,7 +167,7 @@ Prefer = Annotated[
         "`/command/{requestId}`.",
     ),
 ]
-_key_write = partial(write_route, CONFLICT, PRECONDITION_FAILED, TOO_LARGE, may_defer=True)
+_key_write = partial(changeset_route, CONFLICT, PRECONDITION_FAILED, TOO_LARGE, may_defer=True)
 _PUT = _key_write(*BODY_ERRORS, LEASE_NOT_FOUND, FULL)
 _SWAP = _key_write(*BODY_ERRORS, KEY_NOT_FOUND, VALUE_MISMATCH, FULL)
 _DELETE = _key_write(KEY_NOT_FOUND)
@@ -233,6 +233,7 @@ class KeyController(Controller):
         request: Request,
         kv: Kv,
         request_id: RequestId,
+        label: WriteLabel,
         key: Key,
         data: JSONBody[schemas.PutBody | bytes] = b"",
         lease: KeyLease = None,
@@ -255,7 +256,7 @@ class KeyController(Controller):
             new = new_value(data, request.options.value_bytes_max)
         conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
         write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
-        return await _write(kv, request_id, write, prefer)
+        return await _write(kv, request_id, write, label, prefer)
 
     @post(operation_id="putKey", **_PUT)
     async def post_key(
@@ -263,6 +264,7 @@ class KeyController(Controller):
         request: Request,
         kv: Kv,
         request_id: RequestId,
+        label: WriteLabel,
         key: Key,
         data: JSONBody[schemas.PutBody],
         lease: KeyLease = None,
@@ -279,7 +281,7 @@ class KeyController(Controller):
         name, new = _key_bytes(request, key), new_value(data, request.options.value_bytes_max)
         conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
         write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
-        return await _write(kv, request_id, write, prefer)
+        return await _write(kv, request_id, write, label, prefer)
 
     @patch(operation_id="compareAndSetKey", **_SWAP)
     async def swap_key(
@@ -287,6 +289,7 @@ class KeyController(Controller):
         request: Request,
         kv: Kv,
         request_id: RequestId,
+        label: WriteLabel,
         key: Key,
         data: JSONBody[schemas.SwapBody],
         previous: Previous = False,
@@ -303,7 +306,7 @@ class KeyController(Controller):
         name = _key_bytes(request, key)
         new, expected = swap_values(data, request.options.value_bytes_max)
         write = KeyWrite(name, new, expected, preconditions(name, _raw(if_match), b""), previous)
-        return await _write(kv, request_id, write, prefer)
+        return await _write(kv, request_id, write, label, prefer)
 
     @delete(operation_id="deleteKey", **_DELETE)
     async def delete_key(
@@ -311,6 +314,7 @@ class KeyController(Controller):
         request: Request,
         kv: Kv,
         request_id: RequestId,
+        label: WriteLabel,
         key: Key,
         previous: Previous = False,
         if_match: IfMatch = None,
@@ -324,7 +328,7 @@ class KeyController(Controller):
         name = _key_bytes(request, key)
         conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
         write = KeyWrite(name, None, None, conditions, previous)
-        return await _write(kv, request_id, write, prefer)
+        return await _write(kv, request_id, write, label, prefer)
 
 
 def _key_bytes(request: Request, key: str) -> bytes:
@@ -336,20 +340,20 @@ def _raw(header_value: str | None) -> bytes:
 
 
 async def _write(
-    kv: KvService, request_id: str, write: KeyWrite, prefer: str | None
+    kv: KvService, request_id: str, write: KeyWrite, label: Label | None, prefer: str | None
 ) -> Response[schemas.WriteResponse]:
     kv = authorize_write(kv, write)
     if write.expected is not None and any(c.field is Field.MOD_REVISION for c in write.conditions):
-        future = await _submit_conditional_swap(kv, request_id, write)
+        future = await _submit_conditional_swap(kv, request_id, write, label)
     else:
-        future = submit_write(kv, request_id, write)
+        future = submit_write(kv, request_id, write, label)
     if not write.previous and prefers_async(_raw(prefer)):  # A 202 could not return ``previous``.
         return _accepted(kv, request_id, future)
     return Response(write_response(kv, write, await future))
 
 
 async def _submit_conditional_swap(
-    kv: KvService, request_id: str, write: KeyWrite
+    kv: KvService, request_id: str, write: KeyWrite, label: Label | None
 ) -> "Future[Outcome]":
     """Submit a compare-and-set that also has an If-Match header, as a transaction.
 
@@ -361,12 +365,15 @@ async def _submit_conditional_swap(
     assert write.expected is not None, "a swap has an expected value"
     compares = [if_match, Compare(key, Field.VALUE, Relation.EQUAL, write.expected)]
     read, lease = await kv.range(request_id, single_key(key), limit=1), ""
+    is_current = False  # If not, an earlier attempt may have had other contents.
     for _, record in read.page.items:
         if record.mod_revision == if_match.operand:
+            is_current = True
             lease = record.lease
             if record.content_type:
                 compares.append(Compare(key, Field.VERSION, Relation.LESS, 0))  # Never true.
-    return kv.write(request_id, tuple(compares), (PutOp(key, write.new.value, lease),))
+    put = PutOp(key, write.new.value, lease)
+    return kv.write(request_id, tuple(compares), (put,), label=label, is_derived=not is_current)
 
 
 def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response[Any]:
@@ -415,13 +422,14 @@ class IncrementController(Controller):
     @post(
         "/increment/{key:str}",
         operation_id="incrementKey",
-        **write_route(CONFLICT, TOO_LARGE, FULL),
+        **changeset_route(CONFLICT, TOO_LARGE, FULL),
     )
     async def increment(
         self,
         request: Request,
         kv: Kv,
         request_id: RequestId,
+        label: WriteLabel,
         key: Key,
         by: By = 1,
         ttl_seconds: CounterTtl = None,
@@ -433,7 +441,7 @@ class IncrementController(Controller):
         would leave the range of a signed 64-bit integer.
         """
         ttl_ms = 0 if ttl_seconds is None else valid_ttl_ms(ttl_seconds, "ttlSeconds")
-        outcome = await kv.increment(request_id, _key_bytes(request, key), by, ttl_ms)
+        outcome = await kv.increment(request_id, _key_bytes(request, key), by, ttl_ms, label)
         value = incremented_value(outcome)
         if value is None:
             detail = quota_detail(outcome, kv.store_info())
@@ -496,6 +504,11 @@ Contains = Annotated[
     ),
 ]
 IgnoreCase = Annotated[bool, in_query("Ignore case when matching `contains`.", "ignoreCase")]
+DeletePrefix = Annotated[str | None, in_query("Select keys with this prefix; it cannot be empty.")]
+DeleteStart = Annotated[
+    str | None,
+    in_query("First key of the range. Omit it to select all earlier keys; it cannot be empty."),
+]
 DeleteEnd = Annotated[
     str | None,
     in_query("End of the range, exclusive. Omit it to select all later keys; it cannot be empty."),
@@ -581,15 +594,16 @@ class RangeController(Controller):
         request.context.keys = listing.whole, len(read.page.items)
         return ranges.page_response(kv, read, listing, await _items(read.page.items, query))
 
-    @delete("/keys", operation_id="deleteKeys", **write_route(CONFLICT, TOO_LARGE))
+    @delete("/keys", operation_id="deleteKeys", **changeset_route(CONFLICT, TOO_LARGE))
     async def delete_keys(
         self,
         request: Request,
         kv: Kv,
         request_id: RequestId,
+        label: WriteLabel,
         key: SelectKey = None,
-        prefix: SelectPrefix = None,
-        start: SelectStart = None,
+        prefix: DeletePrefix = None,
+        start: DeleteStart = None,
         end: DeleteEnd = None,
         limit: DeleteLimit = None,
         everything: DeleteAll = False,
@@ -599,17 +613,11 @@ class RangeController(Controller):
         Select keys with one of `key`, `prefix` and `start`/`end`. They are deleted at one
         revision. Deleting every key requires `all=true`.
         """
-        selection = request.selection(key, prefix, start, end) or Selection(EVERYTHING)
-        if everything and selection.range != EVERYTHING:
-            raise InvalidRequest("all=true deletes every key; omit it to delete only some")
-        if not everything and selection.range == EVERYTHING:
-            raise InvalidRequest(
-                f"this would delete every key; give {SELECTORS}, or confirm with all=true"
-            )
-        if not everything and end == "":
-            raise empty_end_error()
+        selection = select_explicitly(
+            key, prefix, start, end, request.options.key_bytes_max, everything=everything
+        )
         operation = DeleteOp(selection.range.start, selection.end, limit or 0)
-        outcome = await kv.write(request_id, (), (operation,))
+        outcome = await kv.write(request_id, (), (operation,), label=label)
         if outcome.status is Status.TOO_MANY:
             raise command_error(
                 outcome,
@@ -684,7 +692,7 @@ async def _has_keys(kv: KvService, request_id: str, keys: KeyRange) -> bool:
 
 # --- /txn and /batch -------------------------------------------------------------------
 
-_TXN = write_route(*BODY_ERRORS, LEASE_NOT_FOUND, CONFLICT, FULL)
+_TXN = changeset_route(*BODY_ERRORS, LEASE_NOT_FOUND, CONFLICT, FULL)
 
 
 class TxnController(Controller):
@@ -692,7 +700,12 @@ class TxnController(Controller):
 
     @post("/txn", operation_id="txn", **_TXN)
     async def txn(
-        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[schemas.TxnBody]
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        label: WriteLabel,
+        data: JSONBody[schemas.TxnBody],
     ) -> Response[schemas.TxnResponse]:
         """Run a transaction.
 
@@ -701,12 +714,17 @@ class TxnController(Controller):
         `succeeded`.
         """
         txn = request.context.txn = parse_txn(data, request.options)
-        result = await kv.txn(request_id, txn.compares, txn.then, txn.orelse)
+        result = await kv.txn(request_id, txn.compares, txn.then, txn.orelse, label)
         return Response(txn_response(kv, result.outcome, result.results))
 
     @post("/batch", operation_id="batch", **_TXN)
     async def batch(
-        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[schemas.BatchBody]
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        label: WriteLabel,
+        data: JSONBody[schemas.BatchBody],
     ) -> Response[schemas.BatchResponse]:
         """Write several keys atomically.
 
@@ -714,7 +732,7 @@ class TxnController(Controller):
         """
         ops = parse_batch(data, request.options)
         request.context.txn = TxnRequest((), ops, ())
-        outcome = await kv.write(request_id, (), ops)
+        outcome = await kv.write(request_id, (), ops, label=label)
         return Response(batch_response(kv, outcome))
 
 

@@ -18,13 +18,14 @@ from kvorum.rest.errors import (
     quota_detail,
     replay_headers,
 )
-from kvorum.rest.framework import Kv, Limit, RequestId, Response, in_path, in_query
+from kvorum.rest.framework import Kv, Limit, RequestId, Response, WriteLabel, in_path, in_query
 from kvorum.rest.keys import key_text, to_seconds, valid_lease, valid_ttl_ms
 from kvorum.rest.openapi import (
     BODY_ERRORS,
     READ_ERRORS,
     REPLAYED,
     WRITE_ERRORS,
+    changeset_route,
     errors,
     header,
     write_route,
@@ -184,17 +185,16 @@ class LeaseController(Controller):
         names = [key_text(key) for key in lease.keys] if keys else UNSET
         return LeaseResponse(**common_fields(kv, request_id), **asdict(_item(lease)), keys=names)
 
-    @delete("/{id:str}", operation_id="revokeLease", **write_route(LEASE_NOT_FOUND, CONFLICT))
+    @delete("/{id:str}", operation_id="revokeLease", **changeset_route(LEASE_NOT_FOUND, CONFLICT))
     async def revoke(
-        self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath
+        self, kv: Kv, request_id: RequestId, label: WriteLabel, lease_id: LeaseInPath
     ) -> Response[RevokeResponse]:
         """Revoke a lease.
 
-        Its keys are deleted at one revision. Below format level 8, keys beyond the first 10,000 are
-        deleted at later revisions, and can be read until then.
+        Its keys are deleted at one revision.
         """
         await _prepare_change(kv, lease_id)
-        outcome = await kv.revoke_lease(request_id, lease_id)
+        outcome = await kv.revoke_lease(request_id, lease_id, label)
         if outcome.status is not Status.SUCCESS:
             raise command_error(outcome, expected=_FAILURES)
         body = RevokeResponse(

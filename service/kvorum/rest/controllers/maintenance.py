@@ -179,7 +179,7 @@ class MaintenanceController(Controller):
             raise InvalidRequest("give either revision, the oldest to keep, or keepRevisions")
         headers: Headers = ()
         if is_explicit or revision > kv.store_info().compacted_revision:
-            outcome = await kv.compact(request_id, revision)
+            outcome = await kv.compact(request_id, revision, is_derived=not is_explicit)
             if outcome.status is Status.COMPACTED and is_explicit:
                 oldest = kv.store_info().compacted_revision
                 raise Compacted(
@@ -281,14 +281,16 @@ def _log_items(entry: LogEntry) -> list[LogItem]:
             learners=list(entry.membership.learners),
             heirs=list(entry.membership.learners_to_promote),
         )
-    logged: list[LogCommand | None] = [_log_command(command) for command in entry.commands]
+    logged: list[LogCommand | None] = [
+        _log_command(commands.unwrapped(command)) for command in entry.commands
+    ]
     return [
         LogItem(entry.index, entry.term, entry.committed, command, membership)
         for command in logged or [None]
     ]
 
 
-def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR0912 - one case per command
+def _log_command(command: commands.PlainCommand) -> LogCommand:  # noqa: C901, PLR0912 - one case per command
     key, old = "", NULL
     new: object
     match command:

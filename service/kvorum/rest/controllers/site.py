@@ -17,7 +17,8 @@ from msgspec import Struct
 
 from kvorum.net.asgi import JSON_TYPE, NO_CACHE, TEXT_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.rest.errors import NOT_READY, UNKNOWN_ROUTE, RequestFailed
-from kvorum.rest.framework import ANY_QUERY, Kv, Request, Response, in_query
+from kvorum.rest.framework import ANY_QUERY, Request, Response, in_query
+from kvorum.rest.middleware import may_use_cluster
 from kvorum.rest.openapi import build_document, errors
 from kvorum.rest.probes import OK, START_WAIT_MS_MAX
 from kvorum.rest.schemas import Model, doc
@@ -60,14 +61,18 @@ class HealthController(Controller):
         response_description="A leader is known, and this node is caught up.",
     )
     async def readyz(
-        self, request: Request, kv: Kv, verbose: Verbose = None, start_wait_ms: StartWait = 0
+        self, request: Request, verbose: Verbose = None, start_wait_ms: StartWait = 0
     ) -> Response[str]:
         """Check readiness.
 
         For load balancers and readiness probes: whether this node should receive requests.
         """
-        probes, is_verbose = request.backend.probes, verbose is not None
-        return Response(await probes.readyz(kv, verbose=is_verbose, start_wait_ms=start_wait_ms))
+        response = await request.backend.probes.readyz(
+            has_details=may_use_cluster(request.scope),
+            verbose=verbose is not None,
+            start_wait_ms=start_wait_ms,
+        )
+        return Response(response)
 
     @get(
         "/metrics",

@@ -19,6 +19,7 @@ from prometheus_client.metrics_core import (
 from prometheus_client.registry import Collector
 
 from kvorum.telemetry.metrics.distribution import Distribution
+from kvorum.util.text import printable
 
 S = TypeVar("S")
 
@@ -172,6 +173,7 @@ class SampledTopic(Topic, Generic[S]):
 
 def _metric(family: Family, series: Series) -> Metric:
     names = [label.name for label in family.labels]
+    series = (([*map(printable, labels)], value) for labels, value in series)
     if family.kind == "histogram":
         histogram = HistogramMetricFamily(family.name, family.text, labels=names)
         for labels, distribution in series:

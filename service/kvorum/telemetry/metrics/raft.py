@@ -226,7 +226,7 @@ _GAUGES: dict[str, str] = {
     "is in doubt; see its log.",
     "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0.",
     "is_committing_early": "1 on a follower whose writes take one round trip to the leader instead "
-    "of two, else 0. This needs two or three voters, format level 9 and "
+    "of two, else 0. This needs two or three voters and "
     "syncs within 10 ms.",
     "election_timeout_seconds": "MAX_ELECTION_TIMEOUT_MS plus the extension for measured disk and "
     "network latency.",

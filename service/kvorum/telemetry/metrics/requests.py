@@ -18,7 +18,7 @@ _METHOD = Label(
 _STATUS = Label("status", "the HTTP status code, or 499 if the client disconnected first")
 STATUSES: Final = (
     *(200, 201, 202, 204, 304),
-    *(400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 421, 429, 499),
+    *(400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 421, 422, 429, 499),
     *(500, 501, 503, 504, 507),
 )
 """The statuses of the API. A test compares them with its problem types."""

@@ -252,9 +252,10 @@ class DiskSample(Struct, frozen=True, kw_only=True):
 _DISK_GAUGES: dict[str, str] = {
     "wal_size_bytes": "Size of the write-ahead log on disk, including preallocated space. It "
     "shrinks after snapshots.",
-    "data_free_bytes": "Free space available to this node in the file system of DATA_DIR. If "
-    "less than 15% of its inodes are free, this is at most that share of its size.",
-    "data_size_bytes": "Size of the file system of DATA_DIR.",
+    "data_free_bytes": "Free space available to this node in the fullest file system of DATA_DIR, "
+    "its wal/ and its snapshots/. If less than 15% of its inodes are free, this is at most that "
+    "share of its size.",
+    "data_size_bytes": "Size of the file system that kvorum_data_free_bytes describes.",
     "snapshot_last_index": "Last log index in the latest snapshot on disk; absent if there is "
     "none.",
     "snapshot_last_timestamp_seconds": "Unix time at which the latest snapshot was written on "

@@ -15,8 +15,8 @@ and indexes start at 1; 0 means "before the first entry".
 
 Compatibility: field numbers are never reused and never change their meaning. A receiver
 ignores unknown fields. A change that an older node would misinterpret increments
-Hello.protocolVersion. Peers of releases before 0.8.0 are rejected. They are recognized by
-sending no Hello.causes, and Hello.lastEntry only in a quarantine.
+Hello.protocolVersion. A peer is rejected if its levelMax or its HelloReply.release shows that it
+is older than the previous minor release.
 
 A member id is the member's peer address. Unless it is an initial member, that is followed by
 `#` and the hexadecimal index of the log entry that added it. `candidateId`, `leaderId` and
@@ -855,9 +855,7 @@ class Hello(_message.Message):
     conflictsWith: _builtins.int
     """the incarnation whose last reply showed a fork, or 0"""
     hasOtherDirectory: _builtins.bool
-    """The caller's DATA_DIR now leads to another data directory than the one that it has open.
-    Release 0.8.0 does not report it.
-    """
+    """The caller's DATA_DIR now leads to another data directory than the one that it has open."""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
@@ -890,9 +888,7 @@ class Hello(_message.Message):
 
     @_builtins.property
     def backupEnd(self) -> Global___Position:
-        """If the caller has lost its directory, the last entry that a backup of its memory includes.
-        Release 0.8.0 does not report it.
-        """
+        """If the caller has lost its directory, the last entry that a backup of its memory includes."""
 
     def __init__(
         self,

@@ -15,8 +15,8 @@ and indexes start at 1; 0 means "before the first entry".
 
 Compatibility: field numbers are never reused and never change their meaning. A receiver
 ignores unknown fields. A change that an older node would misinterpret increments
-Hello.protocolVersion. Peers of releases before 0.8.0 are rejected. They are recognized by
-sending no Hello.causes, and Hello.lastEntry only in a quarantine.
+Hello.protocolVersion. A peer is rejected if its levelMax or its HelloReply.release shows that it
+is older than the previous minor release.
 
 A member id is the member's peer address. Unless it is an initial member, that is followed by
 `#` and the hexadecimal index of the log entry that added it. `candidateId`, `leaderId` and

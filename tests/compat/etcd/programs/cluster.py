@@ -30,6 +30,7 @@ class EtcdCluster(PodCluster):
             "TLS_CERT_FILE": str(files.certificate),
             "TLS_KEY_FILE": str(files.key),
             "TLS_CLIENT_CA_FILE": str(self.authority.ca),
+            "ALLOW_ANONYMOUS": "true",  # Most programs have no certificate.
         }
         for number in NODES:
             self[number].environ |= {"ETCD_ADDRESS": self.etcd_addresses[number], **tls}

@@ -1,13 +1,11 @@
 """What a settings field of each type gets from each stored value.
 
-Each form has one file, with a row for each type and a column for each value. To record them, run
-``python -m tests.compat.released.conversions.table`` with the package of 0.10.0, and then with that
-of 0.11.0 and the argument ``merge``.
+Each form has one file, with a row for each type and a column for each value. They are a record
+of released behaviour, and are never written again.
 """
 
 import csv
 import json
-import sys
 from dataclasses import dataclass, field, make_dataclass
 from datetime import date, datetime, timedelta
 from decimal import Decimal
@@ -32,12 +30,7 @@ from pydantic import (
 from pydantic_settings import BaseSettings
 
 from kvorum.client.model import KeyValue
-from kvorum.client.settings import KvorumSettingsSource
-
-try:
-    from kvorum.client.typed_settings.fields import Fields
-except ModuleNotFoundError:  # The tables are recorded with releases up to 0.11.
-    from kvorum.client.fields import Fields
+from tests.support.client.settings_types import check, from_source
 
 HERE = Path(__file__).parent
 REJECTED = "-"
@@ -175,9 +168,6 @@ FORMS = {
     "dataclass-without-init": TYPES,
 }
 
-MERGED = ("settings-source-with-text-validator", "attrs-with-converter", "dataclass-without-init")
-"""The forms with the results of 0.11.0, except where only 0.10.0 delivered the stored value."""
-
 
 def item_of(value: str) -> KeyValue:
     if value.startswith(RAW):
@@ -200,36 +190,21 @@ def shown(value: object) -> str:
 
 
 def mirrored(kind: type, value: str) -> str:
-    checked = Fields("app/", [item_of(value)]).check(kind)
+    checked = check(kind, [item_of(value)])
     return REJECTED if checked.error else shown(checked.value.x)
 
 
-def from_source(annotation: Any) -> list[str]:
-    items = []
-
-    class Reader:
-        def range(self, prefix: str) -> list[KeyValue]:
-            return items
-
-    class Base(BaseSettings):
-        @classmethod
-        def settings_customise_sources(cls, settings_cls: Any, **_others: Any) -> Any:
-            return (KvorumSettingsSource(settings_cls, "app/", Reader()),)
-
-    kind = create_model("Settings", __base__=Base, x=annotation)
-    results = []
-    for value in VALUES:
-        items[:] = [item_of(value)]
-        try:
-            results.append(shown(kind().x))
-        except (ValidationError, TypeError, AttributeError):  # A validator raises the last two.
-            results.append(REJECTED)
-    return results
+def constructed(kind: type, value: str) -> str:
+    try:
+        return shown(from_source(kind, [item_of(value)]).x)
+    except (ValidationError, TypeError, AttributeError):  # A validator raises the last two.
+        return REJECTED
 
 
 def row_of(form: str, annotation: Any) -> list[str]:
     if form.startswith("settings-source"):
-        return from_source(annotation)
+        kind = create_model("Settings", __base__=BaseSettings, x=annotation)
+        return [constructed(kind, value) for value in VALUES]
     if form == "dataclass":
         kind = make_dataclass("Settings", [("x", annotation)])
     elif form == "dataclass-without-init":
@@ -266,30 +241,3 @@ def recorded(form: str) -> Table:
         for name, *cells in rows
         for value, result in zip(header[1:], cells, strict=True)
     }
-
-
-def merged(old: Table, new: Table) -> Table:
-    """Return the new results, except where they lack a value that an old result has."""
-    table = dict(new)
-    for cell, result in old.items():
-        is_lost = new[cell] in (REJECTED, IGNORED)
-        if is_lost and result != REJECTED:
-            table[cell] = result
-    return table
-
-
-def record(form: str, table: Table) -> None:
-    with (HERE / f"{form}.tsv").open("w", newline="") as file:
-        writer = csv.writer(file, Tabs)
-        writer.writerow(["type", *VALUES])
-        for name in FORMS[form]:
-            writer.writerow([name, *(table[name, value] for value in VALUES)])
-
-
-if __name__ == "__main__":
-    if sys.argv[1:] == ["merge"]:
-        for each in MERGED:
-            record(each, merged(recorded(each), results(each)))
-    else:
-        for each in FORMS:
-            record(each, results(each))

@@ -1,11 +1,19 @@
 """A settings field gets the same value from a key as in the releases that recorded the tables.
 
-The tables never change. A corrected result is listed here.
+The tables never change. A cell keeps its value, or becomes an error that ``breaks.py`` lists.
+The results that an earlier release has corrected are listed here.
 """
 
 import pytest
 
-from tests.compat.released.conversions.table import FORMS, Table, recorded, results
+from tests.compat.released.breaks import BREAKS
+from tests.compat.released.conversions.table import (
+    FORMS,
+    REJECTED,
+    Table,
+    recorded,
+    results,
+)
 
 ALTERED = ("-0", "1.10", "1E3")
 """The numbers whose text ``coerce_numbers_to_str`` altered."""
@@ -39,4 +47,8 @@ CORRECTED: dict[str, Table] = {
 
 @pytest.mark.parametrize("form", FORMS)
 def test_a_field_gets_the_recorded_value(form: str) -> None:
-    assert results(form) == recorded(form) | CORRECTED.get(form, {})
+    expected = recorded(form) | CORRECTED.get(form, {})
+    for (name, value), result in expected.items():
+        if any(each.rejects(form, name, value, result) for each in BREAKS):
+            expected[name, value] = REJECTED
+    assert results(form) == expected

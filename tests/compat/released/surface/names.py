@@ -12,9 +12,6 @@ Described = Mapping[str, Any]
 WIDER: Mapping[object, str] = {None: "?+*", "?": "*", "+": "*"}
 """The wider argparse ``nargs`` values that are compatible with each released one."""
 
-INTERNAL_BASES = frozenset({"Shell", "Connections", "ClientState", "HidesInternals"})
-"""Base classes in early records that no public module has ever exported."""
-
 
 def lost_names(then: Described, now: Described) -> Iterator[str]:
     """Yield the incompatible changes to a module's names, signatures and base classes."""
@@ -26,7 +23,7 @@ def lost_names(then: Described, now: Described) -> Iterator[str]:
         if described.get("parameters") is not None and not is_enum:
             yield from lost_calls(name, described["parameters"], now[name].get("parameters", ()))
         for base in described.get("bases", ()):
-            if base not in (*now[name].get("bases", ()), *INTERNAL_BASES):
+            if base not in now[name].get("bases", ()):
                 yield f"{name} is no {base} any more"
 
 

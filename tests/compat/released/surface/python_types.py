@@ -1,8 +1,7 @@
 """Record the types behind a release's Python names: kinds of class, return types and fields.
 
 ``python -m tests.compat.released.surface.python_types DIRECTORY`` reads the names from the
-directory's ``surface.json.xz``, and writes ``types.json.xz``. It describes the package that
-``PYTHONPATH`` selects, so this module must work with every release.
+directory's ``surface.json.xz``, and writes ``types.json.xz``.
 
 Classes that appear in a signature are described too, such as the ``Call`` that ``Client.run``
 takes: a program handles their instances even if no public module exports them.

@@ -5,7 +5,6 @@ the documented ones, as docs/reference/compatibility.md defines them.
 """
 
 import ast
-import asyncio
 import builtins
 import inspect
 import json
@@ -29,7 +28,6 @@ from kvorum.cli.arguments import make_parser
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.compat.released.kept import compress
-from tests.compat.released.surface.names import INTERNAL_BASES
 from tools.public_names import is_public, public_modules
 
 Surface = dict[str, dict[str, Any]]
@@ -71,31 +69,15 @@ def look_up(names: Iterable[str]) -> dict[str, Any]:
 
 
 def resolve(name: str) -> object:
-    """Return what ``getattr`` finds on the module, on the class or else on an instance."""
+    """Return what ``getattr`` finds on the module or class, or None for an instance's attribute."""
     try:
         return pkgutil.resolve_name(name)
     except AttributeError:
         owner, _, member = name.rpartition(".")
         kind = pkgutil.resolve_name(owner)
-        if not inspect.isclass(kind):
-            raise
-        if member in _attributes(kind):
+        if inspect.isclass(kind) and member in _attributes(kind):
             return None
-        return asyncio.run(_in_loop(_instances().get(kind), member))
-
-
-async def _in_loop(instance: object, member: str) -> object:
-    return getattr(instance, member)
-
-
-@cache
-def _instances() -> dict[type, object]:
-    """Return an instance of each class that forwards old names."""
-    found: list[object] = []
-    for client in (kvorum.client.Client(), kvorum.client.AsyncClient()):
-        found += [client, client.lease(1), client.lock("a"), client.campaign("a")]
-        found.append(client.semaphore("a"))
-    return {type(one): one for one in found}
+        raise
 
 
 def offered_names() -> set[str]:
@@ -156,7 +138,7 @@ def _attributes(kind: type) -> set[str]:
     for base in _own_bases(kind):
         initialise = vars(base).get("__init__")
         is_written = inspect.isfunction(initialise) and initialise.__code__.co_filename[0] != "<"
-        if is_written and base.__name__ not in INTERNAL_BASES:
+        if is_written:
             for node in ast.walk(ast.parse(dedent(inspect.getsource(initialise)))):
                 match node:
                     case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()):

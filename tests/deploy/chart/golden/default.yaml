@@ -231,6 +231,8 @@ metadata:
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 data:
+  AUTH_SETUP_DIR: /etc/kvorum/users
+  CLUSTER_SECRET_FILE: /etc/kvorum/peer-secret/required
   DATA_DIR: /var/lib/kvorum
   LISTEN_ADDRESS: 0.0.0.0:8001
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8001
@@ -255,7 +257,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 data:
   restore: ""
-  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"3\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.cluster.local:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum\"},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}}],\"image\":\"kvorum:VERSION\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"3Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"enableServiceLinks\":false,\"restartPolicy\":\"Never\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"volumes\":[{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
+  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"3\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.cluster.local:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum\"},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}}],\"image\":\"kvorum:VERSION\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"3Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/peer-secret\",\"name\":\"node-kvorum-peers\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/users\",\"name\":\"node-users\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"enableServiceLinks\":false,\"restartPolicy\":\"Never\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"volumes\":[{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-kvorum-peers\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-peers\"}},{\"name\":\"node-users\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-users\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
   pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
@@ -467,7 +469,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: d2d9132ba02716ba1c7cc0dbb76d4b028dec4a5fd27bdad9fde2fe3ddbc8dbef
+        checksum/config: 77bb92f57527e81856a8a5aeeb937f1fee04c3b49edcf3eddb88feb67d0b8638
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       serviceAccountName: "prod-kvorum"
@@ -588,6 +590,12 @@ spec:
             - name: kvorum-desired
               mountPath: /etc/kvorum/desired
               readOnly: true
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
+            - name: kvorum-peers
+              mountPath: /etc/kvorum/peer-secret
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
@@ -595,6 +603,14 @@ spec:
         - name: kvorum-desired
           configMap:
             name: prod-kvorum-desired
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+        - name: kvorum-peers
+          secret:
+            secretName: prod-kvorum-peers
+            defaultMode: 0440
   # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
     - apiVersion: v1
@@ -611,6 +627,109 @@ spec:
         resources:
           requests:
             storage: 20Gi
+---
+# Source: kvorum/templates/secrets.yaml
+# Lets the hook reach the API server, whose address and target port differ between clusters.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
+      app.kubernetes.io/component: secrets
+  policyTypes:
+    - Ingress
+    - Egress
+  egress:
+    - {}
+---
+# Source: kvorum/templates/secrets.yaml
+# The account of the hook that generates the missing Secrets. It cannot read or change any.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+automountServiceAccountToken: false
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+rules:
+  # Kubernetes cannot restrict this verb to names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: prod-kvorum-secrets
+subjects:
+  - kind: ServiceAccount
+    name: prod-kvorum-secrets
+    namespace: "data"
 ---
 # Source: kvorum/templates/tests/selftest.yaml
 # helm test: put, get, compare-and-set, watch and delete, through the Service.
@@ -656,6 +775,10 @@ spec:
       env:
         - name: KVORUM_ENDPOINT
           value: http://prod-kvorum.data.svc:8081
+        - name: KVORUM_USER
+          value: jobs
+        - name: KVORUM_PASSWORD_FILE
+          value: /etc/kvorum/users/jobs
       resources:
         limits:
           memory: 256Mi
@@ -665,10 +788,20 @@ spec:
       volumeMounts:
         - name: tmp
           mountPath: /tmp
+        - name: users
+          mountPath: /etc/kvorum/users
+          readOnly: true
   volumes:
     - name: tmp
       emptyDir:
         sizeLimit: 64Mi
+    - name: users
+      secret:
+        secretName: "prod-kvorum-users"
+        defaultMode: 0440
+        items:
+          - key: jobs
+            path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -733,17 +866,34 @@ spec:
             - prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001
             - --timeout
             - 240s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.cluster.local:8001
+            - --drain
+            - 10s
           env:
             - name: KVORUM_ENDPOINT
               value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
+            - name: KVORUM_ROLLOUT_REQUIRES
+              value: users secret
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
                   key: pods
                   name: prod-kvorum-desired
                   optional: true
+          envFrom:
+            - configMapRef:
+                name: prod-kvorum
+                optional: true
+              prefix: RUNNING_
           resources:
             limits:
               memory: 256Mi
@@ -753,10 +903,20 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -821,18 +981,35 @@ spec:
             - prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001
             - --timeout
             - 240s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.cluster.local:8001
+            - --drain
+            - 10s
             - --force
           env:
             - name: KVORUM_ENDPOINT
               value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
+            - name: KVORUM_ROLLOUT_REQUIRES
+              value: users secret
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
                   key: pods
                   name: prod-kvorum-desired
                   optional: true
+          envFrom:
+            - configMapRef:
+                name: prod-kvorum
+                optional: true
+              prefix: RUNNING_
           resources:
             limits:
               memory: 256Mi
@@ -842,10 +1019,20 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -911,13 +1098,19 @@ spec:
             - prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001
             - --timeout
             - 270s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.cluster.local:8001
           env:
             - name: KVORUM_ENDPOINT
               value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
-            - name: KVORUM_ROLLOUT_READ_MEMBERS
-              value: prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.cluster.local:8001
           resources:
             limits:
               memory: 256Mi
@@ -927,7 +1120,90 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    kvorum/hook: secrets
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-10"
+spec:
+  backoffLimit: 3
+  ttlSecondsAfterFinished: 86400
+  activeDeadlineSeconds: 280
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
+        app.kubernetes.io/component: secrets
+        kvorum/hook: secrets
+      annotations:
+        instrumentation.opentelemetry.io/inject-python: "false"
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - rollout
+        - secrets
+        - --users
+        - prod-kvorum-users
+        - --peers
+        - prod-kvorum-peers
+        - --label
+        - app.kubernetes.io/component=node
+        - --label
+        - app.kubernetes.io/name=kvorum
+        image: kvorum:VERSION
+        imagePullPolicy: IfNotPresent
+        name: secrets
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 96Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: prod-kvorum-secrets

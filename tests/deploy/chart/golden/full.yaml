@@ -295,6 +295,28 @@ metadata:
     example.com/role: kvorum
 automountServiceAccountToken: false
 ---
+# Source: kvorum/templates/servicemonitor.yaml
+# A ServiceMonitor also reads the user name from a Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: prod-kvorum-scrape
+  namespace: "data"
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: monitoring
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+type: Opaque
+data:
+  username: cHJvbWV0aGV1cw==
+---
 # Source: kvorum/templates/configmap.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -314,7 +336,9 @@ metadata:
     example.com/owner: storage
 data:
   ALLOWED_ORIGINS: http://kvorum.example,https://kvorum.example
+  AUTH_SETUP_DIR: /etc/kvorum/users
   BROADCAST_TIME_MS: "150"
+  CLUSTER_SECRET_FILE: /etc/kvorum/peer-secret/required
   DATA_DIR: /var/lib/kvorum
   LISTEN_ADDRESS: 0.0.0.0:8001
   LOG_LEVEL: debug
@@ -348,7 +372,7 @@ metadata:
     example.com/owner: storage
 data:
   restore: ""
-  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"5\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.k8s.example:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production\"},{\"name\":\"TZ\",\"value\":\"UTC\"},{\"name\":\"AWS_REGION\",\"value\":\"eu-central-1\"},{\"name\":\"S3_ENDPOINT\",\"value\":\"https://minio.example:9000\"},{\"name\":\"AWS_ACCESS_KEY_ID\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_ACCESS_KEY_ID\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"AWS_SECRET_ACCESS_KEY\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_SECRET_ACCESS_KEY\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}},{\"name\":\"SSL_CERT_FILE\",\"value\":\"/etc/authorities/ca.crt\"}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}},{\"secretRef\":{\"name\":\"kvorum-settings\"}},{\"configMapRef\":{\"name\":\"more-settings\",\"optional\":true}}],\"image\":\"registry.example/data/kvorum@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"5Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/authorities\",\"name\":\"authorities\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"dnsConfig\":{\"options\":[{\"name\":\"ndots\",\"value\":\"3\"}]},\"dnsPolicy\":\"ClusterFirst\",\"enableServiceLinks\":false,\"hostAliases\":[{\"hostnames\":[\"minio.example\"],\"ip\":\"10.0.0.7\"}],\"imagePullSecrets\":[{\"name\":\"registry\"}],\"nodeSelector\":{\"kubernetes.io/os\":\"linux\"},\"restartPolicy\":\"Never\",\"runtimeClassName\":\"gvisor\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"tolerations\":[{\"effect\":\"NoSchedule\",\"key\":\"data\",\"operator\":\"Exists\"}],\"volumes\":[{\"configMap\":{\"name\":\"authorities\"},\"name\":\"authorities\"},{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-tls\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
+  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"5\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.k8s.example:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production\"},{\"name\":\"TZ\",\"value\":\"UTC\"},{\"name\":\"AWS_REGION\",\"value\":\"eu-central-1\"},{\"name\":\"S3_ENDPOINT\",\"value\":\"https://minio.example:9000\"},{\"name\":\"AWS_ACCESS_KEY_ID\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_ACCESS_KEY_ID\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"AWS_SECRET_ACCESS_KEY\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_SECRET_ACCESS_KEY\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}},{\"name\":\"SSL_CERT_FILE\",\"value\":\"/etc/authorities/ca.crt\"}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}},{\"secretRef\":{\"name\":\"kvorum-settings\"}},{\"configMapRef\":{\"name\":\"more-settings\",\"optional\":true}}],\"image\":\"registry.example/data/kvorum@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"5Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/authorities\",\"name\":\"authorities\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/peer-secret\",\"name\":\"node-kvorum-peers\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/users\",\"name\":\"node-users\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"dnsConfig\":{\"options\":[{\"name\":\"ndots\",\"value\":\"3\"}]},\"dnsPolicy\":\"ClusterFirst\",\"enableServiceLinks\":false,\"hostAliases\":[{\"hostnames\":[\"minio.example\"],\"ip\":\"10.0.0.7\"}],\"imagePullSecrets\":[{\"name\":\"registry\"}],\"nodeSelector\":{\"kubernetes.io/os\":\"linux\"},\"restartPolicy\":\"Never\",\"runtimeClassName\":\"gvisor\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"tolerations\":[{\"effect\":\"NoSchedule\",\"key\":\"data\",\"operator\":\"Exists\"}],\"volumes\":[{\"configMap\":{\"name\":\"authorities\"},\"name\":\"authorities\"},{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-kvorum-peers\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-peers\"}},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-tls\"}},{\"name\":\"node-users\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-users\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
   pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
@@ -678,7 +702,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: e30838596125eabbadb82afa8e1af7c8a56844eb90bb8870a05bbb96453a3239
+        checksum/config: f29818393f57028d9be7670558732c3aa701b6b426d63de06da2c122588c2f44
         example.com/sidecar: "false"
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
@@ -857,6 +881,12 @@ spec:
             - name: tls
               mountPath: /etc/kvorum/tls
               readOnly: true
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
+            - name: kvorum-peers
+              mountPath: /etc/kvorum/peer-secret
+              readOnly: true
             - mountPath: /etc/authorities
               name: authorities
               readOnly: true
@@ -878,6 +908,14 @@ spec:
         - name: tls
           secret:
             secretName: "prod-kvorum-tls"
+            defaultMode: 0440
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+        - name: kvorum-peers
+          secret:
+            secretName: prod-kvorum-peers
             defaultMode: 0440
         - configMap:
             name: authorities
@@ -1000,6 +1038,10 @@ spec:
               env:
                 - name: KVORUM_ENDPOINT
                   value: http://prod-kvorum.data.svc:80
+                - name: KVORUM_USER
+                  value: jobs
+                - name: KVORUM_PASSWORD_FILE
+                  value: /etc/kvorum/users/jobs
                 - name: AWS_REGION
                   value: eu-central-1
                 - name: S3_ENDPOINT
@@ -1025,6 +1067,9 @@ spec:
               volumeMounts:
                 - name: tmp
                   mountPath: /tmp
+                - name: users
+                  mountPath: /etc/kvorum/users
+                  readOnly: true
                 - mountPath: /etc/authorities
                   name: authorities
                   readOnly: true
@@ -1032,6 +1077,13 @@ spec:
             - name: tmp
               emptyDir:
                 sizeLimit: 64Mi
+            - name: users
+              secret:
+                secretName: "prod-kvorum-users"
+                defaultMode: 0440
+                items:
+                  - key: jobs
+                    path: jobs
             - configMap:
                 name: authorities
               name: authorities
@@ -1212,6 +1264,13 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+      basicAuth:
+        username:
+          name: prod-kvorum-scrape
+          key: username
+        password:
+          name: "prod-kvorum-users"
+          key: prometheus
       interval: 15s
       scrapeTimeout: 10s
       relabelings:
@@ -1227,6 +1286,117 @@ spec:
           regex: python_.*
           sourceLabels:
           - __name__
+---
+# Source: kvorum/templates/secrets.yaml
+# Lets the hook reach the API server, whose address and target port differ between clusters.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
+      app.kubernetes.io/component: secrets
+  policyTypes:
+    - Ingress
+    - Egress
+  egress:
+    - {}
+---
+# Source: kvorum/templates/secrets.yaml
+# The account of the hook that generates the missing Secrets. It cannot read or change any.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+automountServiceAccountToken: false
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+rules:
+  # Kubernetes cannot restrict this verb to names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: prod-kvorum-secrets
+subjects:
+  - kind: ServiceAccount
+    name: prod-kvorum-secrets
+    namespace: "data"
 ---
 # Source: kvorum/templates/tests/selftest.yaml
 # helm test: put, get, compare-and-set, watch and delete, through the Service.
@@ -1291,6 +1461,10 @@ spec:
       env:
         - name: KVORUM_ENDPOINT
           value: http://prod-kvorum.data.svc:80
+        - name: KVORUM_USER
+          value: jobs
+        - name: KVORUM_PASSWORD_FILE
+          value: /etc/kvorum/users/jobs
       resources:
         limits:
           memory: 256Mi
@@ -1300,10 +1474,20 @@ spec:
       volumeMounts:
         - name: tmp
           mountPath: /tmp
+        - name: users
+          mountPath: /etc/kvorum/users
+          readOnly: true
   volumes:
     - name: tmp
       emptyDir:
         sizeLimit: 64Mi
+    - name: users
+      secret:
+        secretName: "prod-kvorum-users"
+        defaultMode: 0440
+        items:
+          - key: jobs
+            path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -1388,17 +1572,34 @@ spec:
             - prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001
             - --timeout
             - 240s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.k8s.example:8001
+            - --drain
+            - 10s
           env:
             - name: KVORUM_ENDPOINT
               value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
+            - name: KVORUM_ROLLOUT_REQUIRES
+              value: users secret
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
                   key: pods
                   name: prod-kvorum-desired
                   optional: true
+          envFrom:
+            - configMapRef:
+                name: prod-kvorum
+                optional: true
+              prefix: RUNNING_
           resources:
             limits:
               memory: 256Mi
@@ -1408,10 +1609,20 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -1496,18 +1707,35 @@ spec:
             - prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001
             - --timeout
             - 240s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.k8s.example:8001
+            - --drain
+            - 10s
             - --force
           env:
             - name: KVORUM_ENDPOINT
               value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
+            - name: KVORUM_ROLLOUT_REQUIRES
+              value: users secret
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
                   key: pods
                   name: prod-kvorum-desired
                   optional: true
+          envFrom:
+            - configMapRef:
+                name: prod-kvorum
+                optional: true
+              prefix: RUNNING_
           resources:
             limits:
               memory: 256Mi
@@ -1517,10 +1745,20 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -1606,13 +1844,19 @@ spec:
             - prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001
             - --timeout
             - 270s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.k8s.example:8001
           env:
             - name: KVORUM_ENDPOINT
               value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
-            - name: KVORUM_ROLLOUT_READ_MEMBERS
-              value: prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.k8s.example:8001
           resources:
             limits:
               memory: 256Mi
@@ -1622,7 +1866,113 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "prod-kvorum-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: prod-kvorum-secrets
+  namespace: "data"
+  labels:
+    kvorum/hook: secrets
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-10"
+spec:
+  backoffLimit: 3
+  ttlSecondsAfterFinished: 86400
+  activeDeadlineSeconds: 280
+  template:
+    metadata:
+      labels:
+        team: storage
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
+        app.kubernetes.io/component: secrets
+        kvorum/hook: secrets
+      annotations:
+        instrumentation.opentelemetry.io/inject-python: "false"
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - rollout
+        - secrets
+        - --users
+        - prod-kvorum-users
+        - --peers
+        - prod-kvorum-peers
+        - --label
+        - app.kubernetes.io/component=node
+        - --label
+        - app.kubernetes.io/name=kvorum
+        - --label
+        - team=storage
+        image: registry.example/data/kvorum@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+        imagePullPolicy: IfNotPresent
+        name: secrets
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 96Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      dnsConfig:
+        options:
+        - name: ndots
+          value: "3"
+      dnsPolicy: ClusterFirst
+      enableServiceLinks: false
+      hostAliases:
+      - hostnames:
+        - minio.example
+        ip: 10.0.0.7
+      imagePullSecrets:
+      - name: registry
+      nodeSelector:
+        kubernetes.io/os: linux
+      restartPolicy: Never
+      runtimeClassName: gvisor
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: prod-kvorum-secrets
+      tolerations:
+      - effect: NoSchedule
+        key: data
+        operator: Exists

@@ -231,6 +231,8 @@ metadata:
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 data:
+  AUTH_SETUP_DIR: /etc/kvorum/users
+  CLUSTER_SECRET_FILE: /etc/kvorum/peer-secret/required
   DATA_DIR: /var/lib/kvorum
   LISTEN_ADDRESS: '[::]:8001'
   OTHER_NODES: store-0.store-headless.data.svc.cluster.local:8001,store-1.store-headless.data.svc.cluster.local:8001,store-2.store-headless.data.svc.cluster.local:8001
@@ -255,7 +257,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 data:
   restore: ""
-  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"store-backup\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\"},\"name\":\"store-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"3\",\"--members\",\"store-{}.store-headless.data.svc.cluster.local:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).store-headless.$(POD_NAMESPACE).svc.cluster.local:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=store,k8s.container.name=kvorum\"},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}}],\"envFrom\":[{\"configMapRef\":{\"name\":\"store\"}}],\"image\":\"kvorum:VERSION\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"3Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"enableServiceLinks\":false,\"restartPolicy\":\"Never\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"store\",\"terminationGracePeriodSeconds\":300,\"volumes\":[{\"configMap\":{\"name\":\"store-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"store-tls\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
+  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"store-backup\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\"},\"name\":\"store-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"3\",\"--members\",\"store-{}.store-headless.data.svc.cluster.local:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).store-headless.$(POD_NAMESPACE).svc.cluster.local:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=store,k8s.container.name=kvorum\"},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}}],\"envFrom\":[{\"configMapRef\":{\"name\":\"store\"}}],\"image\":\"kvorum:VERSION\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"3Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/peer-secret\",\"name\":\"node-kvorum-peers\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/users\",\"name\":\"node-users\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"enableServiceLinks\":false,\"restartPolicy\":\"Never\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"store\",\"terminationGracePeriodSeconds\":300,\"volumes\":[{\"configMap\":{\"name\":\"store-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-kvorum-peers\",\"secret\":{\"defaultMode\":288,\"secretName\":\"store-peers\"}},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"store-tls\"}},{\"name\":\"node-users\",\"secret\":{\"defaultMode\":288,\"secretName\":\"store-users\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
   pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
@@ -494,7 +496,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: b74191139aae2b4445d5ee92f9710b8e83d2200f79a2edce278727e49f77bff2
+        checksum/config: 30b7cb814d8140c7ca2957488a6f23ebb746c20dff4c6acb7db8338a2dc0eb80
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       serviceAccountName: "store"
@@ -618,6 +620,12 @@ spec:
             - name: tls
               mountPath: /etc/kvorum/tls
               readOnly: true
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
+            - name: kvorum-peers
+              mountPath: /etc/kvorum/peer-secret
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
@@ -628,6 +636,14 @@ spec:
         - name: tls
           secret:
             secretName: "store-tls"
+            defaultMode: 0440
+        - name: users
+          secret:
+            secretName: "store-users"
+            defaultMode: 0440
+        - name: kvorum-peers
+          secret:
+            secretName: store-peers
             defaultMode: 0440
   # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
@@ -718,6 +734,10 @@ spec:
               env:
                 - name: KVORUM_ENDPOINT
                   value: http://store.data.svc:8081
+                - name: KVORUM_USER
+                  value: jobs
+                - name: KVORUM_PASSWORD_FILE
+                  value: /etc/kvorum/users/jobs
               resources:
                 limits:
                   memory: 3Gi
@@ -727,15 +747,128 @@ spec:
               volumeMounts:
                 - name: tmp
                   mountPath: /tmp
+                - name: users
+                  mountPath: /etc/kvorum/users
+                  readOnly: true
                 - mountPath: /backups
                   name: backups
           volumes:
             - name: tmp
               emptyDir:
                 sizeLimit: 64Mi
+            - name: users
+              secret:
+                secretName: "store-users"
+                defaultMode: 0440
+                items:
+                  - key: jobs
+                    path: jobs
             - name: backups
               persistentVolumeClaim:
                 claimName: store-backup
+---
+# Source: kvorum/templates/secrets.yaml
+# Lets the hook reach the API server, whose address and target port differ between clusters.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: store-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "kvorum"
+      app.kubernetes.io/instance: "prod"
+      app.kubernetes.io/component: secrets
+  policyTypes:
+    - Ingress
+    - Egress
+  egress:
+    - {}
+---
+# Source: kvorum/templates/secrets.yaml
+# The account of the hook that generates the missing Secrets. It cannot read or change any.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: store-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+automountServiceAccountToken: false
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: store-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+rules:
+  # Kubernetes cannot restrict this verb to names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: store-secrets
+  namespace: "data"
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-20"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: store-secrets
+subjects:
+  - kind: ServiceAccount
+    name: store-secrets
+    namespace: "data"
 ---
 # Source: kvorum/templates/tests/selftest.yaml
 # helm test: put, get, compare-and-set, watch and delete, through the Service.
@@ -781,6 +914,10 @@ spec:
       env:
         - name: KVORUM_ENDPOINT
           value: http://store.data.svc:8081
+        - name: KVORUM_USER
+          value: jobs
+        - name: KVORUM_PASSWORD_FILE
+          value: /etc/kvorum/users/jobs
       resources:
         limits:
           memory: 256Mi
@@ -790,10 +927,20 @@ spec:
       volumeMounts:
         - name: tmp
           mountPath: /tmp
+        - name: users
+          mountPath: /etc/kvorum/users
+          readOnly: true
   volumes:
     - name: tmp
       emptyDir:
         sizeLimit: 64Mi
+    - name: users
+      secret:
+        secretName: "store-users"
+        defaultMode: 0440
+        items:
+          - key: jobs
+            path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -858,17 +1005,34 @@ spec:
             - store-{}.store-headless.data.svc.cluster.local:8001
             - --timeout
             - 240s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - store-read-{}.store-read-headless.data.svc.cluster.local:8001
+            - --drain
+            - 10s
           env:
             - name: KVORUM_ENDPOINT
               value: http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
+            - name: KVORUM_ROLLOUT_REQUIRES
+              value: users secret
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
                   key: pods
                   name: store-desired
                   optional: true
+          envFrom:
+            - configMapRef:
+                name: store
+                optional: true
+              prefix: RUNNING_
           resources:
             limits:
               memory: 256Mi
@@ -878,10 +1042,20 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "store-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -946,18 +1120,35 @@ spec:
             - store-{}.store-headless.data.svc.cluster.local:8001
             - --timeout
             - 240s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - store-read-{}.store-read-headless.data.svc.cluster.local:8001
+            - --drain
+            - 10s
             - --force
           env:
             - name: KVORUM_ENDPOINT
               value: http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
+            - name: KVORUM_ROLLOUT_REQUIRES
+              value: users secret
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
                   key: pods
                   name: store-desired
                   optional: true
+          envFrom:
+            - configMapRef:
+                name: store
+                optional: true
+              prefix: RUNNING_
           resources:
             limits:
               memory: 256Mi
@@ -967,10 +1158,20 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "store-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
 ---
 # Source: kvorum/templates/rollout.yaml
 apiVersion: batch/v1
@@ -1036,13 +1237,19 @@ spec:
             - store-{}.store-headless.data.svc.cluster.local:8001
             - --timeout
             - 270s
+            - --read-replicas
+            - "0"
+            - --read-members
+            - store-read-{}.store-read-headless.data.svc.cluster.local:8001
           env:
             - name: KVORUM_ENDPOINT
               value: http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081
+            - name: KVORUM_USER
+              value: jobs
+            - name: KVORUM_PASSWORD_FILE
+              value: /etc/kvorum/users/jobs
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
-            - name: KVORUM_ROLLOUT_READ_MEMBERS
-              value: store-read-{}.store-read-headless.data.svc.cluster.local:8001
           resources:
             limits:
               memory: 256Mi
@@ -1052,7 +1259,90 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            - name: users
+              mountPath: /etc/kvorum/users
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: users
+          secret:
+            secretName: "store-users"
+            defaultMode: 0440
+            items:
+              - key: jobs
+                path: jobs
+---
+# Source: kvorum/templates/secrets.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: store-secrets
+  namespace: "data"
+  labels:
+    kvorum/hook: secrets
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: "kvorum"
+    app.kubernetes.io/instance: "prod"
+    app.kubernetes.io/component: secrets
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: "-10"
+spec:
+  backoffLimit: 3
+  ttlSecondsAfterFinished: 86400
+  activeDeadlineSeconds: 280
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: "kvorum"
+        app.kubernetes.io/instance: "prod"
+        app.kubernetes.io/component: secrets
+        kvorum/hook: secrets
+      annotations:
+        instrumentation.opentelemetry.io/inject-python: "false"
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - rollout
+        - secrets
+        - --users
+        - store-users
+        - --peers
+        - store-peers
+        - --label
+        - app.kubernetes.io/component=node
+        - --label
+        - app.kubernetes.io/name=kvorum
+        image: kvorum:VERSION
+        imagePullPolicy: IfNotPresent
+        name: secrets
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 96Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: store-secrets

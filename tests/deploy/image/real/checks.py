@@ -79,7 +79,14 @@ def check_alone(podman: Podman, image: str) -> Iterator[str]:
         podman.remove([name])
         where = ["--network=none", f"--hostname={hostname}", f"--volume={volume}:/var/lib/kvorum"]
         podman(
-            "run", "--detach", f"--name={name}", "--env=OTHER_NODES=", *where, *hardening(), image
+            "run",
+            "--detach",
+            f"--name={name}",
+            "--env=OTHER_NODES=",
+            "--env=ALLOW_ANONYMOUS=true",
+            *where,
+            *hardening(),
+            image,
         )
         eventually("the node alone serves", ready)
 

@@ -2,16 +2,13 @@
 
 from datetime import datetime
 
-import yaml
-
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.deploy.kind.real import cluster
 from tests.deploy.kind.real.cluster import attempt, get, kubectl, run_documented, wait_for
+from tests.deploy.kind.real.defaults import defaults
 from tests.deploy.kind.real.release import (
-    CHART,
     NODES,
     TIMEOUT,
-    VALUES,
     AppliedRelease,
     Release,
     Shop,
@@ -27,12 +24,10 @@ from tests.deploy.kind.real.release import (
 from tests.deploy.kind.real.restores import (
     bootstrap,
     install_with_backups,
-    late_restore,
-    old_restores,
     restore_and_undo,
     undo_a_delete,
-    unseen_restore,
 )
+from tests.deploy.kind.real.upgrades import upgrade_open, upgrade_secured, upgrade_with_users
 
 RESUME_LIMIT_S = 4.0
 """Three seconds, plus one because Kubernetes rounds a container's start time down."""
@@ -107,7 +102,7 @@ def _machines():
     return {name: pod["spec"].get("nodeName", "") for name, pod in pods().items()}
 
 
-# --- Restarts, Secrets and rollbacks --------------------------------------------------
+# --- Restarts and rollbacks -----------------------------------------------------------
 
 
 def dns(image):
@@ -145,60 +140,41 @@ def _start_and_ready_times():
     return [times(pod["status"]) for pod in pods().values()]
 
 
-def secrets(image):
-    """Check that generated Secrets are never replaced."""
-    Release(image).set(auth={})
-    error = helm_error("template", "kvorum", CHART, *VALUES)
-    assert "kvorum-tls" in error, error
-    assert "kvorum-users" in error, error
-    helm("template", "kvorum", CHART, *VALUES, "--set=allowOfflineSecrets=true")
-    yield "helm template fails unless allowOfflineSecrets is set"
-
-    helm("install", "kvorum", CHART, *VALUES)
-    installed = secret_data()
-    helm("upgrade", "kvorum", CHART, *VALUES, "--no-hooks")
-    assert secret_data() == installed, "helm upgrade replaced a Secret"
-    rendered = yaml.safe_load_all(helm("template", "kvorum", CHART, *VALUES, "--dry-run=server"))
-    found = {m["metadata"]["name"]: m["data"] for m in rendered if m and m["kind"] == "Secret"}
-    assert found == installed, "helm template --dry-run=server generated a Secret"
-    yield "helm install generates them; helm upgrade and --dry-run=server keep them"
-
-
 def rollback(image):
     """Check that the hook rejects a rollback to a release with an older format."""
-    lower_the_format = (
+    raise_the_format = (
         "cd /opt/kvorum/lib/python*/site-packages/kvorum/mvcc && rm __pycache__/format_level.* && "
-        f"echo 'NEWEST_LEVEL = {NEWEST_LEVEL - 1}' >>format_level.py"
+        f"echo 'NEWEST_LEVEL = {NEWEST_LEVEL + 1}' >>format_level.py"
     )
-    cluster.derive_image(image, "old-format", lower_the_format)
+    cluster.derive_image(image, "new-format", raise_the_format)
     release = Release(image)
     current = release.values["image"]
-    release.install(image=current | {"tag": "old-format"}, auth={})
+    release.install(image=current, auth={})
 
     def format_level():
         return wait_until_healthy()["store"]["formatLevel"]
 
-    assert format_level() == NEWEST_LEVEL - 1
-    release.upgrade(image=current)
-    wait_for("the new format", lambda: format_level() == NEWEST_LEVEL)
+    assert format_level() == NEWEST_LEVEL
+    release.upgrade(image=current | {"tag": "new-format"})
+    wait_for("the new format", lambda: format_level() == NEWEST_LEVEL + 1)
     before = pod_uids()
     error = helm_error("rollback", "kvorum", "1", "--wait", TIMEOUT)
-    assert f"the cluster uses format level {NEWEST_LEVEL}" in error, error
+    assert f"the cluster uses format level {NEWEST_LEVEL + 1}" in error, error
     assert pod_uids() == before, "the rejected rollback replaced a pod"
     helm("rollback", "kvorum", "2", TIMEOUT)  # clears the state pending-rollback
     kvorum("put", "greeting", "hello")
-    yield f"the hook rejected a rollback from format {NEWEST_LEVEL} to {NEWEST_LEVEL - 1}"
+    yield f"the hook rejected a rollback from format {NEWEST_LEVEL + 1} to {NEWEST_LEVEL}"
 
 
 CHECKS = {
     "helm": with_helm,
     "kubectl": with_kubectl,
-    "secrets": secrets,
+    "defaults": defaults,
+    "upgrade-secured": upgrade_secured,
+    "upgrade-users": upgrade_with_users,
+    "upgrade-open": upgrade_open,
     "rollback": rollback,
     "restore": restore_and_undo,
     "bootstrap": bootstrap,
-    "old-restores": old_restores,
-    "unseen-restore": unseen_restore,
-    "late-restore": late_restore,
     "dns": dns,
 }

@@ -42,9 +42,13 @@ def delete():
 
 
 def derive_image(image, tag, script):
-    """Load a copy of ``image`` into the cluster, after running ``script`` in it as root."""
+    """Load a copy of ``image`` into the cluster, after running ``script`` in it as root.
+
+    The script finds the contents of ``STATE / "derived"`` in /tmp/derived.
+    """
     derived, archive = f"{image.partition(':')[0]}:{tag}", str(STATE / "image.tar")
-    file = write("derived/Dockerfile", f"FROM {image}\nUSER 0\nRUN {script}\nUSER 10001:10001\n")
+    steps = (f"FROM {image}", "USER 0", "COPY . /tmp/derived", f"RUN {script}", "USER 10001:10001")
+    file = write("derived/Dockerfile", "\n".join(steps))
     run([ENGINE, "build", "--tag", derived, str(file.parent)])
     (STATE / "image.tar").unlink(missing_ok=True)
     run([ENGINE, "save", "--output", archive, derived])

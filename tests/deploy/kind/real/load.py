@@ -20,10 +20,15 @@ CONNECT_TIMEOUT_S, TIMEOUT_S = 0.5, 5
 
 def put(key, context):
     """Return the status and the body of the response."""
-    address = urlsplit(os.environ["KVORUM_ENDPOINT"]).netloc
+    url = urlsplit(os.environ["KVORUM_ENDPOINT"])
     token = Path(os.environ["KVORUM_TOKEN_FILE"]).read_text(encoding="utf-8")
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-    connection = http.client.HTTPSConnection(address, timeout=CONNECT_TIMEOUT_S, context=context)
+    if url.scheme == "https":
+        connection = http.client.HTTPSConnection(
+            url.netloc, timeout=CONNECT_TIMEOUT_S, context=context
+        )
+    else:
+        connection = http.client.HTTPConnection(url.netloc, timeout=CONNECT_TIMEOUT_S)
     with closing(connection):
         connection.connect()
         connection.sock.settimeout(TIMEOUT_S)
@@ -33,7 +38,7 @@ def put(key, context):
 
 
 def main():
-    context = ssl.create_default_context(cafile=os.environ["KVORUM_CACERT"])
+    context = ssl.create_default_context(cafile=os.environ.get("KVORUM_CACERT"))
     for number in itertools.count():
         time.sleep(0.1)  # noqa: TID251 - sets the rate
         key = f"shop/load/{number}"

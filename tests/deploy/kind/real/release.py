@@ -24,7 +24,8 @@ from tests.deploy.kind.real.cluster import (
 from tests.deploy.kind.stand_ins import KIND, ROOT
 
 CHART = "deploy/helm/kvorum"
-VALUES = ("--values", f"{CHART}/values-production.yaml", "--values", f"{STATE}/production.yaml")
+OWN_VALUES = ("--values", f"{STATE}/production.yaml")
+VALUES = ("--values", f"{CHART}/values-production.yaml", *OWN_VALUES)
 TIMEOUT = f"--timeout={TIMEOUT_S}s"
 NODES = "--selector=app.kubernetes.io/component=node"
 APPLICATIONS = {"shop": {"serviceAccount": "shop/web", "readWrite": ["shop/"]}}
@@ -125,7 +126,9 @@ def pod_uids():
 
 
 def secret_data():
-    return {name: get("secret", name)["data"] for name in ("kvorum-tls", "kvorum-users")}
+    """Return the contents of the release's Secrets, by name."""
+    found = get("secrets", "--selector=app.kubernetes.io/component=node")["items"]
+    return {secret["metadata"]["name"]: secret["data"] for secret in found}
 
 
 def save_diagnostics(name):
@@ -159,7 +162,8 @@ class Shop:
 
     def __init__(self, image):
         kubectl("create", "namespace", "shop")
-        ca = write("ca.crt", base64.b64decode(secret_data()["kvorum-tls"]["ca.crt"]).decode())
+        tls = secret_data().get("kvorum-tls")
+        ca = write("ca.crt", base64.b64decode(tls["ca.crt"]).decode() if tls else "")
         kubectl("create", "configmap", "kvorum-ca", f"--from-file={ca}", namespace="shop")
         account, deployment = yaml.safe_load_all((ROOT / "examples/kubernetes.yaml").read_text())
         spec = deployment["spec"]["template"]["spec"]
@@ -167,6 +171,10 @@ class Shop:
         spec["terminationGracePeriodSeconds"] = 1
         program = Path(__file__).with_name("load.py").read_text(encoding="utf-8")
         spec["containers"][0] |= {"image": image, "command": ["python", "-c", program]}
+        if not tls:
+            endpoint, _ca, token = spec["containers"][0]["env"]
+            endpoint["value"] = endpoint["value"].replace("https:", "http:")
+            spec["containers"][0]["env"] = [endpoint, token]
         metadata = {"name": "load", "namespace": "shop"}
         create(account)
         create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
@@ -176,6 +184,12 @@ class Shop:
 
     def kvorum(self, *arguments):
         return kubectl("exec", "load", "--", "kvorum", *arguments, namespace="shop")
+
+    def is_served_anonymously(self):
+        command = ("env", "--unset=KVORUM_TOKEN_FILE", "kvorum", "ls", "shop/")
+        done = attempt("kubectl", "--namespace=shop", "exec", "load", "--", *command)
+        assert done.returncode == 0 or "authentication is required" in done.stderr, done
+        return done.returncode == 0
 
     def writes(self):
         """Return the acknowledged writes, oldest first."""

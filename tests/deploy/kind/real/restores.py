@@ -1,4 +1,4 @@
-"""The checks of restores: the command, the bootstrap values and the deprecated restore values."""
+"""The checks of restores: the command, and the bootstrap values."""
 
 import json
 import re
@@ -15,7 +15,6 @@ from tests.deploy.kind.real.release import (
     Shop,
     are_restore_jobs_done,
     helm,
-    helm_error,
     kvorum,
     pods,
     wait_for_rollout,
@@ -93,8 +92,8 @@ def _restore_with_the_command(revision):
     assert "--undo-to" in _run_guide("logs --follow", {_EXAMPLE_JOB: name}).splitlines()[-2]
 
 
-def undo_a_delete(shop, key, restore=_restore_with_the_command):
-    """Delete the application's keys, and let ``restore`` go back to the revision before."""
+def undo_a_delete(shop, key):
+    """Delete the application's keys, and restore the revision before."""
     kubectl("rollout", "status", "deployment/kvorum-backup", TIMEOUT)
     shop.wait_for_writes()
     deleted = shop.kvorum("del", "--prefix", "shop/load/", "--output=json")
@@ -104,7 +103,7 @@ def undo_a_delete(shop, key, restore=_restore_with_the_command):
 
     kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
     last = shop.writes()[-1]
-    restore(revision - 1)
+    _restore_with_the_command(revision - 1)
     earlier = shop.writes()
     shop.wait_for_writes()
 
@@ -231,87 +230,3 @@ def bootstrap(image):
 
 def _wait_for_backup_of(revision):
     wait_for("the backup", lambda: _backup_state().get("revision", 0) >= revision)
-
-
-# --- The deprecated restore values ------------------------------------------------------
-
-
-def old_restores(image):
-    """Check that no rollback repeats a restore, not even one that would now succeed."""
-    release = Release(image)
-    key = install_with_backups(release)
-    shop = Shop(image)
-    shop.wait_for_writes()
-    _wait_for_backup(shop)
-
-    wrong = pyrage.x25519.Identity.generate()
-    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={wrong}")
-    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
-    release.set(restore=point | {"identitySecret": "kvorum-key"})
-    error = helm_error("upgrade", "kvorum", CHART, *VALUES, "--cleanup-on-fail", TIMEOUT)
-    assert "another key" in error, error
-    assert "No data was changed" in error, error
-    assert not get("jobs", "--selector=app.kubernetes.io/component=restore")["items"]
-    yield f"a restore with the wrong key failed; {shop.verify()}"
-
-    kubectl("delete", "secret", "kvorum-key")
-
-    def restore(revision):
-        values = point | {"untilRevision": revision, "identitySecret": "kvorum-key", "id": "retry"}
-        release.upgrade(restore=values | {"replaces": wait_until_healthy()["restoreReplaces"]})
-
-    yield from undo_a_delete(shop, key, restore)
-    new_id = wait_until_healthy()["clusterId"]
-
-    targets = {"2": "the failed restore", "1": "the installation", "3": "the completed restore"}
-    for revision, what in targets.items():
-        helm("rollback", "kvorum", revision, TIMEOUT)
-        assert wait_until_healthy()["clusterId"] == new_id
-        yield f"rolled back to {what}; {shop.verify()}"
-
-
-def _prepare_a_restore(release, image):
-    """Install, start the writer, and return it with values that would restore its first write."""
-    key = install_with_backups(release)
-    shop = Shop(image)
-    shop.wait_for_writes()
-    _wait_for_backup(shop)
-    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
-    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
-    replaces = wait_until_healthy()["restoreReplaces"]
-    return shop, point | {"identitySecret": "kvorum-key", "replaces": replaces}
-
-
-def unseen_restore(image):
-    """Check that a rollback does not run a restore that the pre-upgrade hook has stopped."""
-    release = Release(image)
-    shop, restore = _prepare_a_restore(release, image)
-    with _without_a_voter():
-        release.set(restore=restore, podAnnotations={"team": "a"})
-        error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
-        assert "pre-upgrade hooks failed" in error, error
-    release.upgrade(restore={}, podAnnotations={})
-    yield f"the hook stopped a restore, and its values were removed; {shop.verify()}"
-
-    helm("rollback", "kvorum", "--wait", TIMEOUT)
-    wait_for("the restore Job", are_restore_jobs_done)
-    log = kubectl("logs", "--selector=app.kubernetes.io/component=restore")
-    assert "has not run on this cluster" in log, log
-    assert wait_until_healthy()["clusterId"] in restore["replaces"]
-    yield f"rolled back to that restore; {shop.verify()}"
-
-
-def late_restore(image):
-    """Check that a restore which Helm has timed out on never runs later."""
-    release = Release(image)
-    shop, restore = _prepare_a_restore(release, image)
-    with _without_a_voter():
-        release.set(restore=restore)
-        helm_error("upgrade", "kvorum", CHART, *VALUES, "--timeout=2m")
-        assert not get("jobs", "--selector=kvorum/hook=await-restore")["items"]
-    wait_for("the restore Job", are_restore_jobs_done)
-    error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
-    # Each kubelet updates the request in its own time, and a pod with the old one reports nothing.
-    assert "No data was changed" in error or "It is unknown whether the data" in error, error
-    assert wait_until_healthy()["clusterId"] in restore["replaces"]
-    yield f"the restore ran neither after the timeout nor in the next upgrade; {shop.verify()}"

@@ -15,14 +15,14 @@ from kvorum.errors import Conflict, OutcomeUnknown, Rejected
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Compare, EtcdTxn, Field, PutOp, Relation
-from kvorum.mvcc.format_level import INCREMENT_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.format_level import ALARMS_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.types import Outcome
 from kvorum.node.service import KvService
-from kvorum.testing.history import WrongAnswer
-from kvorum.testing.sim_disk import USUAL_SYNC_S
-from kvorum.testing.sim_node import RunningNode
-from kvorum.testing.workloads.base import Workload
-from kvorum.testing.workloads.etcd_port import EtcdPort
+from tests.simulator.history import WrongAnswer
+from tests.simulator.sim_disk import USUAL_SYNC_S
+from tests.simulator.sim_node import RunningNode
+from tests.simulator.workloads.base import Workload
+from tests.simulator.workloads.etcd_port import EtcdPort
 
 _START_S_MAX = 10.0
 _SLACK_S = 1.0
@@ -160,40 +160,42 @@ class ManyRenewals(_OnUpgradedCluster):
 class EarlyRequests(Workload):
     """A request that needs a format level succeeds while the last member is still starting.
 
-    A new cluster does not wait for that member. After an upgrade it does, and so must the request.
+    A new cluster does not wait for that member. An upgrade beyond ``level_min`` does, and so must
+    the request.
     """
 
     def start(self) -> None:
         self._is_done = False
-        self._install_release(INCREMENT_LEVEL)
-        self.add_client(self._increment_early, pause_s=0.01)
+        for machine in self.cluster.machines:
+            machine.options = replace(machine.options, level_min=ALARMS_LEVEL)
+        self._install_release(ALARMS_LEVEL)
+        self.add_client(self._request_early, pause_s=0.01)
 
     def _install_release(self, level_max: int) -> None:
         """Set the newest format level that the nodes support from their next start on."""
         for machine in self.cluster.machines:
             machine.options = replace(machine.options, level_max=level_max)
 
-    async def _increment_early(self) -> None:
+    async def _request_early(self) -> None:
         if self._is_done:
             await asyncio.sleep(1)
             return
         self._is_done = True
-        await self._increment_without_last_member("a new cluster", ttl_ms=0)
+        await self._request_without_last_member("a new cluster", ALARMS_LEVEL)
         self._install_release(NEWEST_LEVEL)
         for machine in self.cluster.machines:
             machine.crash(power=False)
             self.cluster.start(machine)
-        # The earlier release has no increment with a TTL.
-        await self._increment_without_last_member("an upgraded cluster", ttl_ms=1000)
+        await self._request_without_last_member("an upgraded cluster", NEWEST_LEVEL)
 
-    async def _increment_without_last_member(self, what: str, *, ttl_ms: int) -> None:
+    async def _request_without_last_member(self, what: str, level: int) -> None:
         cluster, late = self.cluster, self.cluster.machines[0]
         late.crash(power=False)
         await cluster.until(lambda: cluster.leader, _START_S_MAX, "a leader")
         self.loop.call_later(self.random.uniform(0, 0.5), cluster.start, late)
         try:
             await self.call(
-                lambda service: service.increment(self.new_id(), b"early", 1, ttl_ms),
+                lambda service: service.formats.require(level, "a feature"),
                 cluster.leader,
             )
         except (Conflict, Rejected) as error:

@@ -18,10 +18,10 @@ from kvorum.mvcc.types import Outcome
 from kvorum.node.consensus.log_time import RETRY_WINDOW_MS
 from kvorum.node.service import KvService
 from kvorum.node.types import ATTEMPT
-from kvorum.testing.sim_clients import ClientOptions, Line
-from kvorum.testing.sim_cluster import ClusterOptions
-from kvorum.testing.told import Write
-from kvorum.testing.workloads.base import Workload
+from tests.simulator.sim_clients import ClientOptions, Line
+from tests.simulator.sim_cluster import ClusterOptions
+from tests.simulator.told import Write
+from tests.simulator.workloads.base import Workload
 
 _RETENTION_S = RETRY_WINDOW_MS // 1000
 _ATTEMPTS = 4

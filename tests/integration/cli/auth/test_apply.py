@@ -1,7 +1,7 @@
 """`kvorum auth apply`, and the logins of its applications, on a real node with an OIDC issuer."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -10,6 +10,7 @@ import pytest
 from kvorum.cli.auth.applications import Application
 from kvorum.cli.auth.apply import Planner
 from kvorum.client import Client, NotSignedIn, PermissionDenied
+from kvorum.schemas.verdicts import record_folder
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.oidc_issuer import (
     DISCOVERY,
@@ -39,7 +40,7 @@ class OidcNode:
         applications: dict[str, object],
         *options: str,
         name: str = "",
-        typed: str | None = None,
+        is_only: bool = True,
         code: int = 0,
     ) -> Ran:
         file = self.node.directory / "applications.yaml"
@@ -47,9 +48,10 @@ class OidcNode:
             json.dumps({"applications": applications} | ({"name": name} if name else {}))
         )
         run = CommandLine(self.node.url)
+        options += ("--remove-unlisted",) * (is_only and not name)
         password = self.node.directory / "users/root"
         run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
-        return run("auth", "apply", str(file), *options, typed=typed, code=code)
+        return run("auth", "apply", str(file), *options, code=code)
 
     def metrics(self) -> str:
         return self.node.request("GET", "/metrics", auth=("root", PASSWORD)).text
@@ -94,7 +96,7 @@ def cluster(shared: OidcNode) -> Iterator[OidcNode]:
 
 
 def test_apply_is_idempotent_and_a_dry_run_prints_the_same_changes(cluster: OidcNode) -> None:
-    before, applications = cluster.state(), {"shop": SHOP, "all": {"read": [""]}}
+    before, applications = cluster.state(), {"shop": SHOP, "all": {"read": ["*"]}}
     planned = cluster.apply(applications, "--dry-run").lines
     assert cluster.state() == before
     assert cluster.apply(applications).lines[:-1] == planned[:-1]
@@ -105,8 +107,10 @@ def test_apply_is_idempotent_and_a_dry_run_prints_the_same_changes(cluster: Oidc
         "- role applied:all",
         "+ role applied:shop: read shop/a/*",
         "~ role applied:shop: read and write shared/*",
+        "+ role applied:shop: read and write _mirrors/shop/a/@shop/*",
         "- role applied:shop: read and write _elections/shop%2F*",
         "- role applied:shop: read and write _locks/shop%2F*",
+        "- role applied:shop: read and write _mirrors/shop/*",
         "- role applied:shop: read and write shop/*",
     ]
 
@@ -175,7 +179,7 @@ def test_a_file_removes_only_what_a_file_of_its_name_created(cluster: OidcNode) 
         cluster.apply({"shop": {}}, name=name, code=1)
         cluster.apply({"other": SHOP}, name=name, code=1)
     assert cluster.state() == before
-    cluster.apply({}, name="web", typed="")
+    cluster.apply({}, name="web")
     assert {user.name for user in users.list()} == {"root", "plain", "billing"}
     cluster.apply({}, name="web2")
 
@@ -199,20 +203,68 @@ def test_a_user_moves_to_another_file_with_its_tokens(
     cluster.apply({}, name="web")
 
 
-def test_a_file_without_a_name_asks_before_it_removes_a_user(cluster: OidcNode) -> None:
-    assert cluster.apply({"a": {}, "b": {}}, typed="").err == ""
+def test_a_file_without_a_name_removes_no_user(cluster: OidcNode) -> None:
+    cluster.apply({"a": {}}, is_only=False)
+    cluster.apply({"a": {}, "b": {}}, is_only=False)
     before = cluster.state()
-    assert "Remove a, b," in cluster.apply({"c": {}}, typed="\n", code=1).err
-    cluster.apply({}, "--dry-run", typed="")
+    for options in ((), ("--dry-run",)):
+        assert "would remove a, b," in cluster.apply({"c": {}}, *options, is_only=False, code=2).err
     assert cluster.state() == before
-    assert "- user a" in cluster.apply({"b": {}}, typed="y\n").lines
-    assert "- user b" in cluster.apply({}, "--yes", typed="").lines
+    assert "- user a" in cluster.apply({"b": {}}, "--remove-unlisted", is_only=False).lines
 
 
-def test_a_doubtful_prefix_is_applied_with_a_warning(cluster: OidcNode) -> None:
-    applied = cluster.apply({"a": {"read": ["shop"]}}, "-o", "json")
-    assert "application a: 'shop'" in applied.err
-    assert "+ user a" in applied.json["changes"]
+def test_mirrors_may_keep_their_records(cluster: OidcNode) -> None:
+    cluster.apply({"shop": SHOP})
+    with Client(cluster.node.url, token=KEY.token(), timeout_s=60) as shop:
+        for prefix in ("shop/", "shop/settings/", "shared/"):
+            shop.delete_range(prefix=record_folder(prefix, "shop"))
+        with pytest.raises(PermissionDenied):
+            shop.delete_range(prefix=record_folder("shared/", "billing"))
+
+
+def test_a_password_in_place_of_its_file_is_not_shown(cluster: OidcNode) -> None:
+    error = cluster.apply({"a": {"passwordFile": "hunter2"}}, code=2).err
+    assert ("passwordFile of application a cannot be read" in error, "hunter2" in error) == (
+        True,
+        False,
+    )
+
+
+def accounts(count: int) -> dict[str, object]:
+    return {f"a{at}": {"serviceAccount": f"ns/a{at}"} for at in range(count)}
+
+
+def prefixes(count: int) -> list[str]:
+    return [f"p{at}/" for at in range(count)]
+
+
+@pytest.mark.parametrize(
+    ("file_of", "count", "limit"),
+    [
+        (accounts, 499, "1,001 roles, but the limit is 1,000"),
+        (lambda count: {"a": {"read": prefixes(count)}}, 500, "1,002 permissions for a"),
+        (
+            lambda count: {"a": {"retention": {name: {"bytes": 1024} for name in prefixes(count)}}},
+            64,
+            "65 retained prefixes, but the limit is 64",
+        ),
+    ],
+    ids=["roles", "permissions", "retention"],
+)
+def test_the_plan_counts_towards_the_limits(
+    cluster: OidcNode, file_of: Callable[[int], dict[str, object]], count: int, limit: str
+) -> None:
+    before = cluster.state()
+    cluster.apply(file_of(count), "--dry-run")
+    for options in ((), ("--dry-run",)):
+        assert limit in cluster.apply(file_of(count + 1), *options, code=1).err
+    assert cluster.state() == before
+
+
+def test_a_rejected_retention_changes_no_user(cluster: OidcNode) -> None:
+    before = cluster.state()
+    cluster.apply({"a": {"retention": {"a/": {"bytes": "900GiB"}}}}, code=1)
+    assert cluster.state() == before
 
 
 def test_the_longest_subject_logs_in(cluster: OidcNode) -> None:
@@ -284,18 +336,13 @@ def test_budgets_above_half_of_the_quota_get_a_warning(shared: OidcNode) -> None
         assert ("warning: retention budgets" in done.err) == is_large
 
 
-def test_a_short_age_limit_gets_a_warning(shared: OidcNode) -> None:
-    done = shared.apply({"keeper": {"retention": {"a/": {"age": "6m"}}}}, "--dry-run", name="short")
-    assert "warning: application keeper: retention of 'a/'" in done.err
-
-
 def test_no_warning_precedes_a_json_error(shared: OidcNode) -> None:
     def apply(retention: dict[str, dict[str, str]], code: int) -> str:
         file = {"keeper": {"retention": retention}}
         return shared.apply(file, "--dry-run", "-o", "json", name="json", code=code).err
 
-    assert "warning: application keeper" in apply({"a/": {"age": "6m"}}, 0)
-    assert json.loads(apply({"a/": {"age": "6m", "bytes": "900GiB"}}, 1))["kind"] == "full"
+    assert "warning: retention budgets" in apply({"a/": {"bytes": "1.5GiB"}}, 0)
+    assert json.loads(apply({"a/": {"bytes": "900GiB"}}, 1))["kind"] == "full"
 
 
 def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:

@@ -50,6 +50,7 @@ def test_keys_move_between_two_clusters_by_tls(
     one, other = runs
     one("put", "colour", "green")
     source = ("--from-etcd", f"https://{addresses[0]}", "--etcd-cacert", str(authority.ca))
+    source += ("--etcd-cert", str(alice.certificate), "--etcd-key", str(alice.key))
     assert "every key up to revision" in other("import", *source, "--once").out
     assert "green" in other("get", "colour").out
     assert "certificate" in other("get", "colour", "--cacert", str(pair.key), code=1).err

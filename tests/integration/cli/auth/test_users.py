@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.keys import plain_text
+from kvorum.cli.keys import readable
 from kvorum.cli.parsers.auth import AUTH
 from kvorum.client import Client, PermissionDenied
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, ended, line_of, pasted
@@ -57,14 +57,13 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     node.start(CLUSTER_SECRET_FILE=peers)
     anonymous = command_line(node)
     roots = secret(tmp_path, "root", ROOT)
-    anonymous("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    anonymous("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     anonymous("role", "add", "jobs")
     assert (
         "read and write jobs/*" in anonymous("role", "grant", "jobs", "both", "--prefix=jobs/").out
     )
-    anonymous("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
-    assert "--open-peers" in anonymous("auth", "enable", stdin=ROOT.encode(), code=1).err
-    anonymous("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    anonymous("user", "add", "ann", "--role", "jobs", "--password-stdin", stdin=ANN.encode())
+    anonymous("auth", "enable", stdin=ROOT.encode())
     refused = anonymous("get", "jobs/1", code=1).err
     assert "authentication is required" in refused
     assert "kvorum login" in refused
@@ -84,9 +83,11 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     assert stat.S_IMODE((home / "kvorum" / "logins.json").stat().st_mode) == 0o600
     assert anonymous("get", "jobs/1").out == "1\n"
     new = "another donkey battery"
-    alone = anonymous("user", "passwd", "ann", stdin=f"{new}\n".encode(), code=2)
+    alone = anonymous(
+        "user", "passwd", "ann", "--password-stdin", stdin=f"{new}\n".encode(), code=2
+    )
     assert "the current password first" in alone.err
-    anonymous("user", "passwd", "ann", stdin=f"{ANN}\n{new}\n".encode())
+    anonymous("user", "passwd", "ann", "--password-stdin", stdin=f"{ANN}\n{new}\n".encode())
     anonymous("get", "jobs/1", code=1)
     command_line(node, KVORUM_PASSWORD_FILE=secret(tmp_path, "ann", new))("login", "ann")
     anonymous("logout")
@@ -96,7 +97,7 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     eventually("the socket is there", socket.exists)
     assert stat.S_IMODE(socket.stat().st_mode) == 0o600
     owner = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
-    owner("user", "passwd", "root", stdin=b"a wholly new password")
+    owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
     root("user", "list", code=1)
     owner("auth", "disable")
     anonymous("get", "jobs/1")
@@ -120,8 +121,8 @@ def test_an_unreadable_login_file_is_named_only_where_it_matters(
     assert (code, err) == (0, "")
     assert run("get", "b", code=3).err == "kvorum: key not found: b\n"
     assert "warning" not in json.loads(run("get", "b", "-o", "json", code=3).err)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     for line in ("get a", "status --once", "member list", "del a b", "export", "selftest"):
         refused = run(*line.split(), code=1).err
         assert refused.count(f"warning: {problem}. No saved login is used\n") == 1, line
@@ -141,64 +142,113 @@ def test_an_unreadable_login_file_is_named_only_where_it_matters(
     assert run("get", "a").out == "1\n"
 
 
-def test_further_lines_after_a_password_cause_a_warning(node: NodeProcess) -> None:
-    node.start()
-    run, warning = command_line(node), "read from standard input, which has further lines"
-    script = "\nkvorum put ready true\n"
-    assert run("user", "add", "ann", stdin=f"{ANN}\r\n\n".encode()).err == ""
-    for line in ("user add root --role root", "user passwd root", "auth enable --open-peers"):
-        assert warning in run(*line.split(), stdin=(ROOT + script).encode()).err, line
-    assert warning in run("login", "ann", stdin=(ANN + script).encode()).err
-    assert run("user", "passwd", stdin=f"{ANN}\n{ROOT}\n".encode()).err == ""
+def run_script(node: NodeProcess, line: str, script: str) -> subprocess.CompletedProcess[str]:
+    """Run a shell line in which `$SCRIPT` is a file with a script that can call `kvorum`."""
+    file = node.directory / "script"
+    file.write_text(f'kvorum() {{ "{sys.executable}" -m kvorum.cli.main "$@"; }}\n{script}\n')
+    environ = {**os.environ, "KVORUM_ENDPOINT": node.url, "SCRIPT": str(file)}
+    return subprocess.run(
+        ["sh", "-c", line],
+        env=environ,
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT_S,
+        check=True,
+    )
 
+
+@pytest.mark.parametrize("line", ['cat "$SCRIPT" | bash', 'bash < "$SCRIPT"'])
+def test_a_line_of_a_script_is_no_password(node: NodeProcess, tmp_path: Path, line: str) -> None:
+    node.start()
+    file = tmp_path / "password"
+    file.write_text(f"{ANN}\n")
+    script = f"kvorum user add bob\necho the next line runs\nkvorum user add ann < '{file}'"
+    ran = run_script(node, line, f"{script}\nkvorum user passwd ann\necho and so does the last")
+    assert ran.stdout == "the next line runs\nadded user ann\nand so does the last\n"
+    assert ran.stderr.count("--password-stdin") == 2
+
+
+def test_a_missing_password_file_does_not_select_the_saved_login(node: NodeProcess) -> None:
+    node.start()
+    run = command_line(node)
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     run("login", "root", stdin=ROOT.encode())
-    too_short = f"ls{script}".encode()
-    assert warning in run("user", "add", "bob", stdin=too_short, code=1).err
-    assert json.loads(run("user", "add", "bob", "-o", "json", stdin=too_short, code=1).err)["error"]
-    added = run("user", "add", "bob", "-o", "json", stdin=(ANN + script).encode())
-    assert warning in json.loads(added.err)["warning"]
+    command_line(node, KVORUM_USER="ann", KVORUM_PASSWORD_FILE="missing")("put", "a", "1", code=1)
 
 
-def test_a_command_does_not_wait_for_lines_after_the_password(node: NodeProcess) -> None:
+def test_a_new_password_is_the_only_line(node: NodeProcess) -> None:
     node.start()
-    reader, writer = os.pipe()
-    with os.fdopen(reader) as stdin, os.fdopen(writer, "w") as still_open:
-        print(ANN, file=still_open, flush=True)
-        words = ["-m", "kvorum.cli.main", "user", "add", "ann", "--endpoint", node.url]
-        subprocess.run([sys.executable, *words], stdin=stdin, timeout=TIMEOUT_S, check=True)
+    run, words = command_line(node), ("user", "add", "ann", "--password-stdin")
+    assert "further lines" in run(*words, stdin=f"{ANN}\nmore\n".encode(), code=2).err
+    assert run(*words, stdin=f"{ANN}\r\n\n".encode()).err == ""
 
 
-def test_put_with_credentials_reads_the_previous_value_only_on_request(
+def test_a_token_is_found_by_its_name(node: NodeProcess) -> None:
+    node.start()
+    run = command_line(node)
+    for user in ("ann", "bob"):
+        run("user", "add", user, "--no-password")
+        secret = run("token", "create", "ci", "--for", user).out.strip()
+    for command in ("rotate", "revoke"):
+        assert "2 tokens have the name ci" in run("token", command, "ci", code=2).err
+        assert secret not in run("token", command, secret, code=3).err
+    run("token", "revoke", "ci", "--for", "ann")
+    rotated = run("token", "rotate", "ci", "-o", "json").json["id"]
+    assert run("token", "list", "--for", "bob", "-o", "raw").lines == [rotated]
+    assert run("token", "list", "-o", "raw").lines == [rotated]
+
+
+def test_the_error_of_a_limit_gives_its_number(node: NodeProcess) -> None:
+    node.start()
+    with Client(node.url) as client:
+        client.users.add("ann")
+        for number in range(100):
+            client.users.tokens.create(f"t{number}", user="ann")
+    error = command_line(node)("token", "create", "more", "--for", "ann", code=4).err
+    assert "the limit of 100 API tokens per user is reached" in error
+
+
+def test_a_login_reads_only_its_own_line(node: NodeProcess) -> None:
+    node.start()
+    run = command_line(node)
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
+    script = f"kvorum auth enable\n{ROOT}\nkvorum login root\n{ROOT}\necho the next line runs"
+    printed = run_script(node, 'cat "$SCRIPT" | bash', script).stdout
+    assert printed == "authentication enabled\nlogged in as root\nthe next line runs\n"
+
+
+def test_put_reads_the_encoding_of_a_key_only_with_permission(
     node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     audit_log = tmp_path / "audit.jsonl"
     node.environ |= {"AUDIT_LOG": str(audit_log), "AUDIT_READS": "true"}
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     run("role", "add", "jobs")
-    run("role", "grant", "jobs", "write", "--prefix=")
-    run("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("role", "grant", "jobs", "write", "--all")
+    run("user", "add", "ann", "--role", "jobs", "--password-stdin", stdin=ANN.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     ann = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", new_token(root, "ann")))
 
-    def warns(user: CommandLine, key: str, *options: str) -> bool:
+    def stays_plain(user: CommandLine, key: str) -> bool:
         user("put", key, "db1", "--raw")
-        return "--raw" in user("put", key, "db2", *options).err
+        user("put", key, "db2")
+        return root("get", key, "-o", "raw").raw == b"db2"
 
     def audited(key: str) -> list[str]:
         lines = map(json.loads, audit_log.read_text().split("\n")[:-1])
         return [line["kind"] for line in lines if line.get("keys") == [key]]
 
-    assert not warns(ann, "a")
-    assert not warns(root, "a")
-    assert warns(root, "b", "--previous")
+    assert not stays_plain(ann, "a")
+    assert stays_plain(root, "b")
     eventually("the audit log has the later write", lambda: audited("b"))
-    assert audited("a") == ["writes"] * 4
+    assert audited("a") == ["writes", "writes", "reads"]  # The read is that of root.
 
-    monkeypatch.setattr(plain_text, "has_credentials", lambda _: False)  # as behind a proxy
-    assert not warns(ann, "c")
+    monkeypatch.setattr(readable, "has_credentials", lambda _: False)  # as behind a proxy
+    assert not stays_plain(ann, "c")
     assert root("get", "c").out == "db2\n"
 
 
@@ -219,7 +269,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
     run = command_line(node)
     assert "anonymous" in run("whoami").out
     run("user", "get", code=2)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     run("role", "add", "shop")
     run("role", "grant", "shop", "both", "a", "--with-locks", code=2)
     run("role", "grant", "shop", "both", "--prefix", "shop/", "--with-locks")
@@ -230,7 +280,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
         run("put", key, "1")
     run("token", "create", "other", "--for", "root")
     token = secret(tmp_path, "token", run("token", "create", "t", "--for", "shop").out.strip())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     shop = command_line(node, KVORUM_TOKEN_FILE=token)
 
@@ -286,9 +336,9 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
 def test_the_hint_after_an_expired_token_names_its_file(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     token = run("token", "create", "brief", "--for", "root", "--lasts", "1s").out.strip()
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     file = secret(tmp_path, "token", token)
     expired = command_line(node, KVORUM_TOKEN_FILE=file)
     eventually("the token has expired", lambda: expired("whoami", code=None).code == 1)
@@ -305,8 +355,8 @@ def test_the_hint_after_an_expired_token_names_its_file(node: NodeProcess, tmp_p
 def test_a_watch_reloads_a_renewed_token_file(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     former, new = (root("token", "create", name, "-o", "json").json for name in ("a", "b"))
     file = secret(tmp_path, "token", former["token"])
@@ -325,11 +375,11 @@ def test_a_lock_lost_through_a_revoked_role_is_reported(
 ) -> None:
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     run("role", "add", "jobs")
-    run("role", "grant", "jobs", "both", "--prefix=")
-    run("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("role", "grant", "jobs", "both", "--all")
+    run("user", "add", "ann", "--role", "jobs", "--password-stdin", stdin=ANN.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     ann = command_line(node, KVORUM_USER="ann", KVORUM_PASSWORD_FILE=secret(tmp_path, "a", ANN))
     with ann.started(command, "jobs", "--ttl", "3s") as holder:
@@ -343,16 +393,18 @@ def test_a_lock_lost_through_a_revoked_role_is_reported(
 def test_a_token_shorter_than_requested_causes_a_warning(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     made = root("token", "create", "parent", "--lasts", "1h", "-o", "json")
     assert (3500 < made.json["endsInSeconds"] <= 3600, made.err) == (True, "")
     by_token = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", made.json["token"]))
-    child = by_token("token", "create", "child", "--lasts", "30d", "-o", "json")
+    assert "cannot create" in by_token("token", "create", "child", code=1).err
+    child = by_token(
+        "token", "rotate", made.json["id"], "--overlap", "1h", "--lasts", "30d", "-o", "json"
+    )
     assert child.json["endsInSeconds"] < 3600
     assert "the token expires in 59m, not in 30d" in child.err
-    assert by_token("token", "rotate", child.json["id"]).err == ""
     longer = root("token", "rotate", child.json["id"], "--lasts", "2d", "-o", "json")
     assert (longer.json["endsInSeconds"] > 86_400, longer.err) == (True, "")
 
@@ -363,7 +415,7 @@ def test_the_examples_of_the_help_work_as_printed(node: NodeProcess, tmp_path: P
     run = command_line(node, KVORUM_PASSWORD_FILE=secret(tmp_path, "root", ROOT))
     for line in AUTH.partition("examples:\n")[2].splitlines():
         _, *words = shlex.split(line, comments=True)
-        run(*words, stdin=ROOT.encode())
+        run(*words, *["--password-stdin"] * ("add" in words), stdin=ROOT.encode())
     assert run("auth", "status", "--user", "root", "-o", "raw").out == "on\n"
 
 
@@ -373,7 +425,7 @@ def test_a_mistyped_token_is_not_reported_as_revoked(node: NodeProcess) -> None:
     run("user", "add", "ann", "--no-password")
     token = run("token", "create", "ci", "--for", "ann", "-o", "json").json["id"]
     missing = run("token", "revoke", "0123456789abcdef", code=3)
-    assert (missing.out, "token not found: 0123456789abcdef" in missing.err) == ("", True)
+    assert (missing.out, "token not found" in missing.err) == ("", True)
     assert run("token", "list", "-o", "raw").out == f"{token}\n"
     assert run("token", "revoke", token).out == "revoked\n"
     run("token", "revoke", token, code=3)
@@ -392,6 +444,19 @@ def test_a_second_rotation_says_that_it_ends_the_first_secret(node: NodeProcess)
     assert run("token", "rotate", token).err == "", "no warning if no overlap was requested"
 
 
+def test_revoking_a_login_reports_the_tokens_that_go_with_it(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path))
+    with Client(node.url) as client:
+        login = client.users.tokens.login("root", ROOT)
+    by_login = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "login", login.text))
+    by_login("token", "create", "child")
+    root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "pw", ROOT))
+    assert root("token", "revoke", login.id).out == "revoked 2 tokens\n"
+    assert "child" not in root("token", "list").out
+
+
 def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:
     """This is the equivalent of `etcdctl role grant-permission jobs read a m`."""
     node.start()
@@ -399,7 +464,7 @@ def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:
     run("role", "add", "jobs")
     assert "read from a up to m" in run("role", "grant", "jobs", "read", "--start=a", "--end=m").out
     assert "write from x" in run("role", "grant", "jobs", "write", "--start=x").out
-    assert "--end requires --start" in run("role", "revoke", "jobs", "a", "--end=m", code=2).err
+    assert "exactly one of" in run("role", "revoke", "jobs", "a", "--end=m", code=2).err
     run("role", "revoke", "jobs", "--start=a", "--end=m")
     assert "no permissions" in run("role", "revoke", "jobs", "--start=x").out
 
@@ -407,14 +472,16 @@ def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:
 def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     file, password = tmp_path / "ann", "Grüner-Baum-2026\r\n"
     file.write_bytes(password.encode("utf-8-sig"))
-    run("user", "add", "ann", stdin=file.read_bytes())
-    for encoding in ("cp1252", "utf-16"):
-        refused = run("user", "passwd", "ann", stdin=password.encode(encoding), code=2)
-        assert refused.err == "kvorum: the password is not UTF-8; nothing was changed\n"
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("user", "add", "ann", "--password-stdin", stdin=file.read_bytes())
+    run("user", "passwd", "ann", "--password-stdin", stdin=password.encode("utf-16"))
+    refused = run(
+        "user", "passwd", "ann", "--password-stdin", stdin=password.encode("cp1252"), code=2
+    )
+    assert refused.err == "kvorum: byte 2 of the password is not UTF-8\n"
+    run("auth", "enable", stdin=ROOT.encode())
     command_line(node, KVORUM_PASSWORD_FILE=str(file))("login", "ann")
     run("login", "ann", stdin=file.read_bytes())
     run("login", "ann", stdin=b"wrong\n", code=1)
@@ -423,8 +490,8 @@ def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path
 def test_user_and_role_errors_name_the_cause(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
-    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
-    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
+    run("auth", "enable", stdin=ROOT.encode())
     run = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     for words in (("delete", "root"), ("revoke", "root", "root")):
         assert "the user root must exist" in run("user", *words, code=4).err
@@ -456,8 +523,6 @@ def test_a_new_cluster_can_start_with_authentication_enabled(
         for name, file in files.items()
     }
     assert run["root"]("auth", "status", "-o", "raw").out == "on\n"
-    assert "Node-1: the open peer port bypasses authentication" in run["root"]("status").out
-    eventually("the log warns, too", lambda: "reaches the peer port bypasses" in node.log)
     run["jobs"]("selftest", "--timeout", "30s")
     run["jobs"]("put", "x", "1", code=1)
     backups = tmp_path / "backups"
@@ -473,7 +538,7 @@ def test_a_new_cluster_can_start_with_authentication_enabled(
     backup = str(tmp_path / "backup.snapshot")
     run["jobs"]("snapshot", "save", backup)
     restore = ("snapshot", "restore", backup, "--data-dir")
-    assert "Restored 3 users." in run["jobs"](*restore, str(tmp_path / "secured")).out
+    assert "Restored 3 users" in run["jobs"](*restore, str(tmp_path / "secured")).out
     copy = run["jobs"](*restore, str(tmp_path / "open"), "--without-users", "-o", "json")
     assert copy.json["users"] == 0
 
@@ -496,7 +561,7 @@ def test_the_admin_socket_works_when_tls_is_required(node: NodeProcess, tmp_path
     owner = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
     owner.environ |= {"DATA_DIR": node.environ["DATA_DIR"], "KVORUM_CACERT": str(authority.ca)}
     assert "Node-1" in owner("status", "--once").out
-    owner("user", "passwd", "root", stdin=b"a wholly new password")
+    owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
 
 
 def test_the_admin_socket_exists_as_soon_as_the_node_is_ready(
@@ -516,7 +581,7 @@ def test_the_admin_socket_works_with_a_long_data_directory_path(
     node.environ["DATA_DIR"] = str(tmp_path / ("x" * 100))
     node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path))
     owner = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
-    owner("user", "passwd", "root", stdin=b"a wholly new password")
+    owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
 
 
 def test_a_certificate_user_must_give_the_current_password(
@@ -541,12 +606,14 @@ def test_a_certificate_user_must_give_the_current_password(
         return line_for(KVORUM_CERT=str(certificate), KVORUM_KEY=str(key))
 
     ann, new = line_of_certificate("ann"), "another donkey battery"
-    alone = ann("user", "passwd", "ann", stdin=f"{new}\n".encode(), code=2)
+    alone = ann("user", "passwd", "ann", "--password-stdin", stdin=f"{new}\n".encode(), code=2)
     assert "the current password first" in alone.err
-    ann("user", "passwd", "ann", stdin=f"{ANN}\n{new}\n".encode())
+    ann("user", "passwd", "ann", "--password-stdin", stdin=f"{ANN}\n{new}\n".encode())
     root = line_for(KVORUM_USER="root", KVORUM_PASSWORD_FILE=passwords["root"])
     root("user", "add", "bob", "--no-password")
-    refused = line_of_certificate("bob")("user", "passwd", "bob", stdin=new.encode(), code=1)
+    refused = line_of_certificate("bob")(
+        "user", "passwd", "bob", "--password-stdin", stdin=new.encode(), code=1
+    )
     assert "only root can set the first one" in refused.err
 
 

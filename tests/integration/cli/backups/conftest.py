@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from urllib3.util import Retry
 
+from kvorum.backup import s3
 from kvorum.client import Client
 from tests.support.backup.s3_server import S3Server, TestBucket, s3_server
 from tests.support.cli.command_line import CommandLine
@@ -79,8 +79,7 @@ def server(one_s3_server: S3Server, monkeypatch: pytest.MonkeyPatch) -> S3Server
     one_s3_server.during = None
     for name in ("AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION"):
         monkeypatch.delenv(name, raising=False)
-    quick = Retry(total=4, backoff_factor=0.01, status_forcelist=[503])
-    monkeypatch.setattr("kvorum.backup.s3._RETRIES", quick)
+    monkeypatch.setattr(s3, "_RETRIES", s3._RETRIES.new(backoff_factor=0.01))
     for name, value in one_s3_server.environ.items():
         monkeypatch.setenv(name, value)
     return one_s3_server

@@ -338,10 +338,8 @@ def test_a_time_selects_the_last_write_before_it(recorded: Recording) -> None:
 
 def test_a_restore_never_opens_a_secured_cluster(recorded: Recording, tmp_path: Path) -> None:
     until = "--until-revision", str(recorded.revisions[0]), "-o", "json"
-    ran = restore(recorded.place, tmp_path / "a", *until, code=1)
-    assert "authentication was enabled after this point" in ran.err
-    assert not (tmp_path / "a").exists()
-    for data, options in (("b", (*until, "--latest-users")), ("c", ("-o", "json"))):
+    assert restore(recorded.place, tmp_path / "a", *until, "--backup-users").json["users"] == 3
+    for data, options in (("b", until), ("c", ("-o", "json"))):
         ran = restore(recorded.place, tmp_path / data, *options)
         assert (ran.json["users"], ran.err) == (2, ""), "eve stays deleted"
 
@@ -351,7 +349,7 @@ def test_the_printed_command_restores_the_same_cluster(recorded: Recording, tmp_
         addresses = f"--self-address=localhost:{own}", f"--other-nodes=localhost:{3 - own}"
         return f"--self-id=n{own}", *addresses
 
-    until = "--until", recorded.times[1], "--latest-users"
+    until = "--until", recorded.times[1]
     first = restore(recorded.place, tmp_path / "1", *until, *member(1))
     [line] = (line for line in first.lines if "--restore-id" in line)
     second = offline(*shlex.split(line)[1:-2], "--data-dir", str(tmp_path / "2"), *member(2))

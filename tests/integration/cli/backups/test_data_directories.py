@@ -12,18 +12,18 @@ from threading import Event
 
 import pytest
 
-from kvorum.bulk.readers import INCOMPLETE
+from kvorum.bulk.formats.entries import INCOMPLETE
 from kvorum.client import Client
 from kvorum.errors import DataDirectoryError
 from kvorum.node.ports import OutdatedMark
-from kvorum.restore.load import load_survivor
+from kvorum.restore.load import survivor_backup
 from kvorum.storage import staging
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import read_identity
 from kvorum.storage.repair import write_outdated
 from tests.integration.cli.backups.conftest import PATIENT
-from tests.support.backup.directories import data_of, fork, restore, served, write
+from tests.support.backup.directories import data_of, restore, served, write
 from tests.support.backup.following import exported, offline
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
@@ -140,7 +140,8 @@ def test_the_data_that_a_restore_has_set_aside_is_read(data: Path) -> None:
     staging.finish_switch(FS, data)
     aside = data / "before-restore-1"
     assert exported(aside) == KEYS
-    head, machine, warnings = load_survivor(FS, aside, ["b:1", "a:1"])
+    backup = survivor_backup(FS, aside, ["b:1", "a:1"])
+    head, machine, warnings = backup.head, backup.machine, backup.warnings
     assert (head.membership.voters, head.last.index) == (("a:1", "b:1"), machine.applied_index)
     assert (machine.key_count, list(warnings)) == (len(KEYS), [])
 
@@ -193,7 +194,7 @@ def test_damage_is_reported_and_the_keys_before_it_are_read(data: Path, node: No
         assert ".wal: damaged at byte" in said
     assert not data_of(node).exists()
     with pytest.raises(DataDirectoryError, match="damaged at byte"):
-        load_survivor(FS, data, ["a:1"])
+        survivor_backup(FS, data, ["a:1"])
     assert "INCOMPLETE" in restore(data, node, "--allow-incomplete")
     node.start()
     assert served(node) == readable
@@ -222,49 +223,12 @@ def test_a_directory_without_an_identity_is_rejected(data: Path) -> None:
     assert "has no identity.json" in offline("snapshot", "status", str(data), code=1).err
 
 
-def test_diff_requires_a_source() -> None:
-    assert "--diff requires --from" in offline("export", "--diff", code=2).err
-
-
 def test_a_directory_has_no_point_in_time(data: Path) -> None:
     ran = offline("export", "--from", str(data), "--until-revision", "5", code=2)
     assert "is not a continuous backup" in ran.err
 
 
 # --- Lost writes -----------------------------------------------------------------------------
-
-
-def test_the_keys_that_differ_are_exported_and_doubtful_ones_are_named(node: NodeProcess) -> None:
-    lost, kvorum = fork(node), CommandLine(node.url)
-    with Client(node.url) as client:
-        client.put("leased", 1, lease=client.leases.grant(60).id)
-    ran = kvorum("export", "-", "--from", str(lost), "--diff")
-    values = {line["key"]: line["value"] for line in ran.json_lines}
-    assert values == {"created": 1, "updated": 1, "both": 1, "newer": 0}
-    assert ran.err.partition("exported")[2].splitlines() == [
-        " 4 differing keys at revision 12",
-        "An import overwrites these, whose value in the cluster may be newer:",
-        "  both",
-        "  newer",
-        "The source has deleted these. An import does not delete them:",
-        "  deleted",
-        "Only the cluster has these. The source may have deleted them:",
-        "  deleted_and_newer",
-    ]
-    assert len(kvorum("export", "--from", str(lost), "--diff", "--prefix=up").lines) == 1
-    kvorum("import", "-", stdin=ran.raw)
-    kvorum("del", "deleted")
-    assert served(node) == exported(lost) | {"later": 2, "deleted_and_newer": 2}
-    assert kvorum("export", "--from", str(lost), "--diff").lines == []
-
-
-def test_without_history_no_key_is_called_deleted_and_none_is_left_out(node: NodeProcess) -> None:
-    restored, file = str(node.directory / "restored"), str(node.directory / "lost.jsonl")
-    offline("snapshot", "restore", str(fork(node)), "--data-dir", restored)  # It drops the history.
-    result = CommandLine(node.url)("export", file, "--from", restored, "--diff", "-o", "json").json
-    assert (result["exported"], result["deleted"]) == (4, [])
-    assert result["conflicts"] == ["both", "newer", "updated"]
-    assert result["possiblyDeleted"] == ["deleted", "deleted_and_newer", "later"]
 
 
 def test_a_secured_cluster_is_compared_only_with_permission_to_read(
@@ -282,12 +246,10 @@ def test_a_secured_cluster_is_compared_only_with_permission_to_read(
     data_of(node).rename(lost)
     restore(lost, node)
     node.start()
-    admin("del", "secret")
-    command = "export", str(file), "--from", str(lost), "--diff"
+    command = "export", str(file), "--from", str(lost), "--changes"
     assert "authentication is required" in anonymous(*command, code=1).err
     assert not file.exists()
-    admin(*command)
-    assert file.read_text() == '{"key":"secret","value":1}\n'
+    assert "exported 0 changes" in admin(*command).out
 
 
 def test_recover_does_not_advise_replacing_the_nodes_that_serve(data: Path) -> None:
@@ -296,5 +258,6 @@ def test_recover_does_not_advise_replacing_the_nodes_that_serve(data: Path) -> N
     assert "LOST WRITES" in offline("snapshot", "status", str(data)).err
     advice = CommandLine("").shown("recover", "--data-dir", str(data), "--yes")[0]
     assert "member add" not in advice
-    assert f"\n  kvorum export lost.jsonl --from '{data}' --changes --endpoint URL\n" in advice
-    assert exported(data) == KEYS
+    kept = data / "before-restore-1"
+    assert f"\n  kvorum export lost.jsonl --from '{kept}' --changes --endpoint URL\n" in advice
+    assert exported(kept) == KEYS

@@ -2,13 +2,15 @@
 
 import json
 import re
+import shutil
 import time
 from pathlib import Path
 
+from tests.support.backup.names import old_name
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
 
-SHAPE = re.compile(r"kvorum-\d{8}T\d{6}Z-r\d+\.snapshot")
+SHAPE = re.compile(r"kvorum-\d{8}T\d{6}Z-[0-9a-f]{12}-r\d+\.snapshot")
 
 
 def old(place: Path, *names: str) -> list[Path]:
@@ -60,14 +62,15 @@ def test_a_backup_is_recorded_for_metrics(kvorum: CommandLine, place: Path) -> N
 def test_the_newest_are_kept_and_nothing_else_is_touched(kvorum: CommandLine, place: Path) -> None:
     gone = old(
         place,
-        "kvorum-20300101T000000Z-r0.snapshot",  # from a host with a wrong clock
-        "kvorum-20200101T000000Z-r0.snapshot",
+        old_name(kvorum, 2018),
+        old_name(kvorum, 2019),
         "kvorum-20200101T000000Z.unfinished",
     )
     stays = old(
         place,
-        "kvorum-20200102T000000Z-r0.snapshot",
-        "kvorum-20210101T000000Z-r0.snapshot",
+        old_name(kvorum, 2020),
+        old_name(kvorum, 2021),
+        "kvorum-20100101T000000Z-r0.snapshot",
         "kvorum-test-20200101T000000Z-r1.snapshot",
         "other-20200101T000000Z-r1.snapshot",
         "kvorum-20200101T000000Z-r1.snapshot.gz",
@@ -78,26 +81,51 @@ def test_the_newest_are_kept_and_nothing_else_is_touched(kvorum: CommandLine, pl
     assert [path for path in gone if path.exists()] == []
     assert [path for path in stays if not path.exists()] == []
     assert result["removed"] == [gone[0].name, gone[1].name]
-    assert result["kept"] == 3
+    assert result["kept"] == 4
+    (warning,) = result["warnings"]
+    assert "--keep leaves 1 backup that" in warning
+    assert stays[2].name in warning
+    assert kvorum("backup", str(place), "--keep", "5").err == "", "the volume is sized for five"
+
+
+def test_a_cluster_that_is_created_again_keeps_the_backups_of_the_lost_one(
+    place: Path, tmp_path: Path
+) -> None:
+    node, results = NodeProcess(tmp_path), []
+    try:
+        for writes in (1, 5):
+            node.start()
+            kvorum = CommandLine(node.url)
+            for number in range(writes):
+                kvorum("put", "key", str(number))
+            results.append(kvorum("backup", str(place), "--keep", "1", "-o", "json").json)
+            node.stop()
+            shutil.rmtree(tmp_path / "data")
+    finally:
+        node.close()
+    lost, new = results
+    assert lost["clusterId"] == new["clusterId"]
+    assert (new["removed"], new["kept"]) == ([], 2)
+    assert lost["name"] in new["warnings"][0]
 
 
 def test_all_backups_are_kept_without_the_keep_option(kvorum: CommandLine, place: Path) -> None:
-    (former,) = old(place, "kvorum-20200101T000000Z-r1.snapshot")
+    (former,) = old(place, old_name(kvorum))
     result = kvorum("backup", str(place), "-o", "json").json
     assert former.exists()
     assert result["kept"] is None
 
 
 def test_a_failure_to_remove_an_old_backup_is_a_warning(kvorum: CommandLine, place: Path) -> None:
-    stuck = place / "kvorum-20200101T000000Z-r1.snapshot"
+    stuck = place / old_name(kvorum)
     stuck.mkdir()  # not even root unlinks a directory
-    old(place, "kvorum-20200102T000000Z-r1.snapshot")
+    (later,) = old(place, old_name(kvorum, 2021))
     ran = kvorum("backup", str(place), "--keep", "1")
     assert ran.err == (
         f"kvorum: the backup succeeded, but an old backup was not removed: {stuck} "
         "cannot be changed: Is a directory\n"
     )
-    assert "removed kvorum-20200102T000000Z-r1.snapshot" in ran.out
+    assert f"removed {later.name}" in ran.out
 
 
 def test_a_directory_that_is_missing(kvorum: CommandLine, place: Path) -> None:

@@ -8,8 +8,6 @@ import pytest
 
 from kvorum.backup.keys import BackupKeys
 from kvorum.client import Client
-from kvorum.client.wire import history_calls
-from kvorum.client.wire.calls import read_call
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.integration.cli.backups.conftest import PATIENT
@@ -80,7 +78,6 @@ def test_the_writes_between_a_restore_and_its_undo(node: NodeProcess, tmp_path: 
         client.put("leased", 1, lease=client.leases.grant(600).id)
     export = "export", file, "--from", str(switch(node, original, "between"))
 
-    assert "may have deleted:\n  revoked\n" in kvorum(*export, "--diff").out
     text = kvorum(*export, "--changes").out
     assert text.splitlines()[-1] == "The histories parted after revision 5."
     assert "rescued" not in text
@@ -130,35 +127,23 @@ def test_the_writes_that_only_a_continuous_backup_has(node: NodeProcess, tmp_pat
     assert served(node) == {"newer": 2, "updated": 1, "kept": 0, "created": 1}
 
 
-def test_a_node_that_cannot_list_its_history(node: NodeProcess, monkeypatch) -> None:
-    def to_missing_route(name, _path, *rest):
-        return read_call(name, "/missing", *rest)
-
-    monkeypatch.setattr(history_calls, "read_call", to_missing_route)
-    ran = CommandLine(node.url)("export", "--from", str(fork(node)), "--changes")
-    assert "comparing without it" in ran.err
-    assert {line["key"] for line in ran.json_lines} == {"created", "updated", "deleted"}
-
-
-def test_an_export_without_keys_warns(node: NodeProcess) -> None:
+def test_an_export_without_keys_fails(node: NodeProcess) -> None:
     kvorum = CommandLine(node.url)
     node.start()
-    assert "empty, because no key was found" in kvorum("export").err
+    assert "no key exists" in kvorum("export", code=1).err
     write(node, **{"app/a": 1, "_mirrors/app/@shop/verdict/v1/": 1})
-    assert "empty, because no key starts with ap/" in kvorum("export", "--prefix=ap/").err
-    assert "all keys were skipped" in kvorum("export", "--prefix=_mirrors/", "--leased").err
+    assert "no key starts with ap/" in kvorum("export", "--prefix=ap/", code=1).err
+    assert "1 skipped" in kvorum("export", "--prefix=_mirrors/", "--leased", code=1).err
     write(node, **{"_mirrors/debian": 1})  # A user's own key is no record.
     assert "_mirrors/debian" in kvorum("export", "--prefix=_mirrors/").out
     with Client(node.url) as client, client.mirror("_mirrors/") as mirror:
         assert dict(mirror.current) == {"debian": 1}
-    assert "empty" not in kvorum("export", "--prefix=app/").err
 
 
 @pytest.mark.parametrize(
     ("options", "error"),
     [
         ("--changes", "--changes requires --from"),
-        ("--from dir --changes --diff", "either --changes or --diff"),
         ("--from dir --take-all", "require --changes"),
         ("lost.json --from dir --changes", "cannot hold the deletes"),
     ],
@@ -172,10 +157,10 @@ def test_permission_to_read_the_prefix_is_enough(node: NodeProcess) -> None:
     password = node.directory / "password"
     password.write_text("a password for both users")
     kvorum("role", "add", "reader")
-    kvorum("role", "grant", "reader", "read", "--prefix=up")
+    kvorum("role", "grant", "reader", "read", "--start=up", "--end=uq")
     for name in ("root", "reader"):
-        kvorum("user", "add", name, "--role", name, stdin=password.read_bytes())
-    kvorum("auth", "enable", "--open-peers", stdin=password.read_bytes())
+        kvorum("user", "add", name, "--role", name, "--password-stdin", stdin=password.read_bytes())
+    kvorum("auth", "enable", stdin=password.read_bytes())
     kvorum.environ |= {"KVORUM_USER": "reader", "KVORUM_PASSWORD_FILE": str(password)}
     assert kvorum(*export, "--prefix=up").json_lines == [{"key": "updated", "value": 1}]
     assert kvorum(*export, code=1).out == ""

@@ -13,6 +13,7 @@ import pytest
 from werkzeug.wrappers import Request
 
 from tests.support.backup.fake_node import FakeNode, serving
+from tests.support.backup.names import old_name
 from tests.support.backup.s3_server import SECRET_KEY, Fault, S3Server, TestBucket
 from tests.support.cli.command_line import CommandLine, ended
 from tests.support.processes.nodes import NodeProcess
@@ -89,7 +90,7 @@ def test_a_path_with_single_backups_names_the_newest_of_each_series(
     path = f"{bucket.url}/every night"
     if has_directory_object:
         bucket.put("every night")
-    bucket.put("every night/kvorum-20200101T000000Z-r1.snapshot")
+    bucket.put(f"every night/{old_name(kvorum)}")
     bucket.put("every night/kvorum-29990101T000000Z-r1.snapshot.sha256")
     newest = [
         kvorum("backup", path, "--prefix", prefix, "-o", "json").json["location"]
@@ -101,10 +102,11 @@ def test_a_path_with_single_backups_names_the_newest_of_each_series(
 
 
 def test_retention(kvorum: CommandLine, bucket: TestBucket) -> None:
-    for name in ("kvorum-20200101T000000Z-r1.snapshot", "kvorum-x.snapshot", "a/kvorum-1"):
+    old = old_name(kvorum)
+    for name in (old, "kvorum-x.snapshot", "a/kvorum-1"):
         bucket.put(f"deep/{name}")
     result = kvorum("backup", f"{bucket.url}/deep", "--keep", "1", "-o", "json").json
-    assert result["removed"] == ["kvorum-20200101T000000Z-r1.snapshot"]
+    assert result["removed"] == [old]
     assert bucket.names() == sorted(
         ["deep/a/kvorum-1", "deep/kvorum-x.snapshot", f"deep/{result['name']}"]
     )
@@ -113,7 +115,7 @@ def test_retention(kvorum: CommandLine, bucket: TestBucket) -> None:
 def test_a_denied_removal_of_an_old_backup_is_a_warning(
     kvorum: CommandLine, bucket: TestBucket
 ) -> None:
-    name = "kvorum-20200101T000000Z-r1.snapshot"
+    name = old_name(kvorum)
     bucket.put(name)
     bucket.server.faults = [Fault("DELETE", name, 403, "AccessDenied")]
     ran = kvorum("backup", bucket.url, "--keep", "1")
@@ -174,6 +176,56 @@ def test_a_transient_error_is_retried(kvorum: CommandLine, bucket: TestBucket) -
     kvorum("backup", bucket.url)
     assert hiccup.hits == 2
     assert len(bucket.names()) == 1
+
+
+@pytest.mark.parametrize(
+    ("part", "status"), [("?uploads", 503), ("?uploadId", 503), ("?uploadId", 200)]
+)
+def test_the_start_and_the_completion_of_an_upload_are_retried(
+    large: CommandLine, bucket: TestBucket, part: str, status: int
+) -> None:
+    hiccup = Fault("POST", part, status, "SlowDown", times=2)
+    bucket.server.faults = [hiccup]
+    large("backup", bucket.url)
+    assert (hiccup.hits, len(bucket.names()), bucket.unfinished_uploads()) == (2, 1, [])
+
+
+@pytest.mark.parametrize(
+    ("code", "words"),
+    [
+        ("InternalError", "InternalError: as the test says"),
+        ("InvalidPart", "InvalidPart: as the test says"),
+        ("", "does not confirm that the object was stored"),
+    ],
+)
+def test_a_completion_with_status_200_and_no_object_fails_and_deletes_no_backup(
+    large: CommandLine, bucket: TestBucket, code: str, words: str
+) -> None:
+    good = large("backup", bucket.url, "--prefix", "x", "-o", "json").json["name"]
+    bucket.server.faults = [
+        Fault("POST", "?uploadId", 200, code),
+        Fault("HEAD", "", 403, "AccessDenied"),
+    ]
+    large("put", "between", "1")
+    ran = large("backup", bucket.url, "--prefix", "x", "--keep", "1", "--no-read-back", code=1)
+    assert words in ran.err
+    assert (bucket.names(), bucket.unfinished_uploads()) == ([good], [])
+    assert json.loads(large("get", "_backups/last").out)["name"] == good
+
+
+def test_a_small_upload_without_an_etag_fails(kvorum: CommandLine, bucket: TestBucket) -> None:
+    bucket.server.faults = [Fault("PUT", "", 200), Fault("HEAD", "", 403, "AccessDenied")]
+    ran = kvorum("backup", bucket.url, "--no-read-back", code=1)
+    assert "does not confirm that the object was stored" in ran.err
+
+
+@pytest.mark.parametrize("page", [b"", b"<html><br></html>", b"<html></html>", b"\xff\xfe"])
+@pytest.mark.parametrize(("method", "part"), [("GET", "list-type"), ("POST", "?uploads")])
+def test_a_response_that_is_not_the_xml_of_s3_is_reported(
+    large: CommandLine, bucket: TestBucket, method: str, part: str, page: bytes
+) -> None:
+    bucket.server.faults = [Fault(method, part, change=lambda _body: page)]
+    assert "is not an object store (S3_ENDPOINT)" in large("backup", bucket.url, code=1).err
 
 
 def test_a_bucket_that_is_missing(kvorum: CommandLine, server: S3Server) -> None:
@@ -268,9 +320,10 @@ def test_the_role_of_a_service_account(
     monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", str(token))
     monkeypatch.setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/kvorum-backup")
     monkeypatch.setenv("AWS_ENDPOINT_URL_STS", f"http://{bucket.server.host}")
+    hiccup = Fault("POST", "AssumeRoleWithWebIdentity", 503, "ServiceUnavailable", times=2)
+    bucket.server.faults = [hiccup]
     kvorum("backup", bucket.url)
-    assert len(bucket.names()) == 1
-    assert any("AssumeRoleWithWebIdentity" in request for request in bucket.server.seen)
+    assert (hiccup.hits, len(bucket.names())) == (2, 1)
 
 
 @pytest.mark.parametrize(

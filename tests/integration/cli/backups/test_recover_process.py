@@ -40,9 +40,9 @@ def test_a_recovered_survivor_serves_all_its_data_alone(node: NodeProcess) -> No
     assert after["clusterId"] != before["clusterId"]
     (member,) = after["members"]
     assert (member["name"], member["role"], member["isLeader"]) == ("Node-1", "voter", True)
-    assert member["id"].startswith(f"{node.environ['SELF_ADDRESS']}#")
+    assert member["id"] == node.environ["SELF_ADDRESS"]
     assert node.request("GET", "/key/colour").json()["value"] == "green"
-    assert node.put("colour", "red").status_code == 200
+    assert node.put("colour", "red").json()["revision"] > 10**9
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can write for others")

@@ -292,7 +292,7 @@ def test_the_node_that_holds_lost_writes_is_restored_as_the_status_says(tmp_path
             node.stop()
             shutil.copytree(data_of(node), node.directory / "image")
         cluster.start_all()
-        operator.kvorum("user", "add", "app", stdin=b"the password of app")
+        operator.kvorum("user", "add", "app", "--password-stdin", stdin=b"the password of app")
         operator.write("lost")
         with Client(holder.url, timeout_s=60) as client:
             lease = client.leases.grant(600).id

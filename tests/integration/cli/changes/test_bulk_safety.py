@@ -4,20 +4,19 @@ import json
 import os
 import subprocess
 import sys
-from base64 import b64encode
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
-from io import StringIO
+from io import BytesIO, StringIO, TextIOWrapper
 from pathlib import Path
 
 import pytest
 
 from kvorum.bulk.change_set import KeyChange
-from kvorum.bulk.import_batches import SUFFIX, ImportState, job_of, save_state
-from kvorum.bulk.readers import INCOMPLETE, Entry
-from kvorum.bulk.space import growth_bytes
+from kvorum.bulk.formats.entries import INCOMPLETE, Entry
+from kvorum.bulk.planning.space import growth_bytes
+from kvorum.bulk.writing.import_batches import SUFFIX, ImportState, job_of, save_state
 from kvorum.cli.arguments import parse
 from kvorum.cli.parsers.common import load as load_command
 from kvorum.cli.stdio import Console, Exit
@@ -60,9 +59,7 @@ class TestDel:
         self, kvorum: CommandLine, own: str, values: dict[str, object], selection: str
     ) -> None:
         words = ("del", *selection.replace("@", own).split())
-        warning, command = kvorum(*words).err.splitlines()
-        assert "to the start of this run" in warning
-        assert "other clients' later writes" in warning
+        [command] = kvorum(*words).err.splitlines()
         assert kvorum(*words).err == "", "there is nothing to undo"
         undo(kvorum, command)
         assert stored(kvorum, own) == values
@@ -110,24 +107,19 @@ class TestDel:
         for name, options in (("a", ()), ("b", ("--ttl", "1h")), ("c", ("--ttl", "1h"))):
             kvorum("put", own + name, "1", *options)
         words = ("del", *selection.replace("@", own).split())
-        assert "would not bring back 2 keys with a lease" in kvorum(*words, "--dry-run").out
+        assert "cannot bring back 2 keys with a lease" in kvorum(*words, "--dry-run").out
         printed = on_terminal(kvorum, *words)
-        assert "does not bring back 2 keys with a lease" in printed
         undo(kvorum, printed)
         assert stored(kvorum, own) == {f"{own}a": 1}
 
-    @pytest.mark.parametrize("earlier", ["--prefix @0", "@none"])
-    def test_a_replay_names_no_key(
+    @pytest.mark.parametrize("earlier", ["--prefix @none/", "@none"])
+    def test_the_id_of_another_deletion_is_rejected(
         self, kvorum: CommandLine, own: str, values: dict[str, object], earlier: str
     ) -> None:
         same_id = ("--request-id", own.strip("/"))
         kvorum("del", *earlier.replace("@", own).split(), *same_id, code=None)
-        words = ("del", *(["--prefix"] if "prefix" in earlier else []), f"{own}24", *same_id)
-        printed, _ = kvorum.shown(*words)
-        assert "result of an earlier request" in printed
-        assert own not in printed
-        ran = kvorum(*words, "-o", "json", code=None)
-        assert json.loads(ran.out or ran.err)["replayed"]
+        words = ("del", *(["--prefix", own] if "prefix" in earlier else [f"{own}24"]), *same_id)
+        assert "different request" in kvorum(*words, code=1).err
         assert f"{own}24" in stored(kvorum, own)
 
     def test_a_dry_run_deletes_nothing(
@@ -154,6 +146,19 @@ class TestDel:
         with ThreadPoolExecutor() as pool:
             ran = pool.submit(kvorum, "del", "--prefix", own, "-o", "raw").result()
         assert int(ran.out) == len(values)
+
+
+def test_an_export_escapes_control_characters_only_on_a_terminal(
+    kvorum: CommandLine, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    kvorum("put", f"{own}a", '"\x9b"')
+    assert "\x9b" in kvorum("export", "--prefix", own).out
+    terminal = TextIOWrapper(BytesIO(), "utf-8")
+    monkeypatch.setattr(terminal, "isatty", lambda: True)
+    arguments = parse(["export", "--prefix", own], kvorum.environ)
+    load_command(arguments.run)(arguments, Console(StringIO(), terminal, StringIO()))
+    terminal.seek(0)
+    assert terminal.read() == f'{{"key":"{own}a","value":"\\u009b"}}\n'
 
 
 class TestFailedExport:
@@ -198,13 +203,13 @@ class TestFailedExport:
 
     def test_marks_a_named_pipe(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
         kvorum("put", f"{own}A", "1")
-        kvorum("put", f"{own}no variable", "1")
+        kvorum("put", f"{own}B", "-", "--content-type", "image/png", stdin=b"\xff")
         pipe = tmp_path / "pipe"
         os.mkfifo(pipe)
         with ThreadPoolExecutor() as pool:
             read = pool.submit(pipe.read_text)
-            kvorum("export", str(pipe), "--prefix", own, "--strip", "--format", "env", code=1)
-        assert read.result().splitlines() == ["A=1", "", INCOMPLETE]
+            kvorum("export", str(pipe), "--prefix", own, "--strip", "--format", "json", code=1)
+        assert read.result().splitlines() == ["{", '  "A": 1', INCOMPLETE]
 
 
 class TestNearlyFullStore:
@@ -234,14 +239,13 @@ class TestNearlyFullStore:
         ran = kvorum(*self.REPLACE, stdin=lines(self.values("new", 600)))
         assert "the deletes come first" in ran.err
         assert stored(kvorum, "cfg/") == self.values("new", 600)
-        undo(kvorum, ran.out)
+        undo(kvorum, ran.err)
         assert stored(kvorum, "cfg/") == old
 
     def test_the_deletion_of_all_keys_is_undone(
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:
         printed = kvorum("del", "--all").err
-        assert "returns the whole store to" in printed
         undo(kvorum, printed)
         assert stored(kvorum, "cfg/") == old
         kvorum("rollback", "--all", "--prefix", "cfg/", "--to", "1", code=Exit.USAGE)
@@ -288,7 +292,7 @@ class TestNearlyFullStore:
             assert before - used_bytes() == growth_bytes(KeyChange("é", client.get("é"), None))
 
 
-def test_a_user_who_may_only_write_gets_the_undo_and_can_resume(tmp_path: Path) -> None:
+def test_a_user_who_may_only_write_can_neither_revert_nor_resume(tmp_path: Path) -> None:
     with closing(NodeProcess(tmp_path)) as node:
         node.start()
         with Client(node.url, timeout_s=TIMEOUT_S) as client:
@@ -298,20 +302,16 @@ def test_a_user_who_may_only_write_gets_the_undo_and_can_resume(tmp_path: Path) 
             client.users.add("ci", None, roles=["writer"])
             token = tmp_path / "token"
             token.write_text(client.users.tokens.create("ci", user="ci").text)
-            start = client.put("other", 1).revision
             cluster_id = client.cluster.members().cluster_id
             client.users.set_mode("on", root_password="the password of root")
         kvorum = partial(CommandLine(node.url), "--token-file", str(token))
         file = tmp_path / "keys.jsonl"
         file.write_bytes(lines({"app/a": 1, "app/b": 1}))
-        assert f" --undo {start} " in kvorum("import", str(file), "--batch", "1").err
+        command = pasted(kvorum("import", str(file), "--batch", "1", "-o", "json").json["undo"])
         job = job_of(file, prefix="", form="jsonl", cluster_id=cluster_id)
-        save_state(Path(f"{file}{SUFFIX}"), ImportState(job, 1, 1))
-        warnings = kvorum("import", str(file)).err
-        assert "continuing after" in warnings
-        assert "cannot be read" in warnings
-        refused = kvorum("import", str(file), "--undo", str(start), code=Exit.FAILED)
-        assert "2 keys could not be read" in refused.out
+        save_state(Path(f"{file}{SUFFIX}"), ImportState(job, 1, 1, changeset=int(command[1])))
+        assert "use --again" in kvorum("import", str(file), code=Exit.FAILED).err
+        assert "may not read all keys" in kvorum(*command[:2], code=Exit.FAILED).err
         assert "To undo it: " in kvorum("del", "--prefix", "app/").err
 
 
@@ -320,42 +320,6 @@ def test_a_dry_run_lists_its_failures(kvorum: CommandLine, own: str) -> None:
     preview = kvorum(*words, "--dry-run", stdin=file, code=Exit.FAILED).json["failures"]
     assert [failure["line"] for failure in preview] == [2]
     assert preview == kvorum(*words, stdin=file, code=Exit.FAILED).json["failures"]
-
-
-@pytest.mark.parametrize(
-    ("values", "warns"),
-    [
-        ([b64encode(b"Hello").decode(), None, ""], True),
-        ([b64encode(b"Hello").decode(), "plain text"], False),
-        (["true", "prod"], False),
-        ([1], False),
-    ],
-)
-def test_a_file_for_consul_without_flags_causes_a_warning(
-    kvorum: CommandLine, own: str, values: list[object], warns: bool
-) -> None:
-    entries = [{"key": f"{own}{number}", "value": value} for number, value in enumerate(values)]
-    assert ("Base64" in kvorum("import", "-", stdin=json.dumps(entries).encode()).err) is warns
-    assert list(stored(kvorum, own).values()) == values
-
-
-@pytest.mark.parametrize(
-    ("fields", "is_decoded"),
-    [
-        ({"flags": 0}, True),
-        ({"flags": None}, False),
-        ({"flags": "0"}, False),
-        ({"flags": 0.0}, False),
-        ({"namespace": "default"}, False),
-    ],
-)
-def test_a_value_for_consul_is_decoded_or_causes_a_warning(
-    kvorum: CommandLine, own: str, fields: dict[str, object], is_decoded: bool
-) -> None:
-    encoded = b64encode(b"SGVsbG8=").decode()  # It is still Base64 after it is decoded.
-    entries = [{"key": own, **fields, "value": encoded}]
-    assert ("Base64" in kvorum("import", "-", stdin=json.dumps(entries).encode()).err) != is_decoded
-    assert kvorum("get", own).out.strip() == ("SGVsbG8=" if is_decoded else encoded)
 
 
 @pytest.mark.parametrize(

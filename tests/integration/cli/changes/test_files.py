@@ -1,21 +1,18 @@
 """`kvorum import` and `export` against a real node: round trips, failures and interruptions."""
 
-import bz2
 import gzip
 import json
-import lzma
 import os
 import signal
 import stat
 from base64 import b64encode
-from collections.abc import Callable
 from pathlib import Path
 
 import httpx
 import pytest
 
-from kvorum.bulk.import_batches import SUFFIX, Failure, ImportState, job_of, save_state
-from tests.support.cli.command_line import CommandLine, ended
+from kvorum.bulk.writing.import_batches import SUFFIX, ImportState, job_of, save_state
+from tests.support.cli.command_line import CommandLine, ended, pasted
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
@@ -35,11 +32,13 @@ FILES: dict[str, tuple[str, dict[str, object]]] = {
     ".env": ("A=1\nexport B='x y'\n", {"A": "1", "B": "x y"}),
 }
 UNREADABLE = {
-    "a.json": (b'{"a": 1,\n', "line 2: expected a key in quotes"),
-    "a.jsonl": (b'{"key": "a", "value": 1}\n\xff\n', "it is not UTF-8"),
-    "a.csv": (b"key,value\na,1\n", "the CSV format is not supported"),
-    "a.XLSX": (b"PK\x03\x04", "the Excel format is not supported"),
-    "dump": (b'<?xml version="1.0"?>', "the XML format is not supported"),
+    "a.json": (b'{"a": 1,\n', "line 2: Expecting property name"),
+    "a.jsonl": (b'{"key": "a", "value": 1}\n\xff\n', "it is not text in UTF-8"),
+    "a.env": (b"A=1\nKEY=-----BEGIN\nYWJj=\n-----END KEY-----\n", "line 4: expected NAME=value"),
+    "a.toml": (b"a = 1\nb = nan\n", "b contains inf or nan"),
+    "a.jsonl.gz": (gzip.compress(b'{"key": "a", "value": 1}'), "Unpack it if it is compressed"),
+    "a.csv": (b"key,value\na,1\n", "The file extension is not recognized"),
+    "c.json": (b'{"key": "a", "value": 1}', "Choose with --format jsonl or --format json"),
     "a.txt": (
         b"a: 1\nb: 2\n",
         "The file extension is not recognized; set the format with --format",
@@ -75,12 +74,10 @@ class TestImport:
         assert kvorum("get", own + "c", "-o", "raw").raw == b"a: 1\n"
         assert kvorum("get", own + "e", "-o", "raw").raw == b'"quoted"'
 
-    def test_warnings_do_not_fail_it(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
+    def test_the_longest_file_name(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
         path = tmp_path / f"{'a' * 250}.env"  # too long to append a suffix
-        path.write_text("A=1\nA=2\n")
-        ran = kvorum("import", str(path), "--prefix", own)
-        assert ran.err.endswith("\nkvorum: line 2: A replaces the value in line 1\n")
-        assert "position of the import" not in ran.err
+        path.write_text("A=1\n")
+        assert not kvorum("import", str(path), "--prefix", own).err
 
     def test_the_format_can_be_named(self, kvorum: CommandLine, own: str) -> None:
         kvorum("import", "-", "--format", "env", "--prefix", own, stdin=b"A=1\n")
@@ -118,19 +115,14 @@ class TestImport:
         kvorum("import", "-", "--prefix", own, stdin=lines)
         assert keys(kvorum, own) == {"a": 1, "b": 2}
 
-    def test_an_ambiguous_json_file_is_read_as_one_entry_with_a_hint(
+    def test_the_format_decides_an_ambiguous_json_file(
         self, kvorum: CommandLine, own: str, tmp_path: Path
     ) -> None:
         path = tmp_path / "a.json"
         path.write_text('{"key": "a", "value": 1}')
-        ran = kvorum("import", str(path), "--prefix", own)
-        assert ran.err == (
-            f"kvorum: {path} was read as one entry in the format of `kvorum export`; use "
-            "--format json to read it as two keys, `key` and `value`\n"
-        )
-        assert keys(kvorum, own) == {"a": 1}
-        kvorum("import", str(path), "--prefix", own + "x", "--format", "json")
-        assert keys(kvorum, own + "x") == {"key": "a", "value": 1}
+        for form in ("json", "jsonl"):
+            kvorum("import", str(path), "--prefix", f"{own}{form}/", "--format", form)
+        assert keys(kvorum, own) == {"json/key": "a", "json/value": 1, "jsonl/a": 1}
 
     def test_the_guessed_format_is_reported_if_no_line_is_valid(
         self, kvorum: CommandLine, own: str
@@ -140,53 +132,6 @@ class TestImport:
             "kvorum: - was read as jsonl; set the format with --format "
             "json, jsonl, env, yaml or toml\n"
         ) in ran.err
-
-    @pytest.mark.parametrize(
-        ("name", "pack", "advice"),
-        [
-            (
-                "a.env.gz",
-                gzip.compress,
-                (
-                    "`zcat {} |` before this command, and replace the file name with `- --format "
-                    "env`"
-                ),
-            ),
-            (
-                "a b.jsonl.gz",
-                gzip.compress,
-                "`zcat '{}' |` before this command, and replace the file name with `-`",
-            ),
-            (
-                "a.json.bz2",
-                bz2.compress,
-                (
-                    "`bzcat {} |` before this command, and replace the file name with `- "
-                    "--format json`"
-                ),
-            ),
-            (
-                "a",
-                lzma.compress,
-                "`xzcat {} |` before this command, and replace the file name with `-`",
-            ),
-        ],
-    )
-    def test_a_compressed_file_is_rejected_with_advice(
-        self,
-        nobody: CommandLine,
-        tmp_path: Path,
-        name: str,
-        pack: Callable[[bytes], bytes],
-        advice: str,
-    ) -> None:
-        path = tmp_path / name
-        path.write_bytes(pack(b"A=1\n"))
-        assert nobody("import", str(path), code=1).err == (
-            f"kvorum: {path} is compressed. Put {advice.format(path)}\n"
-        )
-        from_input = nobody("import", "-", stdin=path.read_bytes(), code=1).err
-        assert f"Put {advice.split(maxsplit=1)[0]} FILE |` before" in from_input
 
     def test_a_failed_entry_does_not_stop_the_others(self, kvorum: CommandLine, own: str) -> None:
         lines = [
@@ -237,12 +182,12 @@ class TestImport:
         assert keys(kvorum, own) == {}
 
     def test_a_dry_run_changes_nothing(self, nobody: CommandLine, tmp_path: Path) -> None:
-        path = tmp_path / "a.env"
-        path.write_text("A=1\nwhat is this\n")
+        path = tmp_path / "a.jsonl"
+        path.write_text('{"key": "a", "value": 1}\nwhat is this\n')
         ran = nobody("import", str(path), "--dry-run", code=1)
         assert ran.lines[0] == f"would import 1 key from {path}; 1 failed"
         assert ran.lines[1].startswith("not compared with the cluster: ")
-        assert ran.err == "kvorum: line 2: expected NAME=value: what is this\n"
+        assert ran.err.startswith("kvorum: line 2: invalid entry")
 
     @pytest.mark.parametrize("file", UNREADABLE)
     def test_a_file_with_a_fatal_error_imports_nothing(
@@ -300,62 +245,59 @@ class TestInterruptedImport:
         assert 0 < done < 5000
         first = kvorum("get", own + "00000", "-o", "json").json["version"]
         ran = kvorum("import", str(path), "--prefix", own, code=1)
-        assert ran.err.splitlines()[0] == f"kvorum: continuing after the first {done} entries"
+        assert ran.err.startswith("kvorum: continuing changeset ")
+        assert ran.err.count("To undo it: kvorum revert ") == 1
         assert ran.out == f"imported 5000 keys from {path}; 1 failed\n"
         assert kvorum("ls", own, "--count").out == "5000\n"
         assert kvorum("get", own + "00000", "-o", "json").json["version"] == first
         assert not path.with_name(path.name + SUFFIX).exists()
+        kvorum(*pasted(ran.err.partition("To undo it: ")[2].splitlines()[0]))
+        assert kvorum("ls", own, "--count").out == "0\n", "both runs are one changeset"
 
-    def test_starts_over_if_all_was_deleted(
-        self, kvorum: CommandLine, own: str, path: Path
+    @pytest.mark.parametrize("since", ["revert", "compact", "unrecorded"])
+    def test_stops_if_it_cannot_know_what_to_skip(
+        self, kvorum: CommandLine, own: str, path: Path, since: str
     ) -> None:
-        done = self.interrupted(kvorum, own, path)
-        kvorum("del", "--prefix", own)
-        ran = kvorum("import", str(path), "--prefix", own, code=1)
-        reason = ran.err.splitlines()[0]
-        assert reason == f"kvorum: the changes of the first {done} entries are gone; starting over"
+        self.interrupted(kvorum, own, path)
+        state_file = path.with_name(path.name + SUFFIX)
+        state = json.loads(state_file.read_text())
+        if since == "revert":
+            kvorum("revert", str(state["changeset"]))
+        elif since == "compact":
+            kvorum("compact", kvorum("put", own + "later", "1", "-o", "raw").out.strip())
+        else:
+            del state["changeset"]
+            state_file.write_text(json.dumps(state))
+        before = keys(kvorum, own)
+        assert "--again" in kvorum("import", str(path), "--prefix", own, code=1).err
+        assert keys(kvorum, own) == before
+        ran = kvorum("import", str(path), "--prefix", own, "--again", code=1)
         assert ran.out == f"imported 5000 keys from {path}; 1 failed\n"
-        assert kvorum("ls", own, "--count").out == "5000\n"
 
-    @pytest.mark.parametrize("has_revision", [True, False], ids=["0.13", "0.12"])
-    @pytest.mark.parametrize("since", ["", "put @other 1", "put @a 0", "del @b", "put @gone 1"])
-    def test_keeps_what_others_have_changed_since(
-        self, kvorum: CommandLine, own: str, tmp_path: Path, since: str, has_revision: bool
+    def test_skips_what_it_wrote_beyond_its_position(
+        self, kvorum: CommandLine, own: str, tmp_path: Path
     ) -> None:
-        """The check ignores entries that were rejected, skipped, or replaced by a later one."""
-        path, long = tmp_path / "a.jsonl", "k" * 5000
-        lines: list[dict[str, object]] = [{"key": "a", "value": "replaced"}]
-        lines += [{"key": name, "value": 1} for name in ("a", "b", long)]
-        lines += [{"key": "leased", "value": 1, "lease": "x"}, {"key": "gone", "delete": True}]
-        path.write_text("\n".join(map(json.dumps, [*lines, {"key": "c", "value": 1}])))
+        """The first run wrote a, c, and the first value of b. Another client changed them."""
+        path = tmp_path / "a.jsonl"
+        entries = zip("abcdb", (1, 1, 1, 1, 2), strict=True)
+        lines = [json.dumps({"key": key, "value": value}) for key, value in entries]
+        path.write_text("\n".join(lines))
+        words = ("import", "-", "--prefix", own, "-o", "json")
+        undo = kvorum(*words, stdin="\n".join(lines[:3]).encode()).json["undo"]
         cluster_id = kvorum("member", "list", "-o", "json").json["clusterId"]
         job = job_of(path, prefix=own, form="jsonl", cluster_id=cluster_id)
-        kvorum("put", own + "a", "1")
-        revision = int(kvorum("put", own + "b", "1", "-o", "raw").out)
-        failures = [Failure(4, "no", own + long)]
-        state_file = path.with_name(path.name + SUFFIX)
-        save_state(state_file, ImportState(job, 6, 3, 1, failures, 1, revision))
-        state_file.write_text(state_file.read_text().replace(',"startRevision":null', ""))
-        if not has_revision:
-            state_file.write_text(state_file.read_text().replace(f',"revision":{revision}', ""))
-        if since:
-            kvorum(*since.replace("@", own).split())
-        before = keys(kvorum, own)
-        ran = kvorum("import", str(path), "--prefix", own, "-o", "json", code=1)
-        assert "continuing after" in ran.err
-        assert keys(kvorum, own) == before | {"c": 1}
-        changed = [own + name for name in ("a", "b", "gone") if f"@{name}" in since]
-        assert ran.json.get("changedByOthers", []) == changed
-        assert ran.json["imported"] + ran.json.get("deleted", 0) == 5 - len(changed)
-        assert all(
-            f": {key}. To write all keys of the file, use --again" in ran.err for key in changed
-        )
+        state = ImportState(job, changeset=int(pasted(undo)[1]))
+        save_state(path.with_name(path.name + SUFFIX), state)
+        kvorum("del", own + "a")
+        result = kvorum("import", str(path), "--prefix", own, "-o", "json").json
+        assert keys(kvorum, own) == {"b": 2, "c": 1, "d": 1}
+        assert (result["imported"], result["undo"]) == (5, undo)
 
     def test_a_saved_position_of_another_import_is_rejected(
         self, kvorum: CommandLine, own: str, path: Path
     ) -> None:
         self.interrupted(kvorum, own, path)
-        other = kvorum("import", str(path), "--prefix", own + "x", code=1)
+        other = kvorum("import", str(path), "--prefix", own + "x/", code=1)
         assert "of another prefix or format. Use --again to start over" in other.err
         path.write_text('{"key": "a", "value": 1}')
         changed = kvorum("import", str(path), "--prefix", own, code=1)
@@ -416,12 +358,12 @@ class TestExport:
         assert keys(kvorum, f"again/{filled}").keys() == {"A", "B"}
 
     @pytest.mark.parametrize("ending", ["yaml", "csv", "json.gz"])
-    def test_a_misleading_extension_causes_a_warning(
+    def test_a_misleading_extension_needs_the_format(
         self, kvorum: CommandLine, filled: str, tmp_path: Path, ending: str
     ) -> None:
         path = tmp_path / f"a.{ending}"
-        ran = kvorum("export", str(path), "--prefix", filled)
-        assert f"{path} despite its extension" in ran.err
+        assert "set --format" in kvorum("export", str(path), "--prefix", filled, code=2).err
+        kvorum("export", str(path), "--prefix", filled, "--format", "jsonl")
         assert "would import 2 keys" in kvorum("import", str(path), "--dry-run").out
 
     @pytest.mark.parametrize("file", ["a.json", "a.jsonl"])
@@ -471,18 +413,15 @@ class TestExport:
         name = own.rstrip("/")
         kvorum("lease", "grant", "1h", "--id", name)
         kvorum("put", f"_locks/{name}/{name}", "1", "--lease", name)
-        ran = kvorum("export", "--prefix", f"_locks/{name}/", "--leased", "-o", "json")
-        assert json.loads(ran.err) | {"revision": 0} == {
-            "exported": 0,
-            "leftOut": 1,
-            "revision": 0,
-        }
+        ran = kvorum("export", "--prefix", f"_locks/{name}/", "--leased", code=1)
+        assert "nothing was exported; 1 skipped (with a lease)" in ran.err
 
     def test_internal_keys_are_skipped(self, kvorum: CommandLine, tmp_path: Path) -> None:
         """Otherwise the importing cluster would report a backup that it never had."""
         for key in ("_backups/last", "_moves/a/"):
             kvorum("put", key, "1")
         path = tmp_path / "a.jsonl"
+        kvorum("put", "_own", "1")
         ran = kvorum("export", "--prefix", "_")
         assert "_backups/" not in ran.out
         assert "_moves/" not in ran.out
@@ -509,12 +448,15 @@ class TestExport:
             assert [line["key"] for line in exported] == own
         kvorum("del", "--prefix", "_mirrors/")
 
-    def test_no_keys_give_an_empty_object(
-        self, kvorum: CommandLine, own: str, tmp_path: Path
+    def test_a_new_file_is_private_and_survives_an_empty_export(
+        self, kvorum: CommandLine, filled: str, tmp_path: Path
     ) -> None:
         path = tmp_path / "a.json"
-        kvorum("export", str(path), "--prefix", own)
-        assert json.loads(path.read_text()) == {}
+        kvorum("export", str(path), "--prefix", filled)
+        assert stat.S_IMODE(path.stat().st_mode) == 0o600
+        before = path.read_bytes()
+        assert "no key starts with" in kvorum("export", str(path), "--prefix", "typo/", code=1).err
+        assert (path.read_bytes(), list(tmp_path.iterdir())) == (before, [path])
 
     def test_the_file_is_replaced_whole_or_not_at_all(
         self, kvorum: CommandLine, filled: str, tmp_path: Path

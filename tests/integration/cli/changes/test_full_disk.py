@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec import Struct
 
-from kvorum.bulk.import_batches import SUFFIX
+from kvorum.bulk.writing.import_batches import SUFFIX
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine
 
 pytestmark = pytest.mark.deploy

@@ -5,13 +5,9 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from msgspec.structs import replace
 
-from kvorum.bulk.past_states import DatedChange
+from kvorum.bulk.history.past_states import DatedChange
 from kvorum.client import Client, txn
-from kvorum.client.request import Response
-from kvorum.client.wire import calls
-from kvorum.client.wire.history_calls import ChangesPage
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
@@ -23,25 +19,9 @@ def client(node: NodeProcess) -> Iterator[Client]:
         yield client
 
 
-@pytest.mark.parametrize("is_old_node", [False, True])
 def test_a_write_of_the_same_value_is_unchanged(
-    kvorum: CommandLine,
-    client: Client,
-    own: str,
-    monkeypatch: pytest.MonkeyPatch,
-    *,
-    is_old_node: bool,
+    kvorum: CommandLine, client: Client, own: str
 ) -> None:
-    decoded = calls.decoded
-
-    def without_the_field(response: Response, shape: type) -> object:
-        page = decoded(response, shape)
-        if isinstance(page, ChangesPage):
-            page.items = [replace(item, unchanged=None) for item in page.items]
-        return page
-
-    if is_old_node:
-        monkeypatch.setattr(calls, "decoded", without_the_field)
     for value in (10, 10, 11):
         client.put(own, value)
     client.put(own, b"11", content_type="text/plain")
@@ -131,3 +111,34 @@ def test_since_takes_a_past_time(
     with pytest.raises(SystemExit, match="2"):
         kvorum("history", "a", "--since", text, "-o", "json")
     assert reason in json.loads(capsys.readouterr().err)["error"]
+
+
+def test_changesets_are_listed_one_by_one_or_each_in_a_line(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.put(f"{own}a", 0)
+    deploy = client.changeset("deploy\n1a2b")
+    client.batch([txn.put(f"{own}a", 1), txn.put(f"{own}b", 1)], changeset=deploy)
+    other = client.put(f"{own}other", 1).revision
+    client.put(f"{own}c", 1, changeset=deploy)
+
+    heading, newest, *_ = kvorum("history", "--prefix", own).lines
+    assert heading.split() == ["REVISION", "CHANGESET", "TIME", "USER", "MESSAGE", "CHANGE"]
+    assert newest.split()[:2] == [str(other + 1), str(deploy.number)]
+    assert newest.endswith(f"deploy 1a2b  + {own}c")
+
+    changes = kvorum("history", "--changeset", str(deploy.number), "-o", "json").json["changes"]
+    found = [(change["key"], change["changeset"], change["message"]) for change in changes]
+    assert found == [(own + name, deploy.number, "deploy\n1a2b") for name in "cab"]
+
+    _, single, several, *_ = kvorum("history", "--prefix", own, "--changesets").lines
+    assert (single.split()[0], single.endswith(f"+ {own}other")) == (str(other), True)
+    assert several.split()[0] == str(deploy.number)
+    assert several.endswith("deploy 1a2b  3 keys: 2 added, 1 changed")
+    listed = kvorum("history", "--prefix", own, "--changesets", "--limit", "2", "-o", "json").json
+    counts = [(each["changeset"], each["added"], each["changed"]) for each in listed["changesets"]]
+    assert (counts, listed["more"]) == ([(other, 1, 0), (deploy.number, 2, 1)], True)
+
+    client.cluster.compact(deploy.number)
+    rest = kvorum("history", "--changeset", str(deploy.number))
+    assert f"may lack changes of changeset {deploy.number}" in rest.err

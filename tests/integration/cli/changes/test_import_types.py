@@ -6,9 +6,10 @@ from typing import Any
 import pytest
 from pydantic_settings import BaseSettings
 
-from kvorum.bulk.validating import validate_each
-from kvorum.client.model import KeyValue
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.settings_types.validating import validate_each
 from kvorum.client.settings import KvorumSettingsSource
+from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine
 
 
@@ -38,17 +39,29 @@ def test_each_type_can_reject_the_file(
     kvorum: CommandLine, own: str, text: bytes, rejecting: list[str]
 ) -> None:
     error = kvorum(*command(own), stdin=text, code=1).err
-    assert [name for name in (WEB, JOB) if f"{name}: the settings" in error] == rejecting
+    assert [name for name in (WEB, JOB) if f"{name}: " in error] == rejecting
     kvorum("get", f"{own}rate", code=3)
 
 
-def test_only_a_key_of_no_type_gets_a_warning(kvorum: CommandLine, own: str) -> None:
-    unknown = "bach matches no field (did you mean batch?)"
-    error = kvorum(*command(own), stdin=b"rate=x\nbatch=1\nbach=1", code=1).err
-    assert unknown in error
-    assert error.count("matches no field") == 1
+@pytest.mark.parametrize("options", [(), ("--dry-run",), ("--replace",)])
+def test_a_key_of_no_type_fails_the_import(
+    kvorum: CommandLine, own: str, options: tuple[str, ...]
+) -> None:
     assert not kvorum(*command(own), stdin=b"rate=1\nbatch=1").err
-    assert kvorum(*command(own), stdin=b"bach=1").err == f"kvorum: {unknown}\n"
+    error = kvorum(*command(own), *options, stdin=b"rate=2\nbach=2", code=1).err
+    assert "invalid: bach matches no field (did you mean batch?)\n" in error
+    assert [kvorum("get", own + name).out.strip('"\n') for name in ("rate", "batch")] == ["1", "1"]
+
+
+def test_a_key_that_another_name_overrides_fails_the_import(kvorum: CommandLine, own: str) -> None:
+    kvorum("put", f"{own}rate", "100")
+    assert "RATE is ignored" in kvorum(*command(own), stdin=b"RATE=10", code=1).err
+    kvorum("get", f"{own}RATE", code=3)
+
+
+def test_a_stored_key_of_no_type_gets_a_warning(kvorum: CommandLine, own: str) -> None:
+    kvorum("put", f"{own}currency", "EUR")
+    assert kvorum(*command(own), stdin=b"rate=1").err == "kvorum: currency matches no field\n"
 
 
 def test_the_members_of_a_document_are_matched_with_each_type() -> None:
@@ -56,17 +69,15 @@ def test_the_members_of_a_document_are_matched_with_each_type() -> None:
     class Nested:
         web: Web
 
-    stored = [
-        KeyValue("app/web", b'{"rate": 1, "zzz": 2}', 0, 0, 0, content_type="application/json")
-    ]
-    warnings = validate_each({"Job": Job, "Nested": Nested}, "app/", stored, [])
-    assert warnings == ["web/<member 2> matches no field"]
+    entries = [Entry(1, "app/web", b'{"rate": 1, "zzz": 2}')]
+    with pytest.raises(ToolError, match=r"invalid: web/<member 2> matches no field$"):
+        validate_each({"Job": Job, "Nested": Nested}, "app/", [], entries)
 
 
 def test_the_advice_for_a_doubled_prefix_repeats_no_option(kvorum: CommandLine, own: str) -> None:
     words = ("import", "-", "--format", "json", "--only", f"{own}a/", f"--prefix={own}")
-    warning = kvorum(*words, stdin=b'{"%sa/b": 1}' % own.encode()).err
-    assert warning.endswith(f"run: kvorum import - --format json --only {own}a/\n")
+    error = kvorum(*words, stdin=b'{"%sa/b": 1}' % own.encode(), code=1).err
+    assert error.endswith(f"run: kvorum import - --format json --only {own}a/\n")
 
 
 @pytest.mark.parametrize("options", [(), ("--dry-run",), ("--replace", "--dry-run")])

@@ -93,7 +93,7 @@ def test_a_large_import_is_undone_after_a_compaction(
     file = json.dumps(dict.fromkeys(range(1200), 1)).encode()
     done = kvorum("import", "-", "--format", "json", "--prefix", own, "--replace", stdin=file)
     compact(client)
-    follow(kvorum, done.out)
+    follow(kvorum, done.err)
     assert [(item.key, item.raw) for item in client.range(prefix=own)] == before
 
 
@@ -144,12 +144,12 @@ def test_the_printed_commands_erase_a_retired_copy(
     if is_deleted:
         client.delete(key)
 
-    copies = kvorum("retention", "forget", key, "--dry-run", "-o", "json").json["copies"]
+    copies = kvorum("retention", "forget", key, "--dry-run", "--yes", "-o", "json").json["copies"]
     assert [(copy["release"], copy["isCurrent"]) for copy in copies] == [
         ("v1", False),
         ("v2", not is_deleted),
     ]
-    assert copies[0]["delete"] in kvorum("retention", "forget", key).out
+    assert copies[0]["delete"] in kvorum("retention", "forget", key, "--yes").out
     assert "shop v1" not in follow(kvorum, f": {copies[0]['delete']}")
     if is_deleted:
         assert "shop v2" not in follow(kvorum, f": {copies[1]['delete']}")
@@ -164,7 +164,7 @@ def test_a_misspelt_key_erases_nothing(kvorum: CommandLine, client: Client, own:
     assert "Check its name" in kvorum("retention", "forget", f"{own}pasword", "--yes", code=3).err
     assert "not a prefix" in kvorum("retention", "forget", own, code=3).err
     assert len(list(client.history(f"{own}password"))) == 2
-    kvorum("retention", "forget", f"{own}password")
+    kvorum("retention", "forget", f"{own}password", "--yes")
     assert list(client.history(f"{own}password")) == []
 
 
@@ -198,32 +198,33 @@ def test_the_command_that_status_advises_raises_the_budget(
     ]
 
 
-@pytest.mark.parametrize(
-    ("words", "warning"),
-    [
-        ("shop/*", "* is not a wildcard: the prefix shop/* is used literally. For all keys that"),
-        ("shop/ --age 6m", "the age limit of 6 min is less than a day"),
-        ("shop/ --bytes 1025MiB", "retention budgets reserve 1.0 GiB, more than half of the quota"),
-    ],
-)
-def test_a_doubtful_declaration_gets_a_warning(
-    kvorum: CommandLine, client: Client, words: str, warning: str
-) -> None:
-    assert kvorum("retention", "set", "shop/", "--age=1d", "--bytes=1GiB", "--dry-run").err == ""
-    assert f"warning: {warning}" in kvorum("retention", "set", *words.split()).err
-    [listed] = kvorum("retention", "set", *words.split(), "-o", "json").json["warnings"]
+def test_a_large_budget_gets_a_warning(kvorum: CommandLine, client: Client) -> None:
+    words = "retention", "set", "shop/"
+    warning = "retention budgets reserve 1.0 GiB, more than half of the quota"
+    assert kvorum(*words, "--bytes=1GiB", "--dry-run").err == ""
+    assert f"warning: {warning}" in kvorum(*words, "--bytes=1025MiB").err
+    [listed] = kvorum(*words, "--bytes=1025MiB", "-o", "json").json["warnings"]
     assert listed.startswith(warning)
     assert len(client.retention.list()) == 1
 
 
-def test_a_retained_pattern_is_noted_until_it_has_a_change(
-    kvorum: CommandLine, client: Client, own: str
+def test_a_pattern_is_not_retained(kvorum: CommandLine, client: Client) -> None:
+    assert "not a pattern" in kvorum("retention", "set", "shop/*", code=2).err
+    assert not client.retention.list()
+
+
+@pytest.mark.parametrize("line", ["forget {own}a", "remove {own}", "set {own} --bytes 1KiB"])
+def test_a_script_discards_history_only_with_yes(
+    kvorum: CommandLine, client: Client, own: str, line: str
 ) -> None:
-    client.retention.set(f"{own}*", bytes_max=4096)
-    assert "not a wildcard" in kvorum("status").out
-    assert "not a wildcard" in kvorum("retention", "list").err
-    client.put(f"{own}*", 1)
-    assert "not a wildcard" not in kvorum("status").out + kvorum("retention", "list").err
+    client.retention.set(own, bytes_max=1 << 20)
+    for number in range(9):
+        client.put(f"{own}a", number)
+    words = "retention", *line.format(own=own).split()
+    assert "--yes" in kvorum(*words, code=2).err
+    assert [item.changes for item in client.retention.list()] == [9]
+    kvorum(*words, "--yes")
+    assert [item.changes for item in client.retention.list()] != [9]
 
 
 def test_forget_names_the_routes_that_still_have_the_secret(
@@ -233,7 +234,7 @@ def test_forget_names_the_routes_that_still_have_the_secret(
     read = httpx.get(f"{node.url}/key/{own}password").json()
     last_index = httpx.get(f"{node.url}/cluster/info").json()["info"]["lastIndex"]
     client.delete(f"{own}password")
-    printed = kvorum("retention", "forget", f"{own}password").out
+    printed = kvorum("retention", "forget", f"{own}password", "--yes").out
     assert SECRET in httpx.get(f"{node.url}/command/{read['requestId']}").text
     assert SECRET in httpx.get(f"{node.url}/cluster/log?from={max(last_index - 5, 1)}").text
     assert "GET /command/ID" in printed

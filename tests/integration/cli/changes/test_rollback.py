@@ -49,7 +49,8 @@ def state(client: Client, prefix: str) -> dict[str, tuple[bytes, str]]:
 def follow(kvorum: CommandLine, message: str) -> str:
     """Run the last command in a message, and return its output."""
     command = message[message.rindex(": kvorum ") + 2 :].splitlines()[0]
-    return kvorum(*shlex.split(command)[1:]).out
+    ran = kvorum(*shlex.split(command)[1:])
+    return ran.err + ran.out
 
 
 def fill(client: Client, prefix: str, count: int, value: object) -> int:
@@ -225,9 +226,10 @@ def test_batches_report_another_writer(
         assert "Nothing was rolled back" in error
         assert client.value(f"{own}00000") == 2
     else:
-        follow(kvorum, error[: error.rindex("To undo it")])
-        assert [item.value for item in client.range(prefix=own)] == [1] * 600
+        assert error.count("To undo it") == 1
         follow(kvorum, error)
+        assert [item.value for item in client.range(prefix=own)] == [1] * 600
+        follow(kvorum, error[: error.rindex("To finish it")])
         assert client.value(f"{own}00000") == 2
 
 
@@ -238,31 +240,18 @@ def test_an_interrupted_rollback_gives_its_undo(
     fill(client, own, 600, 2)
     batch, warnings = ToolClient.batch, []
 
-    def interrupt_the_second(self: ToolClient, operations: object) -> object:
+    def interrupt_the_second(self: ToolClient, operations: object, **options: object) -> object:
         if client.value(f"{own}00000") == 1:
             raise KeyboardInterrupt
-        return batch(self, operations)
+        return batch(self, operations, **options)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ToolClient, "batch", interrupt_the_second)
         patch.setattr(Console, "warn", lambda _, text: warnings.append(text))
         with pytest.raises(KeyboardInterrupt):
             kvorum("rollback", "--prefix", own, "--to", str(good), "--batched")
-    follow(kvorum, warnings[-1])
+    follow(kvorum, warnings[0])
     assert [item.value for item in client.range(prefix=own)] == [2] * 600
-
-
-def test_a_prefix_that_reaches_a_sibling_warns(
-    kvorum: CommandLine, client: Client, own: str
-) -> None:
-    good = str(client.put(f"{own}shop/rate", 1).revision)
-    client.put(f"{own}shop/rate", 2)
-    words = ("rollback", "--prefix", f"{own}shop", "--to", good, "--dry-run")
-    assert kvorum(*words).err == ""
-    client.put(f"{own}shop-admin/password", 1)
-    assert f"also selects {own}shop-admin/." in kvorum(*words).err
-    assert f"{own}shop-admin/" in kvorum(*words, "-o", "json").json["warnings"][0]
-    assert f"use --prefix {own}shop/" in kvorum("history", "--prefix", f"{own}shop").err
 
 
 def test_keys_with_a_lease_are_left_alone(kvorum: CommandLine, client: Client, own: str) -> None:
@@ -432,7 +421,7 @@ def test_a_replacement_can_be_undone(
         Path("a.json").write_text(json.dumps(dict.fromkeys(names, 1) | {"first": first}))
         done = kvorum("import", "a.json", "--prefix", own, "--replace")
         assert (client.count(prefix=own), len(done.lines) < 50) == (count + 1, True)
-        return done.out
+        return done.err + done.out
 
     if stored:
         replace(stored - 1, "old")
@@ -446,8 +435,7 @@ def test_a_replacement_can_be_undone(
 def test_a_properties_file_is_not_read_as_env_silently(kvorum: CommandLine, own: str) -> None:
     Path("a.properties").write_text("colour = #ff8800\n")
     words = ("import", "a.properties", "--prefix", own)
-    assert "It is not an env file" in kvorum(*words, code=1).err
-    assert "is not an env file" in kvorum(*words, "--format", "env").err
+    assert "set the format with --format" in kvorum(*words, code=1).err
 
 
 @pytest.mark.parametrize("exported", ["app/", ""])
@@ -466,17 +454,11 @@ def test_a_doubled_prefix_gives_the_intended_command(
     assert values == {f"{own}app/rate": 5, f"{own}other": 2}
 
 
-def test_an_intended_doubling_only_warns(kvorum: CommandLine, client: Client, own: str) -> None:
-    for value, options in enumerate([(), ("--replace",)]):
-        Path("a.json").write_text(json.dumps({f"{own}a": value}))
-        assert "already start with" in kvorum("import", "a.json", "--prefix", own, *options).err
-        assert client.value(f"{own}{own}a") == value
-
-
-def test_empty_input_warns(kvorum: CommandLine, own: str) -> None:
-    Path("file").touch()
-    for words in (["-"], ["-", "--string"], ["--file", "file"], [""]):
-        assert "is empty" in kvorum("put", own, *words).err
-    assert "is empty" in kvorum("cas", own, "", "--file", "file").err
-    assert "is empty" in kvorum("txn", stdin=f"put {own} --file file".encode()).err
-    assert kvorum("put", own, "", "--string").err == kvorum("put", own, "-", stdin=b"0").err == ""
+def test_a_file_whose_keys_all_have_the_prefix_is_rejected(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    Path("a.json").write_text(json.dumps({f"{own}a": 1}))
+    for options in ((), ("--replace",)):
+        error = kvorum("import", "a.json", "--prefix", own, *options, code=1).err
+        assert "already start with" in error
+    assert state(client, own) == {}

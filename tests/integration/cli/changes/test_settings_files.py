@@ -1,4 +1,4 @@
-"""`kvorum import` of settings files: warnings, conflicts with stored keys, and `--replace`."""
+"""`kvorum import` of settings files: conflicts with stored keys, and `--replace`."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -6,11 +6,12 @@ from typing import Any
 
 import pytest
 
-from kvorum.bulk.journal import Journal
-from kvorum.bulk.readers import Entry
-from kvorum.bulk.reconciling import Reconciler
-from kvorum.bulk.replacing import replace
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.planning.reconciling import Reconciler
+from kvorum.bulk.planning.replacing import replace
+from kvorum.bulk.planning.spool import Spool
 from kvorum.bulk.selection import Scope
+from kvorum.bulk.writing.journal import Journal
 from kvorum.client import Client
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import ToolError
@@ -30,8 +31,8 @@ def client(node: NodeProcess) -> Iterator[Client]:
 def load(kvorum: CommandLine, own: str) -> Load:
     """Return a function that imports a text, by default as YAML, below the test's prefix."""
 
-    def run(text: str, *options: str, code: int = 0) -> Any:
-        words = ("import", "-", "--format", "yaml", "--prefix", own, *options)
+    def run(text: str, *options: str, form: str = "yaml", code: int = 0) -> Any:
+        words = ("import", "-", "--format", form, "--prefix", own, *options)
         return kvorum(*words, stdin=text.encode(), code=code)
 
     return run
@@ -41,24 +42,16 @@ def stored(client: Client, prefix: str) -> dict[str, object]:
     return {item.key.removeprefix(prefix): item.value for item in client.range(prefix=prefix)}
 
 
-class TestWarnings:
-    def test_variables_are_stored_literally(self, load: Load) -> None:
-        ran = load("A=$HOME costs $5\nB=${A}/x\nC=${D:-e}\n", "--format", "env")
-        assert ran.err.splitlines() == [
-            "kvorum: line 2: ${A} in B is stored literally, not expanded",
-            "kvorum: line 3: ${D:-e} in C is stored literally, not expanded",
-        ]
-
-    def test_an_export_is_data(self, load: Load) -> None:
-        assert not load('{"key": "a", "value": "${A}"}', "--format", "jsonl").err
-
-    def test_a_prefix_without_a_slash(self, load: Load) -> None:
-        assert "is stored as appport" in load("a: 1", "--prefix", "app", "--dry-run").err
-
-    def test_a_top_level_name_with_a_slash(self, load: Load) -> None:
-        ran = load("a/b: 1\n/api/: 2\nc: {d/e: 3}", "--flatten")
-        effects = [line.partition("a mirror ")[2] for line in ran.err.splitlines()]
-        assert effects == ["splits it at each /", "ignores it"]
+@pytest.mark.parametrize(
+    "line",
+    [f"? {'k' * 5000}\n: 1", f"b: {'x' * 2_000_000}", f"b: {'[' * 101}{']' * 101}"],
+    ids=["long key", "large value", "deep value"],
+)
+def test_a_value_above_the_nodes_limits_imports_nothing(
+    load: Load, client: Client, own: str, line: str
+) -> None:
+    assert "nothing was changed" in load(f"a: 1\n{line}\nc: {'y' * 300}", code=1).err
+    assert stored(client, own) == {}
 
 
 class TestSecondImport:
@@ -81,9 +74,9 @@ class TestSecondImport:
         load(second, "--flatten", "--replace")
         assert len(stored(client, own).keys() - before.keys()) == len(stored(client, own)) == 1
 
-    def test_without_flatten_a_conflict_is_a_warning(self, load: Load, own: str) -> None:
+    def test_a_forgotten_flatten_is_a_conflict(self, load: Load, own: str) -> None:
         load("db: {port: 1}", "--flatten")
-        assert f"{own}db/port conflicts with {own}db," in load("db: {port: 2}").err
+        assert f"{own}db/port conflicts with {own}db," in load("db: {port: 2}", code=1).err
 
     def test_an_empty_section_is_filled_in(self, load: Load, client: Client, own: str) -> None:
         load("cache:\ncache-size: 1", "--flatten")
@@ -116,7 +109,7 @@ class TestReplace:
         load("gone: 1")
         wanted = {f"k{number}": number for number in range(600)}
         assert (
-            load(json.dumps(wanted), "--replace").lines[-2].endswith("1 deleted, in 2 transactions")
+            load(json.dumps(wanted), "--replace").lines[-1].endswith("1 deleted, in 2 transactions")
         )
         assert stored(client, own) == wanted
 
@@ -124,7 +117,7 @@ class TestReplace:
         ("text", "reason"),
         [
             ("", "has no keys"),
-            ("A=1\nB", "has invalid entries"),
+            ("A=1\nB", "line 2: expected NAME=value"),
             (f"A=1\n{'B' * 5000}=2", "the key has 5009 bytes"),
             (f"A=1\nB={'x' * 2_000_000}", "B: the value has 2000002 bytes"),
         ],
@@ -134,12 +127,14 @@ class TestReplace:
         self, load: Load, client: Client, own: str, text: str, reason: str
     ) -> None:
         load("kept: 1")
-        assert reason in load(text, "--format", "env", "--replace", code=1).err
+        assert reason in load(text, "--replace", form="env", code=1).err
         assert stored(client, own) == {"kept": 1}
 
-    @pytest.mark.parametrize("prefix", ["", "app"])
-    def test_the_prefix_must_end_in_a_separator(self, load: Load, prefix: str) -> None:
-        assert "ends in a separator" in load("a: 1", "--replace", "--prefix", prefix, code=2).err
+    @pytest.mark.parametrize("options", [(), ("--prefix", "app"), ("--only", "app")])
+    def test_the_prefix_must_end_in_a_separator(
+        self, kvorum: CommandLine, options: tuple[str, ...]
+    ) -> None:
+        assert "in a separator" in kvorum("import", "-", "--replace", *options, code=2).err
 
     @pytest.mark.parametrize("interference", ["put", "delete", "put forever"])
     def test_a_concurrent_write_is_not_left_behind(
@@ -158,7 +153,7 @@ class TestReplace:
             return txn(**parts)
 
         monkeypatch.setattr(client, "txn", interfere)
-        entries = [Entry(1, own + name, b"1") for name in ("same", "new")]
+        entries = [Spool().keep(Entry(1, own + name, b"1")) for name in ("same", "new")]
         reconciler = Reconciler(
             client, Scope(own, is_prefix=True), entries, Journal(), keeps_leased=False
         )

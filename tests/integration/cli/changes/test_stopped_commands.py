@@ -26,6 +26,7 @@ from typing import NamedTuple
 import httpx
 import pytest
 
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Exit
 from kvorum.client import Client
 from kvorum.client.errors import Full
@@ -182,19 +183,13 @@ def plain_import(ours: Store, _etcd: Store, source: Sequence[str]) -> Case:
     return case if "--only" in source else case._replace(second_key="app/00002-beat")
 
 
-def import_undo(ours: Store, _etcd: Store) -> Case:
-    """Skip the two transactions with which it reads its keys."""
-    start = ours.fill(600, "old")
+def revert(ours: Store, _etcd: Store) -> Case:
+    ours.fill(600, "old")
     wanted = ours.keys()
-    ours.fill(600, "new")
-    write_input(numbered(range(600), "new"))
-    reads = iter(range(2))
-
-    def is_counted(method: str, path: str) -> bool:
-        return is_write(method, path) and next(reads, None) is None
-
-    words = ("import", "input", "--undo", str(start))
-    case = Case(words, 2, ours, ours.keys, wanted, has_undo=False, is_counted=is_counted)
+    deploy = ours.client.changeset()
+    for numbers in (range(500), range(500, 600)):
+        ours.client.batch((put(name, "new") for name in numbered(numbers, "")), changeset=deploy)
+    case = Case(("revert", str(deploy.number)), 2, ours, ours.keys, wanted)
     return case._replace(user=LIMITED, second_key="app/00002-beat")
 
 
@@ -299,7 +294,7 @@ def erasure(ours: Store, _etcd: Store) -> Case:
     def is_erasure(method: str, path: str) -> bool:
         return is_write(method, path) and "forget" in path
 
-    words = ("retention", "forget", "app/secret")
+    words = ("retention", "forget", "app/secret", "--yes")
     return Case(words, 1, ours, has_past_value, wanted=False, has_undo=False, is_counted=is_erasure)
 
 
@@ -327,7 +322,7 @@ COMMANDS: dict[str, Callable[[Store, Store], Case]] = {
     "import": partial(plain_import, source=("input",)),
     "import -": partial(plain_import, source=("-",)),
     "import - --only": partial(plain_import, source=("-", "--only", "app/")),
-    "import --undo": import_undo,
+    "revert": revert,
     "import --replace": replacement,
     "rollback --batched": rollback,
     "del --prefix": partial(deletion, count=10_001, words=("--prefix", "app/"), requests=2),
@@ -356,7 +351,7 @@ ROWS = [", ".join(row) for row in product(COMMANDS, STOPS, STAGES) if is_possibl
 IN_CI = (
     "import, full store, between",
     "import -, SIGKILL, between",
-    "import --undo, SIGTERM, between",
+    "revert, SIGTERM, between",
     "import --replace, SIGTERM, between",
     "rollback --batched, SIGINT, after",
     "del KEYS, SIGTERM, before",
@@ -432,10 +427,15 @@ def printed_command(stderr: str, purpose: str, *, as_json: bool) -> str | None:
     return commands[-1] if commands else None
 
 
+def patient(command: str) -> list[str]:
+    """Return the arguments of a printed command, with a long timeout in place of its own."""
+    words = Invocation(pasted(command), ()).without_option("--timeout").argv
+    return [*words, "--timeout", f"{TIMEOUT_S}s"]
+
+
 def paste(kvorum: CommandLine, line: str, *, codes: Sequence[int] = (0,)) -> None:
     for command in re.split("; | && ", line):
-        words = (*pasted(command), "--timeout", f"{TIMEOUT_S}s")
-        ran = kvorum(*words, stdin=Path("input").read_bytes(), code=None)
+        ran = kvorum(*patient(command), stdin=Path("input").read_bytes(), code=None)
         assert ran.code in codes, f"{command}: {ran.err}"
 
 
@@ -481,20 +481,23 @@ def test_a_stopped_command_can_be_undone_and_finished(
     kvorum = ours.command_line(case.user)
     is_announced = command != "del KEYS"  # It is silent on stderr until it fails.
     is_reported = stop != "SIGKILL" and code != Exit.DONE
+    if not as_json:
+        assert stderr.count("To undo it") <= 1
     if case.has_undo and left != before and (is_announced or is_reported):
         undo = printed_command(stderr, "undo", as_json=as_json)
         assert undo, stderr
         assert "--cluster-uid" in undo
         revision = str(ours.client.txn(when=key("app/").exists).revision)
         with second_writer(ours, case.second_key):
-            kvorum(*pasted(undo), "--timeout", f"{TIMEOUT_S}s", stdin=Path("input").read_bytes())
+            kvorum(*patient(undo), stdin=Path("input").read_bytes())
         assert case.state() == before
         kvorum("rollback", "--prefix", "app/", "--to", revision, "--batched")
     if left != case.wanted or (stop in ("SIGINT", "SIGTERM") and command != "role revoke"):
         finish = printed_command(stderr, "finish", as_json=as_json)
         if finish is None:  # The same command is all that remains, or nothing has happened.
             assert stop == "SIGKILL" or left == before, stderr
-            paste(kvorum, " ".join(["kvorum", *case.words]), codes=(0, Exit.NOT_FOUND))
+            again = ["--again"] if (command, stage) == ("import", "before") else []
+            paste(kvorum, " ".join(["kvorum", *case.words, *again]), codes=(0, Exit.NOT_FOUND))
         else:
             with second_writer(ours, case.second_key):
                 paste(kvorum, finish)

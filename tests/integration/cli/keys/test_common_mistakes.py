@@ -1,12 +1,11 @@
 """The CLI handles habits that users bring from other stores and tools."""
 
 import json
-import re
 from pathlib import Path
 
 import pytest
 
-from tests.support.cli.command_line import CommandLine, ended
+from tests.support.cli.command_line import CommandLine, ended, pasted
 from tests.support.net.tls_proxy import make_certificate, tls_proxy
 from tests.support.processes.nodes import NodeProcess
 from tests.support.sampling import sampled
@@ -61,20 +60,20 @@ class TestRequestId:
         assert again.err.startswith(warning)
 
     @pytest.mark.parametrize(
-        ("line", "text"),
+        "line",
         [
-            ("put {own}a 2", r"result of an earlier request: revision \d+"),
-            ("cas {own}a 1 2", r"result of an earlier request: revision \d+"),
-            ("del {own}a", r"result of an earlier request: revision \d+"),
-            ("txn {file}", r"result of an earlier request: the conditions hold; revision \d+"),
-            ("increment {own}a", "2"),
-            ("lease grant 1h", r"lease \S+ has a TTL of 3600 s, from an earlier request"),
-            ("lease revoke {id}", "result of an earlier request: 1 key changed"),
-            ("compact {revision}", r"result of an earlier request: the oldest .* is \d+"),
+            "put {own}a 2",
+            "cas {own}a 1 2",
+            "del {own}a",
+            "txn {file}",
+            "increment {own}a",
+            "lease grant 1h",
+            "lease revoke {id}",
+            "compact {revision}",
         ],
     )
-    def test_a_replay_is_marked_and_names_no_key(
-        self, kvorum: CommandLine, own: str, tmp_path: Path, line: str, text: str
+    def test_a_replay_is_marked_and_another_command_is_rejected(
+        self, kvorum: CommandLine, own: str, tmp_path: Path, line: str
     ) -> None:
         file, name = tmp_path / "txn", own.rstrip("/")
         file.write_text(f"delete {own}a\n")
@@ -85,20 +84,9 @@ class TestRequestId:
         first = kvorum(*once, "-o", "json").json
         assert first["replayed"] is False
         assert kvorum(*once, "-o", "json").json == first | {"replayed": True}
-        again = kvorum(*once)
-        assert re.fullmatch(text, again.out.strip())
-        assert "was already used" in again.err
-
-    def test_a_replayed_rejection_names_no_key(self, kvorum: CommandLine, own: str) -> None:
-        kvorum("put", own + "a", "1")
-        kvorum("put", own + "b", "2")
-        for key, code, outcome in (("a", 4, "value mismatch"), ("missing", 3, "not found")):
-            once = ("2", "3", "--request-id", own + key)
-            assert own + key in kvorum("cas", own + key, *once, code=code).err
-            again = kvorum("cas", own + "b", *once, code=code).err
-            assert again.endswith(f"kvorum: result of an earlier request: {outcome}\n")
-            error = json.loads(kvorum("cas", own + "b", *once, "-o", "json", code=code).err)
-            assert error["replayed"] is True
+        assert "was already used" in kvorum(*once).err
+        other = kvorum("put", own + "b", "1", "--request-id", name, "-o", "json", code=1)
+        assert json.loads(other.err)["kind"] == "request-id-reused"
 
     def test_a_replayed_rejection_is_reported_as_a_replay(
         self, kvorum: CommandLine, own: str
@@ -140,45 +128,128 @@ class TestPlainText:
     """etcd clients read the quotes of a JSON string."""
 
     @pytest.mark.parametrize(
-        ("before", "words", "warns"),
+        ("before", "words", "stored"),
         [
-            (b"db1", ["db2"], True),
-            (b"db1", ["db2", "--previous", "-o", "raw"], True),
-            (b"db1", ["db2", "--string"], False),
-            (b"db1", ["db2", "--raw"], False),
-            (b"db1", ['"db2"'], False),
-            (b"db1", ["8080"], False),
-            (b"\xff", ["db2"], False),
+            (b"db1", ["db2"], b"db2"),
+            (b"db1", ["db2", "--previous"], b"db2"),
+            (b"db1", ["007", "--string"], b"007"),
+            (b"db1", ['"db2"'], b'"db2"'),
+            (b"db1", ["db2", "--content-type", "application/json"], b'"db2"'),
+            (b"\xff", ["db2"], b'"db2"'),
         ],
     )
-    def test_put_warns_if_it_adds_quotes(
-        self, kvorum: CommandLine, own: str, before: bytes, words: list[str], warns: bool
+    def test_a_string_keeps_the_encoding_of_its_key(
+        self, kvorum: CommandLine, own: str, before: bytes, words: list[str], stored: bytes
     ) -> None:
         kvorum("put", own, "-", stdin=before)
-        ran = kvorum("put", own, *words)
-        assert ("use --raw" in ran.err) is warns
-        assert len(ran.lines) == 1
+        assert kvorum("put", own, *words).err == ""
+        assert kvorum("get", own, "-o", "raw").raw == stored
 
-    def test_a_new_key_or_a_string_gets_no_warning(self, kvorum: CommandLine, own: str) -> None:
+    def test_a_transaction_compares_and_keeps_plain_text(
+        self, kvorum: CommandLine, own: str
+    ) -> None:
+        kvorum("put", own, "db1", "--content-type", "text/plain")
+        kvorum("txn", stdin=f"if {own} = db1\nput {own} db2".encode())
+        assert kvorum("get", own, "-o", "raw").raw == b"db2"
+        assert kvorum("get", own, "-o", "json").json["contentType"] == "text/plain"
+
+    def test_a_new_key_or_a_string_gets_json(self, kvorum: CommandLine, own: str) -> None:
         for _ in range(2):
             ran = kvorum("put", own, "text", "-o", "json")
             assert (ran.err, "previous" in ran.json) == ("", False)
+            assert kvorum("get", own, "-o", "raw").raw == b'"text"'
 
-    def test_cas_says_that_the_value_is_bytes(self, kvorum: CommandLine, own: str) -> None:
+    def test_cas_says_that_the_value_is_plain_text(self, kvorum: CommandLine, own: str) -> None:
         kvorum("put", own, "db1")
-        assert "bytes" not in kvorum("cas", own, "db0", "db2", code=4).err
+        assert "plain text" not in kvorum("cas", own, "db0", "db2", code=4).err
         kvorum("put", own, "db1", "--raw")
-        assert "it is stored as bytes" in kvorum("cas", own, "db1", "db2", code=4).err
+        assert "it is stored as plain text" in kvorum("cas", own, "db1", "db2", code=4).err
         revision = str(kvorum("get", own, "-o", "json").json["modRevision"])
-        kvorum("put", own, "db2", "--raw", "--if-revision", revision)  # as the hint says
+        kvorum("put", own, "db2", "--if-revision", revision)  # as the hint says
+
+
+@pytest.mark.parametrize(
+    ("words", "stdin", "flag"),
+    [
+        (['{"a": 1,}'], b"", "--string"),
+        ([" [1, 2"], b"", "--string"),
+        (['"open'], b"", "--string"),
+        ([""], b"", "--allow-empty"),
+        (["-"], b"", "--allow-empty"),
+        (["-", "--string"], b"\n", "--allow-empty"),
+        (["-", "--string"], "\r\n".encode("utf-8-sig"), "--allow-empty"),
+        (["-", "--string"], "\r\n".encode("utf-16"), "--allow-empty"),
+        (["--file", "/dev/null"], b"", "--allow-empty"),
+    ],
+)
+def test_a_suspect_value_needs_the_flag_that_its_error_names(
+    kvorum: CommandLine, own: str, words: list[str], stdin: bytes, flag: str
+) -> None:
+    kvorum("put", own, "1")
+    assert flag in kvorum("put", own, *words, stdin=stdin, code=2).err
+    assert kvorum("get", own).lines == ["1"]
+    assert kvorum("put", own, *words, flag, stdin=stdin).err == ""
+    assert kvorum("get", own).lines != ["1"]
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ('{"then": [{"delete": {"prefix": "@a"}}]}', "end it with a separator"),
+        ('{"then": [], "then": [{"delete": {"key": "@ab"}}]}', "the name then twice"),
+        ('{"then": [{"delete": {"key": "@a", "key": "@ab"}}]}', "the name key twice"),
+        ('{"then": [{"put": {"key": "@ab", "value": NaN}}]}', "JSON has no NaN"),
+    ],
+)
+def test_a_transaction_in_json_is_as_strict_as_other_input(
+    kvorum: CommandLine, own: str, text: str, cause: str
+) -> None:
+    kvorum("put", f"{own}ab", "1")
+    assert cause in kvorum("txn", stdin=text.replace("@", own).encode(), code=2).err
+    assert kvorum("get", f"{own}ab").lines == ["1"]
+
+
+@pytest.mark.parametrize("end", ["shop", "shop1", "\u0926\u0941", "shop/*"])
+@pytest.mark.parametrize("command", ["del", "rollback --to 1", "role grant nobody read"])
+def test_a_prefix_must_end_in_a_separator(
+    kvorum: CommandLine, own: str, command: str, end: str
+) -> None:
+    kvorum("put", f"{own}{end}-admin/a", "1")
+    assert "--start" in kvorum(*command.split(), "--prefix", own + end, code=2).err
+    assert kvorum("ls", own + end, "--count").lines == ["1"]
+
+
+def test_the_advised_range_selects_the_keys_of_the_prefix(kvorum: CommandLine, own: str) -> None:
+    for key in ("sho", "shop", "shop-admin/a", "shoq"):
+        kvorum("put", own + key, "1")
+    advice = kvorum("del", "--prefix", f"{own}shop", code=2).err.rpartition(" use ")[2]
+    kvorum(*pasted(f"kvorum del {advice}"))
+    assert kvorum("ls", own, "--keys-only").lines == [f"{own}sho", f"{own}shoq"]
+
+
+@pytest.mark.parametrize("end", ["/", "/*"])
+def test_a_folder_that_is_given_as_a_key(kvorum: CommandLine, own: str, end: str) -> None:
+    kvorum("put", f"{own}it's/a", "1")
+    advice = kvorum("get", f"{own}it's{end}", code=3).err.rpartition(" use ")[2]
+    assert len(kvorum(*pasted(f"kvorum get {advice}")).lines) == 1
+
+
+def test_json_output_escapes_control_characters(kvorum: CommandLine, own: str) -> None:
+    text = "\x7f\x9b\u202e\U000e0001"
+    kvorum("put", f"{own}{text}é", text)
+    outputs = [kvorum(command, f"{own}{text}é", "-o", "json").out for command in ("get", "ls")]
+    for output in (*outputs, kvorum("get", f"{own}{text}é2", "-o", "json", code=3).err):
+        assert json.loads(output)["key"].startswith(f"{own}{text}é")
+        assert output.replace("\n", "").isprintable()
+        assert "é" in output
 
 
 def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
     """Users of ``curl -d @file`` expect the file to be read."""
     file = tmp_path / "value"
     file.write_text("1")
-    output = kvorum("put", own, f"@{file}").err
-    assert f"--file {file} to store the file" in output
+    output = kvorum("put", own, f"@{file}", code=2).err
+    assert f"--file {file} to read it" in output
     for words in ([f"@{file}", "--string"], [f"@{file}x"], ["@"], ["@" + "x" * 5000]):
         assert kvorum("put", own, *words).err == ""
 
@@ -186,11 +257,11 @@ def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path
 def test_cas_and_txn_treat_files_like_put(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
     file = tmp_path / "value"
     file.write_text("[1]\n")
-    hint = f"--file {file} to store the file"
-    assert hint in kvorum("txn", stdin=f"put {own} @{file}".encode()).err
+    hint = f"--file {file} to read it"
+    assert hint in kvorum("txn", stdin=f"put {own} @{file}".encode(), code=2).err
     assert kvorum("txn", stdin=f'put {own} "@{file}"'.encode()).err == ""
-    assert kvorum("cas", own, f"@{file}", f"@{file}").err.count(hint) == 2
-    kvorum("cas", own, f"@{file}", "--file", str(file))
+    assert hint in kvorum("cas", own, "1", f"@{file}", code=2).err
+    kvorum("cas", own, f'"@{file}"', "--file", str(file))
     assert kvorum("get", own, "-o", "json").json["value"] == [1]
     kvorum("cas", own, "[1]", code=2)
     kvorum("txn", stdin=f"put {own} --file {file} --ttl 1h".encode())

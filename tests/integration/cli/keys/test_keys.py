@@ -30,7 +30,6 @@ class TestPutAndGet:
             ("01234", b'"01234"', "01234\n"),
             ('{"a":  1.50}', b'{"a":  1.50}', '{"a":  1.50}\n'),
             ("true", b"true", "true\n"),
-            ("", b'""', "\n"),
             ("NaN", b'"NaN"', "NaN\n"),
             ("zwölf", '"zwölf"'.encode(), "zwölf\n"),
         ],
@@ -47,14 +46,6 @@ class TestPutAndGet:
     ) -> None:
         kvorum("put", own, "5", "--string")
         assert kvorum("get", own, "-o", "raw").raw == b'"5"'
-
-    @pytest.mark.parametrize("word", ['{"a":', "[1, "])
-    def test_a_text_that_was_meant_to_be_json(
-        self, kvorum: CommandLine, own: str, word: str
-    ) -> None:
-        assert "looks like JSON but is invalid" in kvorum("put", own + "a", word).err
-        assert kvorum("put", own + "a", word, "--string").err == ""
-        assert kvorum("put", own + "a", '{"a": 1}').err == ""
 
     def test_errors_use_the_terms_of_the_command_line(
         self, kvorum: CommandLine, own: str, tmp_path: Path
@@ -308,14 +299,6 @@ class TestDelete:
         self, kvorum: CommandLine, words: list[str]
     ) -> None:
         kvorum("del", *words, code=2)
-
-    def test_an_empty_prefix_does_not_mean_everything(self, kvorum: CommandLine, own: str) -> None:
-        kvorum("put", own, "1")
-        ran = kvorum("del", "--prefix", "", code=2)
-        assert ran.err == (
-            "kvorum: an empty --prefix would delete every key; use --all if you intend that\n"
-        )
-        kvorum("get", own)
 
 
 class TestList:

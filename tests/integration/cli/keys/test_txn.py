@@ -108,9 +108,3 @@ def test_a_file_that_is_not_there(kvorum: CommandLine) -> None:
     assert kvorum("txn", "/nowhere", code=1).err == (
         "kvorum: /nowhere cannot be read: No such file or directory\n"
     )
-
-
-def test_a_warning_about_quotes_never_precedes_a_json_error(kvorum: CommandLine, own: str) -> None:
-    failed = kvorum("txn", "-o", "json", stdin=f"put {own}a 'me' --lease 12345".encode(), code=3)
-    assert json.loads(failed.err)["exitCode"] == 3
-    assert "the quotes in 'me'" in kvorum("txn", stdin=f"put {own}a 'me'".encode()).err

@@ -125,11 +125,9 @@ def test_a_closed_pipe_ends_the_watch_quietly(kvorum: CommandLine, own: str) -> 
         assert watch.stderr.read() == ""
 
 
-def test_a_folder_is_no_key(kvorum: CommandLine, own: str) -> None:
-    watch = ("watch", own, "--changes", "1", "--from-revision")
+def test_a_folder_or_a_pattern_is_not_watched_in_vain(kvorum: CommandLine, own: str) -> None:
     first = revision_of(kvorum, "put", own, "1")
-    assert kvorum(*watch, str(first)).err == ""
     kvorum("del", own)
-    assert kvorum(*watch, str(first)).err == (
-        f"kvorum: key {own} does not exist yet\n  To select all keys under it, use --prefix {own}\n"
-    )
+    assert f"use --prefix {own}\n" in kvorum("watch", own, code=3).err
+    assert "not a pattern" in kvorum("watch", "--prefix", f"{own}*", code=2).err
+    assert kvorum("watch", own, "--changes", "1", "--from-revision", str(first)).err == ""

@@ -50,14 +50,8 @@ def start_with_backup(jobs: Jobs) -> str:
         client.put("colour", "green")
         backup = save_backup(release.pods[0], release.directory / "backup")
         client.put("colour", "red")
-    await_agent(jobs, 0, "with 1 key")
+    jobs.await_data(0, "with 1 key")
     return backup
-
-
-def await_agent(jobs: Jobs, number: int, text: str) -> None:
-    """Wait until the command in a pod reports this about the data that it would replace."""
-    source = f"--from={jobs.release.directory}/any"
-    eventually(text, lambda: text in jobs.issue(number, source, code=None).err, within_s=60)
 
 
 def colour(jobs: Jobs, number: int = 0, **access: str) -> str:
@@ -145,7 +139,7 @@ def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None
     three.release.pods[2].stop()
 
     with three.started(manifest, "first") as pod:
-        symptom = "it is down, or runs an older release"
+        symptom = "it is down or unreachable"
         assert symptom in pod.stdout.readline()
         assert f"{FAILURES}#failures" in (ROOT / GUIDE).read_text("utf-8")
         assert symptom in (ROOT / "docs" / FAILURES).read_text("utf-8")
@@ -247,8 +241,8 @@ def test_a_secured_cluster_is_recovered_from_one_volume(three: Jobs, tmp_path: P
     release.replace_volume(0)
     release.replace_volume(1)
     release.start(0, 1, 2)
-    await_agent(three, 0, "is empty")
-    await_agent(three, 2, "which has no leader")
+    three.await_data(0, "is empty")
+    three.await_data(2, "which has no leader")
     survivor = f"--from-node={release.pods.peer(2)}"
 
     assert "Run this command in" in three.issue(0, survivor, code=1).err
@@ -302,7 +296,7 @@ def test_a_node_that_cannot_start_waits_for_a_command(single: Jobs) -> None:
     release.pods[0].stop()
     (release.pods.data(0) / "identity.json").write_text("damaged")
     release.start(0)
-    await_agent(single, 0, "cannot read")
+    single.await_data(0, "cannot read")
 
     single.restore(0, "--from", backup)
 
@@ -314,7 +308,7 @@ def test_an_open_peer_port_does_not_let_every_client_restore(single: Jobs, tmp_p
     del release.settings["CLUSTER_SECRET_FILE"]
     release.require_users(tmp_path / "users")
     release.start(0)
-    await_agent(single, 0, "replaces:  cluster")
+    single.await_data(0, "replaces:  cluster")
     words = arguments_of(single.issue(0, f"--from={tmp_path}/any").json)
     query = {"request": words[words.index("--request") + 1], "attempt": "client"}
 
@@ -328,22 +322,16 @@ def test_an_open_peer_port_does_not_let_every_client_restore(single: Jobs, tmp_p
 
 def test_a_bootstrap_can_be_retried_and_fills_only_empty_nodes(single: Jobs) -> None:
     release, backup = single.release, start_with_backup(single)
-    words = ["rollout", "restore", "--bootstrap", "--replicas=1", "--members", release.pods.pattern]
-
-    def bootstrap(source: str) -> tuple[int, str]:
-        container = {"args": [*words, "--from", source]}
-        return single.run({"spec": {"template": {"spec": {"containers": [container]}}}})
-
     (release.directory / "request-bootstrap").write_text("true")
-    code, output = bootstrap(backup)
+    code, output = single.bootstrap("--from", backup)
     assert (code, "a node has data" in output, colour(single)) == (0, True, "red"), output
 
     release.replace_volume(0)
     release.start(0)
-    code, output = bootstrap(f"{backup}.missing")
+    code, output = single.bootstrap("--from", f"{backup}.missing")
     assert (code, "delete this Job" in output) == (1, True), output
     assert "waits for the bootstrap Job" in release.pods[0].request("GET", "/readyz?verbose").text
-    code, output = bootstrap(backup)
+    code, output = single.bootstrap("--from", backup)
     assert (code, "--undo" in output, colour(single)) == (0, False, "green"), output
 
 
@@ -359,7 +347,7 @@ def test_the_status_says_what_to_do_after_the_loss_of_all_volumes(
     release.start(0)
 
     status = await_status(single, 0, "this node is empty")
-    await_agent(single, 0, "is empty")
+    single.await_data(0, "is empty")
     single.follow_advice(status.replace("BACKUP", backup))
 
     assert "initial users" not in status
@@ -372,7 +360,7 @@ def test_an_undo_does_not_go_past_a_restore_that_replaced_nothing(single: Jobs) 
     backup = start_with_backup(single)
     with single.release.client(0) as client:
         revision = client.put("colour", "blue").revision
-    await_agent(single, 0, f"at revision {revision}")
+    single.await_data(0, f"at revision {revision}")
     single.restore(0, "--from", backup)
     assert f"UTC, when it had reached revision {revision}\n" in single.issue(0, "--undo").err
 
@@ -381,7 +369,7 @@ def test_an_undo_does_not_go_past_a_restore_that_replaced_nothing(single: Jobs) 
     assert single.run(manifest)[0] == 1
     single.release.pods[0].stop(signal.SIGKILL)
     single.release.start(0)
-    await_agent(single, 0, "with 1 key")
+    single.await_data(0, "with 1 key")
 
     await_status(single, 0, f"logs job/{manifest['metadata']['name']}")
     rejection = single.issue(0, "--undo", code=1).err
@@ -404,7 +392,7 @@ def test_an_undo_does_not_lower_a_revision_that_is_ahead_of_the_clock(
         release.pods[0].stop()
         (release.pods.data(0) / "identity.json").write_text("damaged")
         release.start(0)
-        await_agent(single, 0, "cannot read")
+        single.await_data(0, "cannot read")
 
     single.restore(0, "--undo-to=before-restore-1")
 
@@ -416,7 +404,7 @@ def test_the_restore_port_changes_without_a_restart(single: Jobs) -> None:
     release, backup = single.release, start_with_backup(single)
 
     (release.directory / "request-port").write_text(str(free_port()))
-    await_agent(single, 0, "with 1 key")
+    single.await_data(0, "with 1 key")
 
     with socket.create_server((release.pods.host(0), int(release.settings["RESTORE_PORT"]))):
         single.restore(0, "--from", backup)

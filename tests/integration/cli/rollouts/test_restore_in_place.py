@@ -1,11 +1,11 @@
-"""`kvorum rollout restore` against real nodes, which follow a request file as pods do."""
+"""What real nodes do during and after a restore by a Job: with lost volumes, users and keys."""
 
-import json
 import os
+import re
 import signal
 from collections.abc import Iterator
 from pathlib import Path
-from shutil import rmtree
+from shutil import copy, rmtree
 from unittest.mock import patch
 
 import httpx
@@ -18,6 +18,7 @@ from kvorum.storage.layout import MISMATCH
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess, PodCluster
 from tests.support.processes.restore_in_place import PASSWORDS, Release, save_backup
+from tests.support.processes.restore_jobs import Jobs, arguments_of
 from tests.support.wait import eventually
 
 ETCD_SNAPSHOT = Path(__file__).parents[3] / "compat/etcd/snapshots/3.5.16.db.gz"
@@ -51,18 +52,19 @@ def await_status(pods: PodCluster, number: int, text: str) -> None:
 def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three: Release, tmp_path: Path
 ) -> None:
-    pods = three.pods
+    pods, jobs = three.pods, Jobs(three)
     three.start(0, 1, 2)
     with three.client(0) as client:
         client.put("colour", "green")
         backup = save_backup(pods[0], tmp_path / "backup")
         last_revision = client.put("colour", "mistake").revision
 
-        code, output = three.restore("1/a", "--from-node", pods.peer(1))
+        jobs.await_data(0, "with 1 key")
+        code, output = jobs.run(jobs.manifest(0, "--from-node", pods.peer(1)))
         assert (code, "has a leader" in output) == (1, True), output
-        request = f"1@{three.token(0)}/b"
-        code, output = three.restore(request, "--from", backup)
-        assert (code, "is complete" in output, "deprecated" in output) == (0, True, True), output
+        manifest = jobs.manifest(0, "--from", backup)
+        code, output = jobs.run(manifest)
+        assert (code, "is complete" in output) == (0, True), output
         pods.await_ready(range(3))
         assert client.value("colour") == "green"
         assert client.put("colour", "blue").revision > last_revision
@@ -79,12 +81,12 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     with three.client(2) as client:
         assert client.value("colour") == "blue"
 
-    # A later sync, with a new volume and without the backup, changes nothing.
+    # The saved manifest, with a new volume and without the backup, changes nothing.
     Path(backup).unlink()
     three.replace_volume(2)
     three.start(2)
-    code, output = three.restore(request, "--from", backup)
-    assert (code, "loading" in output, "does not run again" in output) == (0, False, True), output
+    code, output = jobs.run(manifest)
+    assert (code, "loading" in output, "does not run again" in output) == (1, False, True), output
     with three.client(2) as client:
         assert client.value("colour") == "blue"
         client.put("after", "the backup")
@@ -96,8 +98,8 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     for number in range(3):
         await_status(pods, number, "restore-on-kubernetes")
     (pods.data(2) / MISMATCH).write_text("unreadable")
-    code, output = three.restore(f"2@{three.token(2)}/c", "--from-node", pods.peer(2))
-    assert (code, output.count("WRONG DATA")) == (0, 1), output
+    output = jobs.restore(2, "--from-node", pods.peer(2))
+    assert output.count("WRONG DATA") == 1, output
     with three.client(0) as client:
         assert (client.value("colour"), client.value("after")) == ("blue", "the backup")
 
@@ -105,25 +107,27 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
 def test_old_requests_never_replace_the_data_even_after_all_volumes_were_lost(
     single: Release, tmp_path: Path
 ) -> None:
-    node, old = single.pods[0], str(tmp_path / "old")
+    node, old, jobs = single.pods[0], str(tmp_path / "old"), Jobs(single)
     single.start(0)
-    node.await_ready()
-    assert single.restore("failed/a", "--from", old)[0] == 1
+    jobs.await_data(0, "replaces:  cluster")
+    failed, done, unseen = (jobs.manifest(0, "--from", old) for _ in range(3))
+    assert jobs.run(failed)[0] == 1
     save_backup(node, tmp_path / "old")
-    assert single.restore("failed/a", "--from", old)[0] == 1, "a retry needs a new ID"
-    assert single.restore("done/a", "--from", old)[0] == 0
+    assert jobs.run(failed)[0] == 1, "a retry needs a new manifest"
+    assert jobs.run(done)[0] == 0
     with single.client(0) as client:
         client.put("colour", "green")
     new = save_backup(node, tmp_path / "new")
-    other_cluster = single.token(0)
+    jobs.await_data(0, "with 1 key")
+    of_lost_cluster = jobs.manifest(0, "--from", old)
     single.replace_volume(0)
-    single.request_file.write_text("latest/b")
+    (tmp_path / "request-bootstrap").write_text("true")
     single.start(0)
-    assert single.restore("latest/b", "--from", new)[0] == 0
+    assert jobs.bootstrap("--from", new)[0] == 0
 
-    for request, code in (("failed/a", 1), ("done/a", 0), ("unseen@0123456789abcdef/a", 1)):
-        assert single.restore(request, "--from", old)[0] == code, request
-    assert single.restore(f"unseen@{other_cluster}/a", "--from", old)[0] == 1
+    for manifest in (failed, done, unseen, of_lost_cluster):
+        code, output = jobs.run(manifest)
+        assert (code, "loading" in output) == (1, False), output
     with single.client(0) as client:
         assert client.value("colour") == "green"
 
@@ -133,9 +137,11 @@ def test_old_requests_never_replace_the_data_even_after_all_volumes_were_lost(
 def test_a_voter_that_loses_its_staged_data_joins_the_restored_cluster(
     three: Release, tmp_path: Path
 ) -> None:
+    jobs = Jobs(three)
     three.start(0, 1, 2)
     with three.client(0) as client:
         client.put("colour", "green")
+    jobs.await_data(0, "with 1 key")
     backup, switch = save_backup(three.pods[0], tmp_path / "backup"), job._Agents.switch
 
     def switch_and_lose_a_volume(agents: object, node: str, cluster_id: str) -> None:
@@ -145,9 +151,8 @@ def test_a_voter_that_loses_its_staged_data_joins_the_restored_cluster(
             three.start(2)
 
     with patch.object(job._Agents, "switch", switch_and_lose_a_volume):
-        code, output = three.restore("1/a", "--from", backup)
+        jobs.restore(0, "--from", backup)
 
-    assert (code, "do not expire" in output) == (0, True), output
     with three.client(2) as client:
         assert client.value("colour") == "green"
     await_status(three.pods, 2, "3 of 3 voters healthy")
@@ -173,15 +178,12 @@ def test_a_secured_cluster_that_lost_two_volumes_says_how_to_recover(
     owner = CommandLine("")
     owner.environ = {"DATA_DIR": str(three.pods.data(2))}
     eventually("it advises", lambda: "restore-on-kubernetes" in owner.shown("status", "--once")[0])
-    token = json.loads(owner.shown("status", "-o", "json")[0])["restoreReplaces"]
-    assert not token.startswith("unknown")
-    assert three.restore(f"1@{token}/a", "--from-node", three.pods.peer(2))[0] == 0
 
 
 def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
     single: Release, tmp_path: Path
 ) -> None:
-    node = single.pods[0]
+    node, jobs = single.pods[0], Jobs(single)
     single.start(0)
     with single.client(0) as client:
         client.put("colour", "green")
@@ -189,19 +191,20 @@ def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
     (tmp_path / "damaged").write_bytes(Path(backup).read_bytes()[:-9])
     single.replace_volume(0)
     single.require_users(tmp_path / "users")
-    single.request_file.write_text("1/a")
+    (tmp_path / "request-bootstrap").write_text("true")
     single.start(0)
 
-    code, output = single.restore("1/a", "--from", str(tmp_path / "damaged"))
+    code, output = jobs.bootstrap("--from", str(tmp_path / "damaged"))
     assert (code, "No data was changed" in output) == (1, True), output
-    code, output = single.restore("1/a", "--wait")
-    assert (code, "damaged" in output) == (1, True), output
-    assert "waits for restore 1" in node.request("GET", "/readyz?verbose").text
+    code, output = jobs.bootstrap("--wait", "--timeout=1s")
+    assert (code, "no Job has restored the cluster yet" in output) == (1, True), output
+    assert "waits for the bootstrap Job" in node.request("GET", "/readyz?verbose").text
     agent = f"http://{single.pods.host(0)}:{single.settings['RESTORE_PORT']}"
-    assert httpx.get(f"{agent}/backup?request=1/a").status_code == 403, "no cluster secret"
+    assert httpx.get(f"{agent}/backup?request=1/command").status_code == 403, "no cluster secret"
 
-    code, output = single.restore("2/a", "--from", backup)
+    code, output = jobs.bootstrap("--from", backup)
     assert code == 0, output
+    assert jobs.bootstrap("--wait")[0] == 0
     with single.client(0, user="root", password=PASSWORDS["root"]) as client:
         assert client.value("colour") == "green"
     assert node.request("GET", "/key/colour").status_code == 401
@@ -212,15 +215,14 @@ def test_a_node_that_cannot_start_is_restored_from_an_etcd_snapshot(single: Rele
     node, identity = single.pods[0], Path("identity.json")
     single.pods.data(0).mkdir()
     (single.pods.data(0) / identity).write_text("damaged")
-    single.request_file.write_text("1/a")
+    jobs, snapshot = Jobs(single), copy(ETCD_SNAPSHOT, single.directory)
     single.start(0)
     eventually("the node has failed", lambda: "waits to be restored" in node.log)
 
-    code, output = single.restore("1/a", "--from", str(ETCD_SNAPSHOT))
-    assert (code, "restore.users=none" in output) == (1, True), output
-    code, output = single.restore("1/b", "--from", str(ETCD_SNAPSHOT), "--users", "none")
+    code, output = jobs.run(jobs.manifest(0, "--from", snapshot))
+    assert (code, "--users none" in output) == (1, True), output
+    jobs.restore(0, "--from", snapshot, "--users", "none")
 
-    assert code == 0, output
     with single.client(0) as client:
         assert client.count(prefix="")
     assert (single.pods.data(0) / "before-restore-1" / identity).read_text() == "damaged"
@@ -233,6 +235,7 @@ def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
     key, keys, target = pyrage.x25519.Identity.generate(), tmp_path / "keys", tmp_path / "backups"
     keys.mkdir()
     target.mkdir()
+    jobs = Jobs(single)
     single.start(0)
     follow = ("backup", str(target), "--follow", "--max-lag", "1s")
     kvorum = CommandLine(single.pods.url(0))
@@ -249,17 +252,20 @@ def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
         revision = client.put("colour", "green").revision
         client.delete("colour")
         restorable(client, revision + 1)
-        options = ("--from", str(target), "--identity-dir", str(keys))
-        options += ("--until-revision", str(revision))
 
-        code, output = single.restore("1/a", *options)
-        assert (code, "with restore.identitySecret" in output) == (1, True), output
+        def restore() -> tuple[int, str]:
+            manifest = jobs.manifest(0, "--from", str(target), "--until-revision", str(revision))
+            arguments_of(manifest).extend(["--identity-dir", str(keys)])
+            return jobs.run(manifest)
+
+        code, output = restore()
+        assert (code, "with --identity-secret" in output) == (1, True), output
         (keys / "key.txt").write_text(str(pyrage.x25519.Identity.generate()))
-        code, output = single.restore("2/a", *options)
+        code, output = restore()
         assert (code, "another key" in output) == (1, True), output
         assert client.value("colour", None) is None
         (keys / "key.txt").write_text(str(key))
-        code, output = single.restore("3/a", *options)
+        code, output = restore()
 
         assert (code, "can be deleted" in output) == (0, True), output
         assert client.value("colour") == "green"
@@ -270,7 +276,7 @@ def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
 
 @pytest.mark.long
 def test_a_restore_frees_the_previous_store(single: Release, tmp_path: Path) -> None:
-    node, store_mib = single.pods[0], 40
+    node, store_mib, jobs = single.pods[0], 40, Jobs(single)
     single.start(0)
     node.await_ready()
     empty = save_backup(node, tmp_path / "empty")
@@ -283,8 +289,21 @@ def test_a_restore_frees_the_previous_store(single: Release, tmp_path: Path) -> 
     for number in range(store_mib):
         node.put(f"key{number}", "x" * 1_000_000).raise_for_status()
 
-    assert single.restore("1/a", "--from", empty)[0] == 0
+    jobs.restore(0, "--from", empty)
     eventually("the memory is free", lambda: resident_mib() < limit_mib, within_s=60)
+
+
+def test_a_node_takes_no_request_that_is_not_a_command(single: Release) -> None:
+    jobs = Jobs(single)
+    single.start(0)
+    jobs.await_data(0, "replaces:  cluster")
+    manifest = jobs.manifest(0, "--from", save_backup(single.pods[0], single.directory / "backup"))
+    words = [word.replace("/command", "/point") for word in arguments_of(manifest)]
+    arguments_of(manifest)[:] = [re.sub("^--timeout=.*", "--timeout=1s", word) for word in words]
+
+    code, output = jobs.run(manifest)
+
+    assert (code, "is not from `kvorum rollout restore-job`" in output) == (1, True), output
 
 
 def test_a_majority_of_new_nodes_waits_for_the_rest(three: Release) -> None:
@@ -301,3 +320,31 @@ def test_a_majority_of_new_nodes_waits_for_the_rest(three: Release) -> None:
     assert f"waiting for {three.pods.peer(0)}" in response.text
     three.start(0)
     three.pods.await_ready(range(3))
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_a_restore_keeps_the_users_of_the_cluster(
+    single: Release, tmp_path: Path, is_running: bool
+) -> None:
+    node, jobs, backup = single.pods[0], Jobs(single), tmp_path / "backup"
+    single.require_users(tmp_path / "users")
+    single.start(0)
+    with single.client(0, user="root", password=PASSWORDS["root"]) as root:
+        root.put("colour", "green")
+        leaked = root.users.tokens.create("leaked")
+        with root.cluster.snapshot() as download:
+            backup.write_bytes(b"".join(download))
+        root.users.tokens.revoke(leaked.id)
+        new = root.users.tokens.create("new")
+        root.delete("colour")
+    if not is_running:
+        node.stop()
+        node.environ["SELF_ID"] = "another"  # The directory is readable, but not its own.
+        single.start(0)
+        eventually("the node has failed", lambda: "waits to be restored" in node.log)
+
+    jobs.restore(0, "--from", str(backup))
+
+    with single.client(0, token=new.text) as client:
+        assert client.value("colour") == "green"
+        assert [token.name for token in client.users.tokens.list()] == ["new"]

@@ -17,7 +17,7 @@ from kvorum.net.listen import bind
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from kvorum.testing.virtual_time import VirtualTimeLoop
+from tests.simulator.virtual_time import VirtualTimeLoop
 from tests.support.node.node_cluster import RunningNode, cluster_of
 
 _TIMING: dict[str, Any] = {

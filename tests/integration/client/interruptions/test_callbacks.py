@@ -79,7 +79,12 @@ async def job_that_is_stopping(app: Application, fault: Fault) -> None:
 
 async def _follow(app: Application, mirror: Any, *values: object) -> None:
     for value in values:
+        before = mirror.revision, mirror.error
         written = await settled(app.client.put("app/rate", value))
+        # Otherwise it could skip this value.
+        await app.until(
+            "it reacts", lambda old=before: (mirror.revision, mirror.error) != old, TTL_S
+        )
     await app.until("the mirror follows", lambda: mirror.revision == written.revision, TTL_S)
     await app.until("it is connected", lambda: not mirror.is_stale, 1)
 

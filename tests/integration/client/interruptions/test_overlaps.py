@@ -69,14 +69,25 @@ class Subject(ABC):
 class Lock(Subject):
     CALLS, BEGIN, END = ("block", "acquire", "release"), "acquire", "release"
 
+    def __init__(self, app: Application) -> None:
+        super().__init__(app)
+        self._acquired: list[Any] = []
+
     async def create(self) -> None:
         self.shared = self.app.client.lock("l", ttl_s=TTL_S, wait_s=WAIT_S)
 
+    async def acquire(self) -> None:
+        self._acquired.append(await settled(self.shared.acquire()))
+
     async def check(self) -> None:
-        assert len(self.app.node.leased_keys) == self.shared.is_held
-        if self.shared.is_held:
-            assert (await settled(self.app.client.txn(when=self.shared.still_held))).succeeded
-            assert not self.shared.lost.validity.is_released
+        holders = [held for held in self._acquired if held.is_held]
+        assert len(self.app.node.leased_keys) == len(holders)
+        for held in holders:
+            assert (await settled(self.app.client.txn(when=held.still_held))).succeeded
+
+    async def end(self) -> None:
+        for held in self._acquired:
+            await settled(held.release())
 
 
 class LockWithALease(Lock):
@@ -96,11 +107,6 @@ class Semaphore(Lock):
 
     async def create(self) -> None:
         self.shared = self.app.client.semaphore("s", limit=2, ttl_s=TTL_S, wait_s=WAIT_S)
-
-    async def check(self) -> None:
-        if len(self.app.node.leased_keys) == 2:
-            await self.end()
-        await super().check()
 
 
 class Leadership(Lock):

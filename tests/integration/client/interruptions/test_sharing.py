@@ -7,9 +7,15 @@ from typing import Any
 
 import pytest
 
-from kvorum.client import AsyncClient, Conflict, Taken
+from kvorum.client import Conflict, Taken
 from tests.integration.client.interruptions.application import TTL_S, Application
 from tests.integration.client.interruptions.scenarios import RECIPES
+from tests.integration.client.interruptions.sharing_model import (
+    acquire_elsewhere,
+    join,
+    passes,
+    revoke,
+)
 from tests.support.client.scripted import settled
 
 SHARED = {
@@ -89,22 +95,6 @@ def test_other_callers_can_release_the_permits_of_one(app: Application) -> None:
     app.run(main)
 
 
-async def acquire_elsewhere(app: Application, shared: Any) -> Any:
-    """Acquire as ``wait_for`` does on Python 3.11, or in a pool. Return the acquired object."""
-    if isinstance(app.client, AsyncClient):
-        return await asyncio.create_task(shared.acquire())
-    with ThreadPoolExecutor(1) as pool:
-        return pool.submit(shared.acquire).result()
-
-
-async def passes(app: Application, lock: Any) -> bool:
-    return (await settled(app.client.txn(when=[lock.still_held]))).succeeded
-
-
-async def revoke(app: Application, held: Any) -> None:
-    await settled(app.client.leases.revoke(held.lease_id))
-
-
 def test_the_returned_object_stands_for_one_acquisition(app: Application) -> None:
     semaphore = app.client.semaphore("s", 2)
 
@@ -134,9 +124,11 @@ def test_an_unshared_lock_and_its_returned_object_agree(app: Application) -> Non
         assert (lock.value, lock.token, lock.lost, held.lost) == ("second", held.token, lost, lost)
         await settled(lock.release())
         assert not held.is_held
-        async with app.block(held):
-            assert (held.is_held, lock.is_held, lock.lost) == (True, True, lost)
-            assert await passes(app, held)
+        with pytest.raises(RuntimeError, match="stands for one acquisition"):
+            await settled(held.acquire())
+        async with app.block(lock):
+            assert (held.is_held, lock.is_held) == (False, True)
+            assert (await passes(app, held), await passes(app, lock)) == (False, True)
             with pytest.raises(RuntimeError, match="already holds"):
                 await settled(lock.acquire())
         await app.check_released()
@@ -145,74 +137,215 @@ def test_an_unshared_lock_and_its_returned_object_agree(app: Application) -> Non
     app.run(main)
 
 
-@pytest.mark.parametrize("name", ["lock", "campaign"])
-def test_an_unknown_caller_is_fenced_until_the_former_holder_has_released(
-    name: str, app: Application
-) -> None:
-    lock = SHARED[name][1](app.client, None)
+@pytest.mark.parametrize(
+    "member", ["token", "still_held", "lease_id", "is_held", "lost", "release"]
+)
+def test_an_unknown_caller_is_told_the_remedy(member: str, app: Application) -> None:
+    lock = app.client.lock("l")
 
     async def main() -> None:
         former = await acquire_elsewhere(app, lock)
-        old_token = former.token
         await revoke(app, former)
         successor = await acquire_elsewhere(app, lock)
         for _ in range(2):
-            assert (lock.is_held, lock.lost.is_set(), lock.token) == (False, True, old_token)
-            assert (await passes(app, lock), await passes(app, successor)) == (False, True)
-            await settled(lock.release())
-        assert not app.node.leased_keys
-        await acquire_elsewhere(app, lock)
-        assert (lock.is_held, await passes(app, lock)) == (True, True)
-        await settled(lock.release())
+            with pytest.raises(RuntimeError, match=r"lock 'l'.* the object that acquire\(\)"):
+                await settled(getattr(lock, member)())
+            assert (former.is_held, await passes(app, successor)) == (False, True)
+            await settled(former.release())
+        await settled(successor.release())
+        assert (lock.is_held, await passes(app, lock)) == (False, False)
         await app.close()
 
     app.run(main)
 
 
-def test_an_unknown_caller_releases_a_lost_permit_first_and_then_the_oldest(
-    app: Application,
-) -> None:
-    semaphore = app.client.semaphore("s", 3)
+def test_a_former_holder_does_not_pass_for_the_caller_that_it_has_started(app: Application) -> None:
+    lock = app.client.lock("l")
 
     async def main() -> None:
-        oldest, lost, newest = [await acquire_elsewhere(app, semaphore) for _ in range(3)]
-        any_lost = semaphore.lost
-        assert await passes(app, semaphore)
-        await revoke(app, lost)
-        assert not await passes(app, semaphore)
-        await settled(semaphore.release())  # Before a keep-alive has noticed the loss.
-        assert (oldest.is_held, lost.is_held, newest.is_held) == (True, False, True)
-        assert any_lost.is_set()
-        await settled(semaphore.release())
-        assert (oldest.is_held, newest.is_held) == (False, True)
-        await acquire_elsewhere(app, semaphore)
-        await settled(semaphore.release())
-        assert not await passes(app, semaphore), "the former holder may be the last one working"
-        await settled(semaphore.release())
-        for _ in range(2):
-            await acquire_elsewhere(app, semaphore)
-        await settled(semaphore.release())
-        assert await passes(app, semaphore)
-        await settled(semaphore.release())
-        await app.check_released()
+        await settled(lock.acquire())
+        await settled(lock.release())
+        successor = await acquire_elsewhere(app, lock)
+        assert (lock.is_held, await passes(app, lock)) == (False, False)
+        await settled(lock.release())
+        assert await passes(app, successor)
+        await settled(successor.release())
+        await app.close()
+
+    app.run(main)
+
+
+def test_helpers_of_the_only_caller_can_use_the_shared_object(app: Application) -> None:
+    lock = app.client.lock("l")
+
+    async def finish() -> None:
+        assert (lock.is_held, await passes(app, lock)) == (True, True)
+        await settled(lock.release())
+
+    async def main() -> None:
+        for _ in range(3):
+            await settled(lock.acquire())
+            await join(app.spawn(finish))
+            assert not app.node.leased_keys
+        await app.close()
+
+    app.run(main)
+
+
+@pytest.mark.parametrize("ending", ["released", "lost"])
+def test_a_helper_of_an_earlier_acquisition_gets_no_fence(ending: str, app: Application) -> None:
+    lock = app.client.lock("l", ttl_s=TTL_S)
+
+    async def work_too_long() -> None:
+        await (settled(lock.release()) if ending == "released" else revoke(app, lock))
+        await app.sleep(2 * TTL_S)
+        for member in ("still_held", "token"):
+            with pytest.raises(RuntimeError, match="an earlier one"):
+                getattr(lock, member)
+
+    async def main() -> None:
+        async with app.block(lock):
+            helper = app.spawn(work_too_long)
+            await app.until("it has ended", lambda: not lock.is_held, TTL_S)
+        async with app.block(lock):
+            await join(helper)
+            assert await passes(app, lock)
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_caller_that_failed_to_acquire_releases_nothing(app: Application) -> None:
+    lock = app.client.lock("l", wait_s=0)
+
+    async def try_once() -> None:
+        with pytest.raises(Taken):
+            await settled(lock.acquire())
+        assert not lock.is_held
+        await settled(lock.release())
+
+    async def main() -> None:
+        async with app.block(lock):
+            await join(app.spawn(try_once))
+            assert await passes(app, lock)
         await app.close()
 
     app.run(main)
 
 
 @pytest.mark.parametrize("kind", ["sync"])
-def test_a_pool_thread_does_not_own_what_its_earlier_job_acquired(app: Application) -> None:
+def test_a_pool_thread_can_acquire_for_several_callers(app: Application) -> None:
     lock = app.client.lock("l")
 
     async def main() -> None:
-        await revoke(app, lock.acquire())
         with ThreadPoolExecutor(1) as pool:
-            successor = pool.submit(lock.acquire).result()
-            fence = pool.submit(lambda: lock.still_held).result()
-            assert not app.client.txn(when=fence).succeeded
+            former = pool.submit(lock.acquire).result()
+            waiting = pool.submit(lock.acquire)
+            await app.until("it waits", lambda: len(app.node.leased_keys) == 2, 1)
+            await revoke(app, former)
+            successor = waiting.result()
+            assert not app.client.txn(when=pool.submit(lambda: lock.still_held).result()).succeeded
             pool.submit(lock.release).result()
+            with pytest.raises(RuntimeError, match="an earlier one"):
+                await passes(app, lock)
         assert await passes(app, successor)
         successor.release()
+        await app.close()
+
+    app.run(main)
+
+
+@pytest.mark.parametrize("kind", ["sync"])
+@pytest.mark.parametrize("ending", ["released", "lost"])
+def test_a_former_holder_gets_no_fence_through_a_pool(ending: str, app: Application) -> None:
+    lock = app.client.lock("l")
+
+    def write_in_block() -> bool:
+        with lock:
+            return app.client.txn(when=lock.still_held).succeeded
+
+    async def main() -> None:
+        with ThreadPoolExecutor(1) as pool, ThreadPoolExecutor(1) as other:
+            former = pool.submit(lock.acquire).result()
+            assert pool.submit(lambda: lock.token).result() == former.token
+            if ending == "released":
+                pool.submit(lock.release).result()
+            else:
+                await revoke(app, former)
+            thread = pool if ending == "released" else other
+            successor = thread.submit(lock.acquire).result()
+            for member in ("still_held", "token"):
+                for read in (
+                    thread.submit(getattr, lock, member).result,
+                    partial(getattr, lock, member),
+                ):
+                    with pytest.raises(RuntimeError, match=r"the object that acquire\(\)"):
+                        read()
+            assert await passes(app, successor)
+            successor.release()
+            former.release()
+            assert pool.submit(write_in_block).result()
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_thread_or_task_gets_the_fence_of_each_of_its_acquisitions(app: Application) -> None:
+    lock = app.client.lock("l", wait_s=1)
+
+    async def work() -> None:
+        for _ in range(2):
+            await settled(lock.acquire())
+            assert await passes(app, lock)
+            with pytest.raises(RuntimeError, match="already holds"):
+                await settled(lock.acquire())
+            await settled(lock.release())
+
+    async def main() -> None:
+        await join(app.spawn(work), app.spawn(work))
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_nested_block_raises_instead_of_waiting_for_itself(app: Application) -> None:
+    lock = app.client.lock("l")
+
+    async def nest() -> None:
+        async with app.block(lock), app.block(lock):
+            pass
+
+    async def main() -> None:
+        assert "already holds" in str(await app.spawn(nest)())
+        await settled(lock.acquire())
+        with pytest.raises(RuntimeError, match="already holds"):
+            await settled(lock.acquire())
+        await settled(lock.release())
+        await app.check_released()
+        await app.close()
+
+    app.run(main)
+
+
+def test_another_caller_can_exit_the_only_open_block(app: Application) -> None:
+    """A web framework can run each half of a context manager in any thread."""
+    semaphore = app.client.semaphore("s", 2)
+    block, permits = app.block(semaphore), []
+
+    async def enter() -> None:
+        permits.append(await block.__aenter__())
+
+    async def leave() -> None:
+        await block.__aexit__(None, None, None)
+
+    async def main() -> None:
+        for step in (enter, leave, enter, leave, enter, enter):
+            await join(app.spawn(step))
+        assert "several blocks are open" in str(await app.spawn(leave)())
+        assert [permit.is_held for permit in permits] == [False, False, True, True]
+        await app.block(permits[2]).__aexit__(None, None, None)
+        await join(app.spawn(leave))
+        await app.check_released()
         await app.close()
 
     app.run(main)
@@ -245,27 +378,6 @@ def test_a_block_that_has_released_early_leaves_the_next_holder_alone(app: Appli
     app.run(main)
 
 
-def test_a_lost_block_completes_the_release_of_an_unknown_successor(app: Application) -> None:
-    lock = app.client.lock("l")
-
-    async def succeed() -> None:
-        await app.sleep(0.5)
-        await acquire_elsewhere(app, lock)
-        await settled(lock.release())
-
-    async def main() -> None:
-        successor = app.spawn(succeed)
-        async with app.block(lock):
-            await revoke(app, lock)
-            assert await successor() is None
-            assert app.node.leased_keys
-            assert not await passes(app, lock)
-        await app.check_released()
-        await app.close()
-
-    app.run(main)
-
-
 def test_a_former_holder_stays_fenced_after_its_acquisition_has_ended(app: Application) -> None:
     async def release() -> None:
         await settled(lock.release())
@@ -284,6 +396,8 @@ def test_a_former_holder_stays_fenced_after_its_acquisition_has_ended(app: Appli
         await revoke(app, lock)
         await app.sleep(TTL_S)
         assert (lock.is_held, await passes(app, lock)) == (False, False)
+        with pytest.raises(RuntimeError, match="not held"):  # The callback has released it.
+            lock.token  # noqa: B018  # reading it is the point
         await settled(lock.release())
         assert (lock.is_held, await passes(app, lock)) == (False, False)
         assert await successor() is None
@@ -303,28 +417,13 @@ def test_a_task_that_outlives_its_parents_block_is_fenced(app: Application) -> N
 
     async def write_late() -> None:
         await app.sleep(1)
-        assert not await passes(app, lock)
+        with pytest.raises(RuntimeError, match="several tasks"):
+            await passes(app, lock)
 
     async def main() -> None:
         async with lock:
             callers = [app.spawn(succeed), app.spawn(write_late)]
         assert [await outcome() for outcome in callers] == [None, None]
-        await app.close()
-
-    app.run(main)
-
-
-def test_a_block_can_acquire_again_elsewhere_and_exit_on_either_object(app: Application) -> None:
-    lock = app.client.lock("l")
-
-    async def main() -> None:
-        held = await app.block(lock).__aenter__()
-        await app.block(held).__aexit__(None, None, None)
-        async with app.block(lock):
-            await settled(lock.release())
-            await acquire_elsewhere(app, lock)
-            assert await passes(app, lock)
-        await app.check_released()
         await app.close()
 
     app.run(main)

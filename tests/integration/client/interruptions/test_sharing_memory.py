@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from kvorum.client.coordination.sharing import Acquisition
+from kvorum.client.coordination.holding import Acquisition
 from tests.integration.client.interruptions.application import TTL_S, Application
-from tests.integration.client.interruptions.sharing_programs import join, revoke, spawn_in_pool
+from tests.integration.client.interruptions.sharing_model import join, revoke
 from tests.support.client.scripted import settled
 
 ENDINGS = ("released", "lost and released", "lost")
@@ -47,7 +47,7 @@ def test_a_lock_is_freed_with_the_owner_of_its_callback(ending: str, app: Applic
         assert not jobs
 
     async def main() -> None:
-        await join(spawn_in_pool(app, work))
+        await join(app.spawn(work))
         await app.close()
 
     app.run(main)

@@ -96,6 +96,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "keep_all_alive": (None, lambda s: s.keep_all_alive("q", ("without-keys", "none"))),
     "check_renewal": (None, lambda s: s.check_renewal("none")),
     "revoke_lease": (None, lambda s: s.revoke_lease("l", "none")),
+    "begin": (None, lambda s: s.begin("s")),
     "catch_up": (None, lambda s: s.catch_up()),
     "try_catch_up": (None, lambda s: s.try_catch_up()),
 }
@@ -116,11 +117,11 @@ OF_ANY_USER = frozenset(
     )
 )
 """Methods that reveal no keys, or only the user's own data."""
-ELSEWHERE = frozenset(("previous", "txn_result", "cluster_load", "verdicts"))
+ELSEWHERE = frozenset(("previous", "txn_result", "cluster_load", "verdicts", "read_changeset"))
 """``previous`` is authorized before the write, and ``txn_result`` by ``submit``.
 
 ``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks. So does
-``verdicts``, which ``client/test_change_settings.py`` checks.
+``verdicts``, which ``client/test_change_settings.py`` checks, and so does ``read_changeset``.
 """
 
 

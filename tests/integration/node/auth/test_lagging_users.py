@@ -19,10 +19,8 @@ from kvorum.errors import (
 )
 from kvorum.mvcc.commands import (
     AddRole,
-    Command,
     GrantRole,
     Mode,
-    Put,
     RevokePermission,
     RevokeRole,
     RevokeTokens,
@@ -37,6 +35,7 @@ from kvorum.raft.messages import ReadIndex
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
+from tests.support.node.node_cluster import cluster_of
 from tests.support.rest.asgi import call
 from tests.support.virtual_time import in_virtual_time
 
@@ -220,24 +219,44 @@ async def test_a_lagging_node_rejects_anonymous_actions_once_authentication_is_o
         assert cluster[bench.leader].leadership.is_leader
 
 
+@pytest.mark.parametrize("has_leader", [True, False])
 @in_virtual_time
-async def test_a_starting_node_does_not_expose_its_log_to_anonymous_clients() -> None:
+async def test_a_starting_node_serves_no_data_from_before_authentication(has_leader: bool) -> None:
     """The node has its log before it has applied the entry that enables authentication."""
-    async with bench_of(3) as bench:
+    async with bench_of(3, Mode.OFF) as bench:
         cluster, follower = bench.cluster, bench.follower
         for number in range(200):
             assert await bench.put(ROOT, b"secret/%d" % number) is Status.SUCCESS
+        await bench.change(SetMode(Mode.ON))
         await cluster.level()
+        if not has_leader:
+            cluster.network.hold(lambda message: message.to == follower)
         await cluster.restart(follower)
+        assert cluster[follower].machine.users.mode is Mode.OFF
         anonymous = await bench.service(Caller(), follower)
-        seen: list[Command] = []
-        while cluster[follower].machine.users.mode is Mode.OFF:
-            for entry in anonymous.cluster_log(1, 1000).entries:
-                seen += entry.commands
+        for _ in range(300):
+            for read in (
+                lambda: anonymous.get_stale("r", b"secret/0"),
+                lambda: anonymous.watch(prefix_range(b"secret/"), from_revision=1),
+                lambda: anonymous.cluster_log(1, 1000),
+                anonymous.local_store,
+            ):
+                with pytest.raises((Rejected, Unauthenticated)):
+                    read()
             await asyncio.sleep(0.001)
-        assert not any(isinstance(command, Put) for command in seen)
-        with pytest.raises(Unauthenticated):
-            anonymous.cluster_log(1, 1000)
+        cluster.network.release()
+
+
+@in_virtual_time
+async def test_a_starting_node_without_authentication_needs_no_leader_for_stale_reads() -> None:
+    async with cluster_of(3) as cluster:
+        follower = cluster.others(await cluster.leader())[0]
+        await cluster.level()
+        cluster.network.hold(lambda message: message.to == follower)
+        await cluster.restart(follower)
+        anonymous = await cluster[follower].member.auth.service_for(Caller())
+        assert anonymous.get_stale("r", b"k").record is None
+        cluster.network.release()
 
 
 @in_virtual_time

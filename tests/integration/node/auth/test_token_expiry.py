@@ -42,7 +42,7 @@ async def test_a_leader_change_extends_a_token_by_at_most_one_checkpoint() -> No
 
 @pytest.mark.parametrize("away_s", [0, 30])
 @in_virtual_time
-async def test_a_token_created_on_a_restarting_node_does_not_outlive_its_parent(
+async def test_a_rotation_on_a_restarting_node_does_not_extend_the_callers_token(
     away_s: int,
 ) -> None:
     """A restarting node takes the time of its last batch as the current time."""
@@ -58,11 +58,11 @@ async def test_a_token_created_on_a_restarting_node_does_not_outlive_its_parent(
         known = cluster[follower].machine.users.tokens.by_id
         await cluster.until(lambda: parent.id in known)
         found = await bench.service(Caller(parent.text.encode()), follower)
-        child = await found.users.create_token("ann", "child", lasts_ms=0)
-        assert child.ends_in_ms is not None
+        end_ms = cluster[bench.leader].machine.users.tokens.by_id[parent.id].end_ms
+        child = await found.users.rotate_token(parent.id, lasts_ms=900_000)
         await cluster.level()
         tokens = cluster[bench.leader].machine.users.tokens.by_id
-        assert 0 < tokens[child.id].end_ms <= tokens[parent.id].end_ms
+        assert 0 < tokens[child.id].end_ms <= end_ms
         await asyncio.sleep(31)
         assert parent.id not in tokens
         with pytest.raises(Unauthenticated):

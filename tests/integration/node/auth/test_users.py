@@ -108,18 +108,16 @@ async def test_anonymous_clients_are_rejected_once_authentication_is_on() -> Non
 
 
 @in_virtual_time
-async def test_initial_users_are_set_up_only_once() -> None:
+async def test_initial_users_need_a_root() -> None:
     async with cluster_of(1) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
         users = member.auth.internal.users
         with pytest.raises(UserChangeRefused, match="root"):
             await users.set_up((NewUser("ann"),))
-        assert not (await users.status()).has_changed
+        assert await users.user_count() == 0
         await users.set_up((NewUser("root", roles=("root",)), NewUser("ann")))
-        assert await users.status() == UsersStatus(Mode.ON, 3, 2, has_changed=True)
-        with pytest.raises(UserChangeRefused, match="changed before"):
-            await users.set_up((NewUser("root", roles=("root",)),))
+        assert await users.status() == UsersStatus(Mode.ON, 3, 2)
 
 
 @in_virtual_time
@@ -162,7 +160,7 @@ async def test_request_ids_belong_to_their_user() -> None:
         assert first.request_id == "same"
         other = await root.put("same", b"jobs/1", b"2")
         assert (other.request_id, other.revision) == ("same", first.revision + 1)
-        assert await ann.put("same", b"jobs/1", b"3") == first, "it is not done again"
+        assert await ann.put("same", b"jobs/1", b"1") == first, "it is not done again"
         assert ann.find_command("same") == first
         read = await ann.get("read", b"jobs/1")
         assert (ann.find_command("read"), root.find_command("read")) == (read, None)
@@ -218,7 +216,7 @@ async def test_a_front_end_can_check_all_permissions_of_a_request_at_once() -> N
         checked = ann.checked((Access.WRITE, single_key(b"jobs/1")))
         assert checked.local_store().get(b"jobs/1") is None
         assert (await checked.put("p", b"jobs/1", b"1")).success
-        assert (await ann.put("p", b"jobs/1", b"2")).revision == 1, "the same user's id"
+        assert (await ann.put("p", b"jobs/1", b"1")).revision == 1, "the same user's id"
         await bench.change(RevokeRole("ann", "jobs"))
         with pytest.raises(PermissionDenied):
             checked.local_store()
@@ -282,37 +280,45 @@ async def test_all_tokens_are_revoked_at_once_and_freed_in_steps() -> None:
         assert (len(table.tokens), len(revoked)) == (1, 0)
 
 
+@pytest.mark.parametrize("caller", [ANN, ROOT], ids=["ann", "root"])
 @in_virtual_time
-async def test_a_token_never_outlives_its_parent() -> None:
-    """This covers new tokens, rotated secrets, chains of tokens, and previous secrets."""
+async def test_an_api_token_gets_no_secret_that_outlives_it(caller: Caller) -> None:
     async with bench_of(1, **DEFAULT_TIMING) as bench:
-        ann = await bench.service(ANN)
-        first = await ann.users.create_token("ann", "found", lasts_ms=MINUTE_MS)
-        endless = await ann.users.create_token("ann", "endless", lasts_ms=0)
-        assert first.ends_in_ms in (MINUTE_MS, MINUTE_MS - 1), "its commit takes up to 1 ms"
-        found = await bench.service(Caller(first.text.encode()))
-        second = await found.users.create_token("ann", "second", lasts_ms=0)
-        third = await (await bench.service(Caller(second.text.encode()))).users.create_token(
-            "ann", "third"
-        )
-        others = [
-            await found.users.rotate_token(second.id),
-            await found.users.rotate_token(endless.id),
-            await found.users.rotate_token(
-                first.id, overlap_ms=MINUTE_MS // 2, lasts_ms=9 * MINUTE_MS
-            ),
-        ]
-        by_former = await found.users.create_token("ann", "by the former secret")
-        ends_ms = {one.name: one.ends_in_ms or 0 for one in await ann.users.tokens("ann")}
-        assert ends_ms.pop("by the former secret") <= MINUTE_MS // 2
-        assert 0 < (second.ends_in_ms or 0) <= MINUTE_MS
-        assert all(0 < end_ms <= MINUTE_MS for end_ms in ends_ms.values()), ends_ms
-        assert min(ends_ms.values()) > MINUTE_MS // 2
-        assert await bench.put(Caller(third.text.encode()), b"jobs/1") is Status.SUCCESS
+        users, name = (await bench.service(caller)).users, "ann" if caller is ANN else "root"
+        first = await users.create_token(name, "found", lasts_ms=MINUTE_MS)
+        endless = await users.create_token(name, "endless", lasts_ms=0)
+        found = (await bench.service(Caller(first.text.encode()))).users
+        with pytest.raises(PermissionDenied, match="an API token cannot create"):
+            await found.create_token(name, "second")
+        with pytest.raises(PermissionDenied, match="an API token cannot create"):
+            await found.rotate_token(endless.id)
+        own = await found.rotate_token(first.id, overlap_ms=MINUTE_MS // 2, lasts_ms=9 * MINUTE_MS)
+        assert MINUTE_MS // 2 < (own.ends_in_ms or 0) <= MINUTE_MS
         await asyncio.sleep(MINUTE_MS / 1000)
-        for token in (first, second, third, by_former, *others):
+        for token in (first, own):
             with pytest.raises(Unauthenticated):
                 await bench.service(Caller(token.text.encode()))
+
+
+@pytest.mark.parametrize(("user", "revoker"), [("ann", ANN), ("root", ROOT)], ids=["ann", "root"])
+@in_virtual_time
+async def test_a_revoked_login_takes_its_tokens_but_a_logout_does_not(
+    user: str, revoker: Caller
+) -> None:
+    async with bench_of(1) as bench:
+        node, password = bench.cluster[bench.leader], "correct horse battery"
+        await (await bench.service(ROOT)).users.set_password(user, password)
+        leaked, ended = [await node.member.auth.login(user, password) for _ in range(2)]
+        created = {}
+        for name, login in (("a", leaked), ("b", leaked), ("c", leaked), ("lasting", ended)):
+            by_login = (await bench.service(Caller(login.text.encode()))).users
+            created[name] = await by_login.create_token("ann", name)
+        users = (await bench.service(revoker)).users
+        await node.member.auth.logout(Caller(ended.text.encode()))
+        await users.revoke_token(created["a"].id)
+        assert await users.count_revoked(RevokeTokens((leaked.id,))) == 3
+        await users.revoke_token(leaked.id)
+        assert list(node.machine.users.tokens.by_id) == [created["lasting"].id]
 
 
 @in_virtual_time
@@ -332,18 +338,18 @@ async def test_a_certificate_cannot_create_credentials_that_outlive_it() -> None
 
 
 @in_virtual_time
-async def test_credentials_without_an_expiry_can_create_long_lived_tokens() -> None:
+async def test_a_password_or_a_login_creates_tokens_that_outlast_the_logout() -> None:
     async with bench_of(1) as bench:
         auth = bench.cluster[bench.leader].member.auth
         auth._verifier.check_password = _known_user(bench)  # type: ignore[method-assign]
         login = Caller((await auth.login("ann", "secret")).text.encode())
         ann = await bench.service(ANN)
-        endless = Caller((await ann.users.create_token("ann", "a", lasts_ms=0)).text.encode())
-        for number, caller in enumerate((ANN, login, endless)):
+        for number, caller in enumerate((ANN, login)):
             service = await bench.service(caller)
             await service.users.create_token("ann", str(number), lasts_ms=99 * HOUR_MS)
-        ends_ms = [each.ends_in_ms for each in await ann.users.tokens("ann") if each.name in "012"]
-        assert len([end_ms for end_ms in ends_ms if end_ms and end_ms > 98 * HOUR_MS]) == 3
+        await auth.logout(login)
+        ends_ms = [each.ends_in_ms for each in await ann.users.tokens("ann")]
+        assert len([end_ms for end_ms in ends_ms if end_ms and end_ms > 98 * HOUR_MS]) == 2
 
 
 @in_virtual_time
@@ -493,7 +499,7 @@ async def test_an_isolated_node_still_serves_stale_reads_in_optional_mode() -> N
 
 @in_virtual_time
 async def test_a_user_change_names_the_member_that_is_too_old() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, level_min=OUTCOMES_BYTES_LEVEL) as cluster:
         one, old, _ = cluster.ids
         await cluster.restart(old, level_max=OUTCOMES_BYTES_LEVEL)
         await cluster.leader()

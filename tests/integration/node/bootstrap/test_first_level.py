@@ -1,4 +1,4 @@
-"""A new cluster has its format level from the first write on, although members are absent.
+"""A cluster has the common format level from the first write on, although members are absent.
 
 Time is virtual, so sleeps only order events.
 """
@@ -10,19 +10,19 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kvorum.mvcc.commands import AddUser
-from kvorum.mvcc.format_level import NEW_CLUSTER_LEVEL
+from kvorum.mvcc.format_level import COMMON_LEVEL, FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.raft.messages import AppendEntries, Message
 from kvorum.raft.types import EntryKind, NodeId, Role
 from kvorum.restore.load import load_backup, new_restore_id, restore_backup
-from kvorum.testing.memory_fs import MemoryFileSystem
-from kvorum.testing.sim_backups import read_backup
-from kvorum.testing.sim_boot import DATA, SEGMENT_BYTES
 from tests.integration.node.clients import assert_same_state, write
+from tests.simulator.memory_fs import MemoryFileSystem
+from tests.simulator.sim_backups import read_backup
+from tests.simulator.sim_boot import DATA, SEGMENT_BYTES
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 LONG_S = 5.0
-OLD_LEVEL = NEW_CLUSTER_LEVEL - 1
+OLD_LEVEL = COMMON_LEVEL - 1
 
 
 @asynccontextmanager
@@ -50,11 +50,12 @@ async def assert_writes_have_a_time(cluster: NodeCluster, request_id: str) -> No
 async def test_the_first_writes_have_a_time_also_after_a_restart() -> None:
     async with three_of_five() as cluster:
         await assert_writes_have_a_time(cluster, "first")
+        assert levels(cluster) == {NEWEST_LEVEL}
         await cluster.restart(*cluster.ids[:3])
         await assert_writes_have_a_time(cluster, "before the log is applied again")
         await cluster.start(*cluster.ids[3:])
         await assert_same_state(cluster)
-        assert levels(cluster) == {NEW_CLUSTER_LEVEL}
+        assert levels(cluster) == {NEWEST_LEVEL}
 
 
 @in_virtual_time
@@ -78,42 +79,38 @@ async def test_a_second_leader_chooses_the_level_if_the_first_could_not_replicat
         await assert_writes_have_a_time(cluster, "first")
 
 
-@in_virtual_time
-async def test_a_connected_older_member_keeps_the_level_down_also_when_it_is_away() -> None:
-    async with three_of_five() as cluster:
-        old = cluster.ids[3]
-        await cluster.start(old, level_max=OLD_LEVEL)
-        await cluster.until(lambda: levels(cluster) == {OLD_LEVEL})
-        cluster.crash(old)
-        await cluster.restart(*cluster.ids[:3])
-        await asyncio.sleep(LONG_S)
-        assert levels(cluster) == {OLD_LEVEL}
-
-
+@pytest.mark.parametrize("old_level", [FIRST_LEVEL, OLD_LEVEL])
 @pytest.mark.parametrize("snapshot_entries", [3, 1000], ids=["from a snapshot", "from the log"])
 @in_virtual_time
-async def test_an_existing_cluster_waits_for_absent_members(snapshot_entries: int) -> None:
+async def test_old_data_is_raised_without_the_absent_members(
+    snapshot_entries: int, old_level: int
+) -> None:
     options = {"snapshot_entries": snapshot_entries, "snapshot_keep_entries": 0}
-    async with three_of_five(level_max=OLD_LEVEL, **options) as cluster:
+    async with cluster_of(5, level_max=old_level, **DEFAULT_TIMING, **options) as cluster:
         await asyncio.sleep(LONG_S)
-        await cluster.restart(*cluster.ids[:3], level_max=NEW_CLUSTER_LEVEL)
-        await asyncio.sleep(LONG_S)
-        assert levels(cluster) == {OLD_LEVEL}
-        await cluster.start(*cluster.ids[3:], level_max=NEW_CLUSTER_LEVEL)
-        await cluster.until(lambda: levels(cluster) == {NEW_CLUSTER_LEVEL})
+        await write(cluster, await cluster.leader(), b"old", b"1", "old")
+        await cluster.level()
+        assert levels(cluster) == {old_level}
+        cluster.crash(*cluster.ids)
+        await cluster.start(*cluster.ids[:3], level_max=COMMON_LEVEL)
+        await assert_writes_have_a_time(cluster, "upgraded")
+        await cluster.start(*cluster.ids[3:], level_max=COMMON_LEVEL)
+        await assert_same_state(cluster)
+        assert levels(cluster) == {COMMON_LEVEL}
 
 
 @pytest.mark.parametrize("has_restarted", [False, True])
 @in_virtual_time
 async def test_an_older_node_that_comes_later_is_told_to_upgrade(has_restarted: bool) -> None:
     """Restarted nodes must reject it before they have a leader, and have applied their logs."""
-    async with three_of_five() as cluster:
-        await assert_writes_have_a_time(cluster, "first")
+    async with cluster_of(5, **DEFAULT_TIMING) as cluster:
+        await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
+        old = await cluster.add_learner(await cluster.leader())
+        await cluster.level()
         if has_restarted:
-            cluster.crash(*cluster.ids[:3])
+            cluster.crash(*cluster.running)
             await cluster.start(*cluster.ids[:2])
-        old = cluster.ids[3]
-        await cluster.start(old, level_max=OLD_LEVEL)
+        await cluster.start(old, level_max=COMMON_LEVEL)
         await asyncio.sleep(LONG_S)
         assert "upgrade it" in cluster[old].member.leadership.rejection
         assert cluster[old].core.state.log.last_index == 0

@@ -2,8 +2,8 @@
 
 import asyncio
 
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
+from kvorum.etcd.pb import etcd_pb2 as pb
+from tests.integration.etcd.secured_node import SecuredNode
 from tests.integration.node.clients import assert_same_state, write
 from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -24,17 +24,13 @@ async def test_a_ready_node_has_a_revision() -> None:
 
 
 @in_virtual_time
-async def test_an_older_member_delays_readiness_only_briefly() -> None:
+async def test_a_call_before_the_node_is_ready_gets_revision_1() -> None:
     async with cluster_of(3, begins_at_one=True) as cluster:
-        old = cluster.ids[0]
-        await cluster.restart(old, level_max=USERS_LEVEL)
-        await cluster.leader()
-        node = cluster[cluster.ids[1]]
-        assert not node.service.is_ready()[0]
-        await asyncio.sleep(LEVEL_WAIT_S + 1)
-        assert node.service.is_ready()[0]
-        assert node.machine.revision == 0
-        await asyncio.wait_for(node.service.first_revision.settled(), 1)
+        one, _, absent = cluster.ids
+        cluster.crash(absent)
+        node = SecuredNode(cluster[one].member.auth)
+        response = await node.ask("Range", "stranger", pb.RangeRequest(key=b"k"))
+        assert response.header.revision == 1
 
 
 @in_virtual_time

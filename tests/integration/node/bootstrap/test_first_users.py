@@ -1,4 +1,4 @@
-"""With AUTH_SETUP_DIR, a new cluster waits for its users and an existing one keeps serving.
+"""With AUTH_SETUP_DIR, a node serves no client until authentication is enabled.
 
 Time is virtual, so sleeps only order events.
 """
@@ -10,18 +10,15 @@ from contextlib import asynccontextmanager
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.app import security
 from kvorum.app.security import set_up_users
 from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
+from kvorum.mvcc.commands import AddRole, AddUser, Change, Mode, SetMode
+from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.net.http2.calls import CallFailed, Status
-from kvorum.node.auth import admin
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Caller, Passwords
-from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from kvorum.node.restrictions import Cause
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
@@ -61,28 +58,57 @@ async def setting_up(cluster: NodeCluster) -> AsyncIterator[None]:
         await asyncio.wait(tasks)
 
 
+ROOT_USER = AddUser("root", "its own hash", ("root",))
+
+
+@pytest.mark.parametrize(
+    "before",
+    [
+        (),
+        (AddRole("selftest"),),
+        (AddUser("root", "its own hash"),),
+        (ROOT_USER, SetMode(Mode.OPTIONAL)),
+        (ROOT_USER, SetMode(Mode.ON), SetMode(Mode.OFF)),
+    ],
+    ids=["keys", "a role", "root without its role", "optional", "disabled"],
+)
 @pytest.mark.usefixtures("hashed")
 @in_virtual_time
-async def test_setting_up_users_in_a_used_but_empty_store_selects_optional_mode(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(admin, "_MARKER_TTL_MS", 2000)
-    async with cluster_of(3) as cluster:
-        await cluster.leader()
-        one = cluster.ids[0]
-        await write(cluster, one, b"_locks/a/1", b"1", "lock")
-        await cluster[one].service.delete("unlock", b"_locks/a/1")
+async def test_a_used_store_is_never_left_open(before: tuple[Change, ...]) -> None:
+    async with cluster_of(3, allows_anonymous=False) as cluster:
+        one = await cluster.leader()
+        await write(cluster, one, b"key", b"1", "first")
+        for change in before:
+            await cluster[one].member.auth.internal.users.change(change)
         await cluster.restart(begins_with_users=True)
         await cluster.leader()
         await cluster.level()
-        assert [node.service.is_ready()[0] for node in cluster.running.values()] == [True] * 3
+        with pytest.raises(Rejected, match="AUTH_SETUP_DIR"):
+            await cluster[one].member.auth.service_for(Caller(address="127.0.0.1"))
         async with setting_up(cluster):
-            nodes = cluster.running.values()
-            await cluster.until(lambda: all(n.machine.users.users for n in nodes))
-            assert {node.machine.users.mode for node in nodes} == {Mode.OPTIONAL}
-        anonymous = await cluster[one].member.auth.service_for(Caller())
-        assert (await anonymous.put("lock again", b"_locks/a/2", b"1")).success
-        await cluster.until(lambda: len(cluster[one].machine.store) == 1)
+            await cluster.until(lambda: cluster[one].service.is_ready()[0])
+        table = cluster[one].machine.users
+        assert (table.mode, sorted(table.users)) == (Mode.ON, ["jobs", "root"])
+        has_root = any(isinstance(change, AddUser) for change in before)
+        assert table.users["root"].password_hash == ("its own hash" if has_root else "hash")
+
+
+@pytest.mark.parametrize(("before", "after"), [(Mode.OFF, Mode.ON), (Mode.OPTIONAL, Mode.OPTIONAL)])
+@pytest.mark.usefixtures("hashed")
+@in_virtual_time
+async def test_allowing_anonymous_clients_keeps_only_optional_mode(
+    before: Mode, after: Mode
+) -> None:
+    async with cluster_of(1, allows_anonymous=True, has_open_peers=True) as cluster:
+        one = await cluster.leader()
+        for change in (ROOT_USER, SetMode(before)):
+            await cluster[one].member.auth.internal.users.change(change)
+        await cluster.restart(begins_with_users=True)
+        auth = cluster[one].member.auth
+        await set_up_users(auth, lambda: USERS)
+        assert cluster[one].machine.users.mode is after
+        await auth.internal.users.change(SetMode(Mode.OFF))
+        assert await auth.service_for(Caller()) is auth.anonymous, "until the next start"
 
 
 @in_virtual_time
@@ -115,46 +141,18 @@ async def test_a_node_that_is_late_with_the_initial_users_writes_no_key(
         assert (late.machine.revision, len(late.machine.store)) == (revision, 1)
 
 
+@pytest.mark.usefixtures("hashed")
 @in_virtual_time
-async def test_an_older_member_does_not_block_readiness(hashed: list[str]) -> None:
-    """A rolling upgrade proceeds to the next member only when this one is ready."""
-    async with cluster_of(3, begins_with_users=True) as cluster:
-        one, two, old = cluster.ids
-        await cluster.restart(old, level_max=FIRST_LEVEL)
-        await cluster.leader()
-        async with setting_up(cluster):
-            await cluster.until(lambda: cluster[one].service.is_ready()[0])
-            await cluster.until(lambda: cluster[two].service.is_ready()[0])
-            assert cluster[one].member.auth.cached_service(Caller()) is not None
-            await asyncio.sleep(2)
-            assert not hashed
-            await cluster.restart(old)
-            await cluster.until(lambda: cluster[one].machine.users.mode is Mode.ON)
-        assert len(hashed) <= 3 * len(USERS)
-
-
-@in_virtual_time
-async def test_a_new_cluster_logs_which_members_it_waits_for(
-    hashed: list[str], caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(security, "_WARN_AFTER_S", 10.0)
+async def test_a_majority_creates_the_initial_users() -> None:
     async with cluster_of(3, begins_with_users=True, **DEFAULT_TIMING) as cluster:
         one, _, absent = cluster.ids
         cluster.crash(absent)
         await cluster.leader()
+        with pytest.raises(Rejected, match="initial users"):
+            await cluster[one].member.auth.service_for(Caller())
         async with setting_up(cluster):
-            await cluster.until(lambda: "start n3" in cluster[one].service.is_ready()[1])
-            with pytest.raises(Rejected, match="start n3"):
-                await cluster[one].member.auth.service_for(Caller())
-            await asyncio.sleep(5)
-            assert not caplog.records
-            await asyncio.sleep(15)
-            warnings = [each.getMessage() for each in caplog.records]
-            assert ["start n3" in each for each in warnings] == [True, True]  # one of each node
-            assert not hashed
-            await cluster.start(absent)
-            await cluster.until(lambda: cluster[one].machine.users.mode is Mode.ON)
             await cluster.until(lambda: cluster[one].service.is_ready()[0])
+            assert cluster[one].machine.users.mode is Mode.ON
 
 
 @pytest.mark.usefixtures("hashed")
@@ -177,7 +175,6 @@ async def test_metrics_are_served_while_a_cluster_waits_for_its_initial_users() 
         ready, why = cluster[one].service.is_ready()
         assert not ready
         assert why.startswith("no leader is known: the cluster is creating its initial users")
-        assert why.endswith("start n2, n3")
         await cluster.start(*absent)
         async with setting_up(cluster):
             await cluster.until(lambda: cluster[one].machine.users.mode is Mode.ON)
@@ -195,16 +192,14 @@ async def test_a_node_with_a_damaged_log_does_not_wait_for_initial_users() -> No
 
 
 @in_virtual_time
-async def test_etcd_clients_do_not_advance_the_revision_before_users_exist() -> None:
+async def test_etcd_clients_are_rejected_before_users_exist() -> None:
     async with cluster_of(3, begins_with_users=True, begins_at_one=True) as cluster:
         one, _, absent = cluster.ids
         cluster.crash(absent)
         await cluster.leader()
-        await asyncio.sleep(LEVEL_WAIT_S + 1)
         node = SecuredNode(cluster[one].member.auth)
-        with pytest.raises(CallFailed):
+        with pytest.raises(CallFailed, match="initial users"):
             await node.ask("Range", "stranger", pb.RangeRequest(key=b"k"))
-        assert cluster[one].machine.revision == 0
 
 
 @in_virtual_time

@@ -12,7 +12,6 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.net.http2.calls import CallFailed
-from kvorum.raft.membership import Move
 from tests.integration.etcd.secured_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
@@ -30,17 +29,15 @@ async def set_hashed_password(node: RunningNode) -> None:
 
 REQUESTS: dict[str, Request] = {
     "user": lambda node: node.service.users.change(AddUser("ann")),
-    "increment": lambda node: node.service.increment("r", b"n", 1),
-    "increment with a TTL": lambda node: node.service.increment("r", b"n", 1, 5000),
+    "first revision": lambda node: node.service.begin("r"),
     "alarm": lambda node: node.service.set_alarm("r", 1, is_on=True),
-    "move": lambda node: node.service.change_members(Move(node.id, "elsewhere:1")),
 }
 
 
 @asynccontextmanager
 async def before_the_raise(third_level: int) -> AsyncIterator[tuple[NodeCluster, RunningNode]]:
     """Run an upgraded cluster whose third member reports this level, or 0 if it is down."""
-    async with cluster_of(3, request_timeout_s=5.0) as cluster:
+    async with cluster_of(3, request_timeout_s=5.0, level_min=FIRST_LEVEL) as cluster:
         await cluster.restart(level_max=FIRST_LEVEL)
         await write(cluster, await cluster.leader(), b"k", b"1", "before the upgrade")
         await cluster.level()

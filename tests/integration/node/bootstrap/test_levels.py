@@ -1,5 +1,6 @@
 """The format level is raised only when all members support the next one.
 
+A low ``level_min`` makes the existing levels stand in for those of a future release.
 Time is virtual, so sleeps only order events.
 """
 
@@ -11,8 +12,8 @@ import pytest
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL, NEWEST_LEVEL, USERS_LEVEL
 from kvorum.raft.types import EntryKind
 from kvorum.storage.layout import read_identity
-from kvorum.testing.sim_boot import DATA
 from tests.integration.node.clients import assert_same_state, write
+from tests.simulator.sim_boot import DATA
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -26,7 +27,7 @@ def levels(cluster: NodeCluster) -> set[int]:
 
 @in_virtual_time
 async def test_the_level_rises_when_the_last_old_member_is_upgraded() -> None:
-    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
+    async with cluster_of(3, level_min=FIRST_LEVEL, **DEFAULT_TIMING) as cluster:
         one, old, _ = cluster.ids
         await cluster.restart(old, level_max=FIRST_LEVEL)
         await cluster.leader()
@@ -47,7 +48,7 @@ async def test_the_level_rises_when_the_last_old_member_is_upgraded() -> None:
 
 @in_virtual_time
 async def test_a_learner_counts_too() -> None:
-    async with cluster_of(1, level_max=FIRST_LEVEL) as cluster:
+    async with cluster_of(1, level_min=FIRST_LEVEL, level_max=FIRST_LEVEL) as cluster:
         leader = await cluster.leader()
         await write(cluster, leader, b"k", b"1", "w1")
         new = await cluster.add_learner(leader)

@@ -11,9 +11,7 @@ import pytest
 
 from kvorum.app.guidance import log_missing_majority
 from kvorum.mvcc.commands import AddUser
-from kvorum.mvcc.format_level import FIRST_LEVEL, NEW_CLUSTER_LEVEL
-from kvorum.node.bootstrap.format_level import FormatLevel
-from tests.integration.node.clients import assert_same_state, write
+from tests.integration.node.clients import assert_same_state
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -25,10 +23,6 @@ async def some_of_five(count: int, **changes: object) -> AsyncIterator[NodeClust
     async with cluster_of(5, **DEFAULT_TIMING, **changes) as cluster:
         cluster.crash(*cluster.ids[count:])
         yield cluster
-
-
-def levels(cluster: NodeCluster) -> set[int]:
-    return {node.machine.level for node in cluster.running.values()}
 
 
 @pytest.mark.parametrize("snapshot_entries", [3, 1000], ids=["from a snapshot", "from the log"])
@@ -48,53 +42,6 @@ async def test_three_of_five_have_counters_and_users_and_the_others_join(
         await cluster.until(lambda: all(n.service.is_ready()[0] for n in cluster.running.values()))
         await cluster.level()
         await assert_same_state(cluster)
-
-
-@in_virtual_time
-async def test_a_write_before_the_first_leaders_tick_does_not_prevent_the_raise(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    async with some_of_five(3) as cluster:
-        with monkeypatch.context() as patch:
-            patch.setattr(FormatLevel, "tick", lambda _: None)
-            await write(cluster, await cluster.leader(), b"k", b"1", "w")
-        await cluster.until(lambda: levels(cluster) == {NEW_CLUSTER_LEVEL})
-
-
-@pytest.mark.parametrize(("has_data", "level"), [(True, FIRST_LEVEL), (False, NEW_CLUSTER_LEVEL)])
-@in_virtual_time
-async def test_a_later_leader_waits_for_absent_members_only_if_there_is_data(
-    has_data: bool, level: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async with some_of_five(3) as cluster:
-        with monkeypatch.context() as patch:
-            patch.setattr(FormatLevel, "tick", lambda _: None)
-            leader = await cluster.leader()
-            if has_data:
-                await write(cluster, leader, b"k", b"1", "w")
-            await cluster.level()
-            await cluster.restart(*cluster.ids[:3])
-        for disk in cluster.disks.values():  # The leader ticks before it has applied its log.
-            disk.sync_s = (0.03, 0.03)
-        await asyncio.sleep(LONG_S)
-        assert levels(cluster) == {level}
-
-
-@in_virtual_time
-async def test_nodes_become_ready_under_a_leader_that_waits_for_absent_members(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(FormatLevel, "_leads_new_cluster", lambda _: False)  # as in release 0.9
-    async with some_of_five(3) as cluster:
-        await cluster.until(lambda: all(n.service.is_ready()[0] for n in cluster.running.values()))
-        assert levels(cluster) == {FIRST_LEVEL}
-
-
-@in_virtual_time
-async def test_initial_users_need_all_members() -> None:
-    async with some_of_five(3, begins_with_users=True) as cluster:
-        await asyncio.sleep(LONG_S)
-        assert levels(cluster) == {FIRST_LEVEL}
 
 
 @asynccontextmanager
@@ -121,15 +68,6 @@ async def test_each_count_below_the_majority_is_logged_once(
         "2 of 5 nodes are running; 3 are needed (this node has no connection to n3, n4, n5)",
         "2 of 5 nodes are running; 3 are needed (this node has no connection to n3, n4, n5)",
     ]
-
-
-@in_virtual_time
-async def test_the_log_asks_for_all_nodes_if_initial_users_need_them(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
-    async with some_of_five(2, begins_with_users=True) as cluster, logging_the_majority(cluster):
-        await asyncio.sleep(LONG_S)
-    assert "2 of 5 nodes are running; 5 are needed" in caplog.text
 
 
 @in_virtual_time

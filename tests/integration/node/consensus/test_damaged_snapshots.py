@@ -13,9 +13,9 @@ import pytest
 from kvorum.raft.messages import InstallSnapshot, Snapshot
 from kvorum.raft.types import NodeId
 from kvorum.storage.snapshot_store import snapshot_path
-from kvorum.testing.memory_faults import flipped
-from kvorum.testing.sim_boot import SNAPSHOTS
 from tests.integration.node.clients import assert_same_state, write
+from tests.simulator.memory_faults import flipped
+from tests.simulator.sim_boot import SNAPSHOTS
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable
 
-from kvorum.mvcc.format_level import EARLY_COMMIT_LEVEL
 from kvorum.raft.messages import AppendResponse
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import value, write
@@ -53,13 +52,6 @@ async def test_a_write_through_a_follower_of_five_voters_takes_two_round_trips()
         follower = (await settled(cluster))[1]
         assert await round_trips(write(cluster, follower, b"k", b"1", "w")) == 2
         assert cluster[follower].sample("kvorum_is_committing_early") == 0
-
-
-@in_virtual_time
-async def test_nothing_commits_early_while_an_older_release_may_be_a_member() -> None:
-    async with cluster_of(3, level_max=EARLY_COMMIT_LEVEL - 1) as cluster:
-        follower = (await settled(cluster))[1]
-        assert await round_trips(write(cluster, follower, b"k", b"1", "w")) == 2
 
 
 @in_virtual_time

@@ -12,8 +12,8 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index, NodeId
 from kvorum.storage.recovery import recover
 from kvorum.storage.snapshot_store import _Sink
-from kvorum.testing.sim_boot import WAL
 from tests.integration.node.clients import assert_same_state, write
+from tests.simulator.sim_boot import WAL
 from tests.support.node.node_cluster import OPTIONS, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 

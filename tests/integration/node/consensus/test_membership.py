@@ -8,8 +8,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import Conflict, NoLeader, Rejected
-from kvorum.mvcc.format_level import MOVES_LEVEL
-from kvorum.raft.membership import AddLearner, Move, Promote, Remove
+from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import assert_same_state, value, write
@@ -177,31 +176,8 @@ async def test_a_lost_membership_change_is_not_reported_as_applied() -> None:
 async def test_a_new_voter_is_promoted_after_the_node_that_added_it_has_exited() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
-        await cluster.until(lambda: cluster[leader].machine.level >= MOVES_LEVEL)
         view = await cluster[leader].service.change_members(AddLearner("n9", promote=True))
         new = NodeId(view.members[-1].member)
         cluster.crash(leader)
         await cluster.start(new)
         await cluster.until(lambda: new in cluster[new].core.membership.voters)
-
-
-@in_virtual_time
-async def test_an_older_format_promotes_new_voters_but_cannot_move_members() -> None:
-    async with cluster_of(3, level_max=MOVES_LEVEL - 1) as cluster:
-        leader = await cluster.leader()
-        service = cluster[cluster.others(leader)[0]].service
-        with pytest.raises(Conflict, match="requires format level 8"):
-            await service.change_members(Move(leader, "n7"))
-        learner = await add(cluster, leader, "n8")
-        with pytest.raises(Conflict, match="is the address of member"):
-            await service.change_members(AddLearner("n8", promote=True))
-        adding = asyncio.ensure_future(service.change_members(AddLearner("n9", promote=True)))
-        await cluster.until(lambda: cluster[leader].core.membership.at_address("n9"))
-        adding.cancel()  # The client disconnects.
-        new = cluster[leader].core.membership.learners[-1]
-        assert not cluster[leader].core.membership.learners_to_promote
-        await cluster.until(lambda: cluster[leader].core.state.pending_change_index is None)
-        await cluster.start(new)
-        await cluster.until(lambda: new in cluster[leader].core.membership.voters)
-        await asyncio.sleep(5)
-        assert cluster[leader].core.membership.learners == (learner,)

@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import (
     PutOp,
     Relation,
 )
-from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
+from kvorum.mvcc.format_level import WHOLE_LEASES_LEVEL
 from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
@@ -112,7 +112,7 @@ async def test_sliced_entries_are_atomic_and_applied_once_despite_crashes(
         3, seed=seed, snapshot_entries=5, snapshot_keep_entries=1, thresholds=SMALL, long_slice_s=0
     ) as cluster:
         nodes = cluster.running.values()
-        await cluster.until(lambda: all(node.machine.level >= ETCD_TXN_LEVEL for node in nodes))
+        await cluster.until(lambda: all(node.machine.level >= WHOLE_LEASES_LEVEL for node in nodes))
         crashing = asyncio.create_task(crash_victims())
         async with asyncio.timeout(120):
             values, _ = await asyncio.gather(count(), fill_and_clear(cluster, random))

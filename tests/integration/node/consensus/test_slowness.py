@@ -15,8 +15,8 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import NodeId
 from kvorum.storage.layout import read_identity
-from kvorum.testing.sim_boot import DATA
 from tests.integration.node.default_timing import default_cluster, now_s
+from tests.simulator.sim_boot import DATA
 from tests.support.node.node_cluster import DELAY_S, SYNC_S, NodeCluster
 from tests.support.virtual_time import in_virtual_time
 

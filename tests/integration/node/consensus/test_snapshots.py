@@ -13,9 +13,9 @@ from kvorum.node.consensus.snapshots import QUIET_S
 from kvorum.raft import progress
 from kvorum.raft.messages import InstallSnapshot, Snapshot
 from kvorum.raft.types import NodeId
-from kvorum.testing.memory_fs import no_fault
-from kvorum.testing.sim_boot import SNAPSHOTS
 from tests.integration.node.clients import assert_same_state, value, write
+from tests.simulator.memory_fs import no_fault
+from tests.simulator.sim_boot import SNAPSHOTS
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -61,7 +61,7 @@ async def test_all_restart_from_snapshots_and_the_tail_of_their_logs() -> None:
         leader = await cluster.leader()
         assert await value(cluster, leader, b"w39") == b"89"
         assert cluster[leader].machine.revision == revision
-        repeated = await write(cluster, leader, b"w39", b"0", "w-89")
+        repeated = await write(cluster, leader, b"w39", b"89", "w-89")
         assert repeated.revision == revision, "outcomes are part of the snapshot"
         await assert_same_state(cluster)
 

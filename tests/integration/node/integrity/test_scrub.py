@@ -15,12 +15,12 @@ from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.node.restrictions import Cause
 from kvorum.storage.inspection import Damage, read_log
 from kvorum.storage.ownership import OWNER
-from kvorum.testing.memory_faults import flip_entry, flip_value, flipped
-from kvorum.testing.sim_boot import SNAPSHOTS, WAL
-from kvorum.testing.sim_clock import LoopClock
-from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
-from kvorum.testing.sim_node import RunningNode, SimulatedMachine
-from kvorum.testing.trace import Trace
+from tests.simulator.memory_faults import flip_entry, flip_value, flipped
+from tests.simulator.sim_boot import SNAPSHOTS, WAL
+from tests.simulator.sim_clock import LoopClock
+from tests.simulator.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
+from tests.simulator.sim_node import RunningNode, SimulatedMachine
+from tests.simulator.trace import Trace
 from tests.support.virtual_time import in_virtual_time
 
 TIMEOUT_S = 60.0
@@ -136,7 +136,7 @@ async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_until_it_
         voter.machine.disk.fails_with = errno.ENOSPC
         assert "a damaged file cannot be replaced" in await voter.until_not_serving()
         assert voter.files(WAL) == segments
-        with closing(await voter.node.service.open_backup()) as backup:
+        with closing(await voter.node.service.open_backup(stale=True)) as backup:
             assert backup.revision == voter.node.machine.revision
         voter.machine.disk.fails_with = None
         await voter.cluster.until(lambda: voter.node.service.is_ready()[0], TIMEOUT_S, "healing")

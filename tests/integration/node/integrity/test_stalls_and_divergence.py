@@ -173,6 +173,7 @@ async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() 
 async def test_clearing_a_restriction_during_shutdown_does_not_resume_serving() -> None:
     async with cluster_of(1) as cluster:
         node = cluster[await cluster.leader()]
+        await cluster.until(node.service.has_caught_up)
         node.member.restrictions.add(Cause.UNVERIFIED, "it differs")
         node.service.readiness.announce_stop()
         node.member.fail_pending_requests()

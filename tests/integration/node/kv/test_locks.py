@@ -52,6 +52,17 @@ async def test_waiters_acquire_in_order_with_increasing_tokens() -> None:
         assert await locks(cluster, leader).queue(NAME) == ()
 
 
+@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("role", [0, 1], ids=["leader", "follower"])
+@in_virtual_time
+async def test_a_node_that_has_just_started_grants_a_lock(role: int, seed: int) -> None:
+    async with cluster_of(3, seed=seed) as cluster:
+        await leases(cluster, await cluster.leader(), "first")
+        await cluster.restart()
+        node = (await cluster.roles())[role]
+        assert (await locks(cluster, node).acquire(NAME, "first", wait_s=0)).is_held
+
+
 @in_virtual_time
 async def test_a_missing_or_invalid_lease_cannot_acquire() -> None:
     async with cluster_of(3) as cluster:

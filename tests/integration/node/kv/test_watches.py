@@ -33,6 +33,7 @@ async def fall_behind(cluster: NodeCluster, writes: int) -> tuple[NodeId, NodeId
     """Isolate a follower until it needs a snapshot. Return the leader, it, and a watch on it."""
     leader, late, *_ = await cluster.roles()
     await write(cluster, late, b"first", b"1", "first")
+    await cluster.until(cluster[late].service.has_caught_up)
     watch = cluster[late].service.watch(ALL)
     cluster.isolate(late)
     for number in range(writes):

@@ -1,5 +1,6 @@
 """The file of `kvorum auth apply`."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -19,11 +20,13 @@ def test_an_application_gets_its_prefixes_and_their_locks(encoding: str) -> None
     )
     _, found = parse_applications(text.encode(encoding), FILE)
     assert found["shop"].oidc_role == "oidc:system:serviceaccount:shop:web"
-    assert found["next"].access_by_prefix == {
+    assert found["next"].access_by_prefix("next") == {
         "é/": "both",
         "b/": "read",
         "_locks/%C3%A9%2F": "both",
         "_elections/%C3%A9%2F": "both",
+        "_mirrors/é/@next/": "both",
+        "_mirrors/b/@next/": "both",
     }
 
 
@@ -33,19 +36,35 @@ def test_json_is_accepted() -> None:
 
 
 @pytest.mark.parametrize(
-    ("prefix", "warning"),
+    ("prefix", "reason"),
     [
-        ("shop", "also covers shop-admin/"),
-        ("shop/ shared/", "is one prefix"),
-        ("shop/,shared/", "is one prefix"),
+        ("shop", "also selects shop-admin/"),
+        ("shop/ shared/", "be one prefix"),
+        ("shop/,shared/", "be one prefix"),
         ("${APP}/", "not expanded"),
         ("$APP/", "not expanded"),
         ("{{app}}/", "not expanded"),
+        ("a/*/b/", "not a pattern"),
     ],
 )
-def test_a_doubtful_prefix_gets_one_warning(prefix: str, warning: str) -> None:
-    (found,) = Application(read_write=("a/", prefix), read=("", prefix)).warnings()
-    assert warning in found
+def test_a_doubtful_prefix_is_rejected(prefix: str, reason: str) -> None:
+    for entry in ({"read": ["a/", prefix]}, {"readWrite": [prefix]}):
+        with pytest.raises(InvalidOption, match=reason):
+            parse_applications(json.dumps({"applications": {"a": entry}}).encode(), FILE)
+
+
+@pytest.mark.parametrize(
+    "entry",
+    [
+        *("password: hunter2", "password: *hunter2", "password: !hunter2", "password: !hunter2!a"),
+        *('password: "hunter2', "password: !!int hunter2", "password: !!bool hunter2"),
+        *("password: !!timestamp hunter2", "password: hunter2\x01", "serviceAccount: hunter2"),
+    ],
+)
+def test_an_error_quotes_no_value(entry: str) -> None:
+    with pytest.raises(InvalidOption) as caught:
+        parse_applications(f"applications:\n  a:\n    {entry}\n".encode(), FILE)
+    assert "hunter2" not in str(caught.value)
 
 
 @pytest.mark.parametrize(
@@ -83,6 +102,7 @@ def test_an_invalid_file_is_rejected_with_the_cause(text: str, reason: str) -> N
     ("retention", "reason"),
     [
         ("{a/: {age: 6mo}}", "'6mo' is not an age"),
+        ("{a/: {age: 6m}}", "'6m' is ambiguous"),
         ("{a/: {age: '365'}}", "'365' is not an age"),
         ("{a/: {bytes: 16}}", "'16' is not a size"),
         ("{a/: {size: 1MiB}}", "unknown field `size`"),
@@ -95,11 +115,3 @@ def test_invalid_retention_is_rejected(retention: str, reason: str) -> None:
     text = "applications:\n  a: {retention: {first/: {}}}\n  b: {retention: " + retention + "}"
     with pytest.raises(InvalidOption, match=reason):
         parse_applications(text.encode(), FILE)
-
-
-def test_an_inner_wildcard_and_a_short_age_get_warnings() -> None:
-    text = b"applications: {a: {read: [a/*/b/], retention: {'*/c/': {age: 6m}, d/: {age: 1y}}}}"
-    granted, declared, age = parse_applications(text, FILE)[1]["a"].warnings()
-    assert granted == "* is not a wildcard: the prefix a/*/b/ is used literally"
-    assert declared == "* is not a wildcard: the prefix */c/ is used literally"
-    assert age.startswith("retention of '*/c/': the age limit of 6 min is less than a day")

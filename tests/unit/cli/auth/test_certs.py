@@ -109,42 +109,14 @@ def test_a_ca_that_is_not_valid_signs_nothing(
     assert (tmp_path / leaf).read_bytes() == before
 
 
-def test_dropping_a_host_warns_and_says_how_to_keep_it(tmp_path: Path) -> None:
+def test_dropping_a_host_is_rejected_with_the_complete_list(tmp_path: Path) -> None:
     certs(tmp_path, "--host", "node1,Node2,::1")
-    ran = certs(tmp_path, "--host", "node4,node2,0::1")
-    assert "for node4, node2, 0::1," in ran.out
-    assert f"not valid for node1. The previous one is kept as {tmp_path}/tls.crt.1." in ran.err
-    again = certs(tmp_path, "--host", ran.err.partition("with --host ")[2].strip())
-    assert "for node1, node4, node2, 0::1," in again.out
-    assert not again.err
-    assert not (tmp_path / "tls.crt.2").exists()
-
-
-def test_one_run_per_machine_keeps_every_certificate_and_key(tmp_path: Path) -> None:
-    issued = []
-    for host in ("node1", "node2", "node3"):
-        certs(tmp_path, "--host", host)
-        issued.append([(tmp_path / name).read_bytes() for name in ("tls.crt", "tls.key")])
-    for suffix, files in zip((".1", ".2", ""), issued, strict=True):
-        certificate, key = tmp_path / f"tls.crt{suffix}", tmp_path / f"tls.key{suffix}"
-        assert [certificate.read_bytes(), key.read_bytes()] == files
-        assert stat.S_IMODE(key.stat().st_mode) == 0o600
-
-
-def test_a_certificate_is_kept_after_its_key_was_moved_away(tmp_path: Path) -> None:
-    certs(tmp_path, "--host", "node1")
-    (tmp_path / "tls.key").rename(tmp_path / "node1.key")
-    certs(tmp_path, "--host", "node2")
-    assert [path.name for path in tmp_path.glob("tls.*.*")] == ["tls.crt.1"]
-
-
-def test_a_certificate_that_cannot_be_kept_is_not_replaced(tmp_path: Path) -> None:
-    certs(tmp_path, "--host", "node1")
     before = (tmp_path / "tls.crt").read_bytes()
-    (tmp_path / "tls.key").unlink()
-    (tmp_path / "tls.key").mkdir()  # Not even root can read this as a file.
-    assert "kept as" not in certs(tmp_path, "--host", "node2", code=1).err
+    error = certs(tmp_path, "--host", "node4,node2,0::1", code=2).err
+    assert "not be valid for node1;" in error
     assert (tmp_path / "tls.crt").read_bytes() == before
+    again = certs(tmp_path, "--host", error.partition("with --host ")[2].strip())
+    assert ("for node1, node4, node2, 0::1," in again.out, again.err) == (True, "")
 
 
 def test_hosts_can_be_dropped_after_the_certificate_is_moved_away(tmp_path: Path) -> None:

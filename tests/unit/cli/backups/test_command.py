@@ -39,8 +39,7 @@ def test_a_lagging_node_is_rejected(node: FakeNode, tmp_path: Path) -> None:
     ran = CommandLine(node.url)("backup", str(tmp_path), code=5)
     assert ran.err == (
         f"kvorum: {node.url} offers a backup at revision 3, but the cluster was at 5 "
-        "when the backup started: the node is lagging (see `kvorum status`). To "
-        "accept such a backup, use `kvorum snapshot save`\n"
+        "when the backup started: the node is lagging (see `kvorum status`)\n"
     )
     assert list(tmp_path.iterdir()) == []
     assert node.records == []
@@ -102,9 +101,11 @@ def test_concurrent_backups_do_not_delete_each_other(
     backup: bytes, tmp_path: Path, year: int
 ) -> None:
     """Otherwise two backups with `--keep 1` would delete each other."""
-    older = tmp_path / "kvorum-20000101T000000Z-r1.snapshot"
-    other = tmp_path / f"kvorum-{year}0101T000000Z-r5.snapshot"
-    older.write_bytes(backup)
+    with serving(FakeNode(backup, records=[])) as node:
+        first = CommandLine(node.url)("backup", str(tmp_path), "-o", "json").json["name"]
+    ending = first.partition("Z-")[2]
+    older = (tmp_path / first).rename(tmp_path / f"kvorum-20000101T000000Z-{ending}")
+    other = tmp_path / f"kvorum-{year}0101T000000Z-{ending}"
     with serving(Busy(backup, records=[], other=other)) as node:
         ran = CommandLine(node.url)("backup", str(tmp_path), "--keep", "1")
     assert f"removed {older.name}" in ran.out
@@ -112,15 +113,24 @@ def test_concurrent_backups_do_not_delete_each_other(
     assert len(list(tmp_path.iterdir())) == 2
 
 
-def test_backups_of_another_cluster_stay(node: FakeNode, tmp_path: Path) -> None:
-    others = [tmp_path / f"kvorum-2001010{day}T000000Z-r{day}0.snapshot" for day in (1, 2, 3)]
-    for path in others:
-        path.touch()
-    result = CommandLine(node.url)("backup", str(tmp_path), "--keep", "1", "-o", "json").json
-    assert (result["removed"], result["kept"]) == ([], 4)
-    (warning,) = result["warnings"]
-    assert f"{result['name']} does not continue that of {others[-1].name}" in warning
-    assert all(path.exists() for path in others)
+class Leaderless(FakeNode):
+    def answer(self, request: BaseHTTPRequestHandler) -> None:
+        if request.path == "/snapshot":
+            request.path = "/keys"  # which gets 503
+        FakeNode.answer(self, request)
+
+
+@pytest.mark.usefixtures("virtual_clock")
+def test_without_a_leader_a_snapshot_is_saved_only_on_request(
+    backup: bytes, tmp_path: Path
+) -> None:
+    file = tmp_path / "saved"
+    with serving(Leaderless(backup, has_leader=False)) as node:
+        ran = CommandLine(node.url)("snapshot", "save", str(file), "--timeout", "1s", code=5)
+        assert "--from DIR" in ran.err
+        assert (node.downloads, file.exists()) == (0, False)
+        CommandLine(node.url)("snapshot", "save", str(file), "--stale")
+    assert file.read_bytes() == backup
 
 
 def test_a_proxy_that_leaves_the_length_out(node: FakeNode, tmp_path: Path) -> None:
@@ -147,7 +157,7 @@ def test_a_proxy_that_leaves_the_length_out(node: FakeNode, tmp_path: Path) -> N
         ),
         (["x", "--keep", "many"], "'many' is not a valid number of backups"),
         (["x", "--prefix", "a/b"], "'a/b' is not a valid prefix"),
-        (["x", "--prefix", ""], "is not a valid prefix"),
+        (["x", "--prefix", ""], "must not be empty"),
     ],
 )
 def test_wrong_usage(words: list[str], expected: str, capsys: pytest.CaptureFixture[str]) -> None:

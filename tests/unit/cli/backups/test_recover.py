@@ -1,5 +1,6 @@
 """The warnings, confirmation and exit codes of `kvorum recover`."""
 
+import asyncio
 import errno
 import io
 import os
@@ -9,14 +10,13 @@ import pytest
 
 from kvorum.cli.backups.restore_and_recover import recover
 from kvorum.cli.stdio import Console
-from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import write_file
 from kvorum.storage.layout import Identity, read_identity
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.cli.command_line import Terminal
-
-DIRECTORY = Path("/data/Node-1")
-MEMBERS = ("localhost:8001", "localhost:8002", "localhost:8003")
+from tests.support.storage.opening import directory
+from tests.support.storage.snaps import DATA
+from tests.support.storage.survivors import survivor
 
 
 class Recovery:
@@ -27,33 +27,18 @@ class Recovery:
     ) -> None:
         out, err = io.StringIO(), io.StringIO()
         console = Console(stdin or io.StringIO(), out, err)
-        self.code = recover(fs, DIRECTORY, confirmed=confirmed, console=console)
+        self.code = recover(fs, DATA, confirmed=confirmed, console=console)
         self.out, self.err = out.getvalue(), err.getvalue()
 
 
 @pytest.fixture
 def fs() -> MemoryFileSystem:
     """Return a file system with the data directory of a stopped node."""
-    fs = MemoryFileSystem()
-    open_directory(fs).close()
-    return fs
-
-
-def open_directory(fs: MemoryFileSystem) -> DataDirectory:
-    return DataDirectory.open(
-        fs,
-        DIRECTORY,
-        node_id="Node-1",
-        address=MEMBERS[0],
-        cluster_id="5f0c2a9e3b7d1846",
-        members=MEMBERS,
-        uid="first",
-        segment_bytes=64 << 10,
-    )
+    return asyncio.run(survivor())
 
 
 def identity(fs: MemoryFileSystem) -> Identity:
-    found = read_identity(fs, DIRECTORY)
+    found = read_identity(fs, DATA)
     assert isinstance(found, Identity)
     return found
 
@@ -66,8 +51,8 @@ def test_recover_creates_a_new_cluster_and_prints_the_next_steps(
 ) -> None:
     run = Recovery(fs, stdin=stdin, confirmed=confirmed)
     assert run.code == 0, run.err
-    assert identity(fs).cluster_id != "5f0c2a9e3b7d1846"
-    assert identity(fs).uid != "first"
+    assert identity(fs).cluster_id != "c1"
+    assert identity(fs).uid != "u1"
     new_id = identity(fs).cluster_id
     assert f"Node-1 is the only voter of the new cluster {new_id}" in run.out
     assert "kvorum member add HOST:PORT" in run.out
@@ -76,10 +61,10 @@ def test_recover_creates_a_new_cluster_and_prints_the_next_steps(
 def test_recover_warns_of_data_loss(fs: MemoryFileSystem) -> None:
     run = Recovery(fs, confirmed=True)
     assert run.err.startswith("kvorum: UNSAFE. This creates a new single-node cluster")
-    assert "cluster 5f0c2a9e3b7d1846 is permanently lost" in run.err
+    assert "cluster c1 is permanently lost" in run.err
     assert "acknowledged writes that Node-1 had not received" in run.err
-    assert "the revisions of lost writes" in run.err
-    assert "`kvorum snapshot restore`" in run.out
+    assert "the history of keys" in run.err
+    assert "entries 8 to 9 were included, although not known to be committed" in run.err
 
 
 @pytest.mark.parametrize(
@@ -103,7 +88,7 @@ def test_without_the_nodes_name_nothing_happens(
 
 def test_a_state_mismatch_is_shown_before_the_confirmation_prompt(fs: MemoryFileSystem) -> None:
     mark = b'{"member_id": "localhost:8001", "index": 30}'
-    write_file(fs, DIRECTORY / "mismatch.json", mark)
+    write_file(fs, DATA / "mismatch.json", mark)
     before = identity(fs)
     run = Recovery(fs, stdin=Terminal("\n"))
     warning = "the state of Node-1 differed from the majority's at entry 30"
@@ -113,19 +98,19 @@ def test_a_state_mismatch_is_shown_before_the_confirmation_prompt(fs: MemoryFile
 
 
 def test_the_directory_of_a_running_node_is_rejected(fs: MemoryFileSystem) -> None:
-    with_node = open_directory(fs)
+    with_node = directory(fs)
     run = Recovery(fs, confirmed=True)
     with_node.close()
     assert (run.code, run.out) == (1, "")
     assert "is in use by process" in run.err
     assert "UNSAFE" not in run.err, "there is no prompt"
-    assert identity(fs).uid == "first"
+    assert identity(fs).uid == "u1"
 
 
 def test_a_foreign_directory_is_rejected() -> None:
     run = Recovery(MemoryFileSystem(), confirmed=True)
     assert run.code == 1
-    assert f"kvorum: {DIRECTORY} is not a kvorum data directory: identity.json: " in run.err
+    assert f"kvorum: {DATA} is not a kvorum data directory: identity.json: " in run.err
 
 
 def test_a_disk_that_takes_no_writes_is_named(
@@ -137,4 +122,4 @@ def test_a_disk_that_takes_no_writes_is_named(
     monkeypatch.setattr(fs, "lock", refuse)
     run = Recovery(fs, confirmed=True)
     assert (run.code, run.out) == (1, "")
-    assert run.err.startswith(f"kvorum: {DIRECTORY}/LOCK cannot be used: Read-only file system")
+    assert run.err.startswith(f"kvorum: {DATA}/LOCK cannot be used: Read-only file system")

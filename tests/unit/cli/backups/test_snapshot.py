@@ -238,16 +238,29 @@ class TestRestore:
         assert "'00f6d36cc4e07076' is not a restore id" in message
         assert "the ID printed by the first node's restore" in message
 
+    def test_a_restore_id_without_its_pin_is_rejected(
+        self, backup: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    ) -> None:
+        """The node would skip the check of its backup, and belong to a separate cluster."""
+        line = f"snapshot restore {backup} --data-dir {tmp_path}/"
+        cut = kvorum(f"{line}one -o json").json["restoreId"].rpartition("-")[0]
+        with pytest.raises(SystemExit):
+            kvorum(f"{line}two --restore-id {cut}")
+        assert f"{cut!r} is not a restore id" in capsys.readouterr().err
+        assert not (tmp_path / "two").exists()
+
     def test_an_old_restore_id_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
         line = f"snapshot restore {backup} --data-dir {tmp_path}/"
-        late = kvorum(f"{line}one --restore-id 20260131T235959.123456-1f2e3d4c")
+        fresh = json.loads(kvorum(f"{line}two -o json").out)["restoreId"]
+        old = "20260131T235959.123456-" + fresh.partition("-")[2]
+        late = kvorum(f"{line}one --restore-id {old}")
         assert late.code == 0
         assert "minutes old. Use it only for the other nodes of the same restore" in late.err
-        fresh = json.loads(kvorum(f"{line}two -o json").out)["restoreId"]
         assert kvorum(f"{line}three --restore-id {fresh}").err == ""
 
     def test_a_clock_that_is_behind_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
-        early = "19700101T000000.000100-00000001"
+        first = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/first -o json").json
+        early = "19700101T000000.000100-" + first["restoreId"].partition("-")[2]
         run = kvorum(f"snapshot restore {backup} --restore-id {early} --data-dir {tmp_path}/one")
         assert run.code == 0
         assert "revision 5 of the backup is now revision 1000000005." in run.out
@@ -261,12 +274,9 @@ class TestRestore:
         users.enable()
         users.do(SetMode(mode))
         line = f"snapshot restore {write_backup(tmp_path / 'backup', users.machine)} --data-dir"
-        reported = (
-            "kvorum: authentication is not enforced, as it was not when the backup was "
-            "taken. All clients have full access until you run `kvorum auth enable`"
-        )
+        reported = "kvorum: authentication is not enforced"
         run = kvorum(f"{line} {tmp_path}/one")
-        assert "Restored 1 user." in run.out
+        assert "Restored 1 user from the backup." in run.out
         assert run.err.startswith(reported) == (mode is not Mode.ON)
         opened = kvorum(f"{line} {tmp_path}/two --without-users").err
         assert "--without-users disables it" in opened if mode is Mode.ON else opened == ""

@@ -85,11 +85,13 @@ def test_a_download_loads_like_a_file_and_reports_progress(
 
 
 def test_members_may_restore_differently_compressed_copies(tmp_path: Path) -> None:
-    clusters, options = set(), "--restore-id 20260131T235959.123456-1f2e3d4c -o json"
+    clusters, options = set(), ""
     for number, pack in enumerate(PACKINGS):
         (file := tmp_path / "backup").write_bytes(pack(RECORDED))
-        line = f"snapshot restore {file} --data-dir {tmp_path}/{number} {options}"
-        clusters.add(kvorum(line).json["clusterId"])
+        line = f"snapshot restore {file} --data-dir {tmp_path}/{number} -o json {options}"
+        restored = kvorum(line).json
+        clusters.add(restored["clusterId"])
+        options = f"--restore-id {restored['restoreId']}"
     assert len(clusters) == 1
 
 

@@ -35,6 +35,7 @@ def five_hours_west(
         "2026-11-23 9:30",
         "2026-11-23_09:30:00,0",
         "2026-11-23T0930",
+        "20261123-093000",
         "2026-11-23T15+00:30",
         "2026-W48-1T14:30Z",
         "2026-11-23 2:30 PM UTC",
@@ -95,38 +96,9 @@ def test_a_change_of_the_clocks_is_never_guessed() -> None:
         *("14.30", "14:30.15", "2026-11-23 14.30", "2026-11-23 14,30", "2026-11-23 14-15"),
         *("2026-11-23+01:00", "2026-11-23-05:00", "2026-11-23 14:30 CET", "2026-11-23 14:30+1"),
         *("2026-02-30", "0001-01-01", "2026-11-23 14:30+25:00", "2026-11-23 14:3"),
+        *("20261123-14.30", "2026-11-23/09:30", "9:30.00", "2026-11-23+0100", "20261123101500Z"),
     ],
 )
 def test_invalid_times(text: str) -> None:
-    with pytest.raises(ArgumentTypeError, match="is not a time such as"):
-        time_ms(text)
-
-
-@pytest.mark.usefixtures("five_hours_west")
-@pytest.mark.parametrize(
-    "text",
-    [
-        *("20261123-093000", "20261123-0930", "20261123.093000", "20261123-143000Z"),
-        *("2026-11-23-09:30:00", "2026-11-23-0930", "2026-11-23-14:30 UTC", "2026-11-23/09:30"),
-        *("2026-11-23@09:30", "2026-11-23,09:30", "2026-11-23:09:30", "2026-11-23+09:30:00"),
-        *("2026-11-23-15:30+01:00", "2026-W48T09:30", "2026-W48-1-0930", "2026-11-23 9:30.00"),
-    ],
-)
-def test_the_further_forms_of_release_0_10(text: str) -> None:
-    assert time_text(time_ms(text)) == "2026-11-23T14:30:00.000Z"
-
-
-@pytest.mark.usefixtures("five_hours_west")
-def test_a_further_form_can_be_a_time_of_day() -> None:
-    assert time_text(time_ms("9:30.00")).endswith("T14:30:00.000Z")
-    assert time_text(time_ms("yesterday 2:30.00pm utc")).endswith("T14:30:00.000Z")
-    assert 0 < time.time() - time_ms("yesterday 23:59.00") / 1000 < 86_461
-
-
-@pytest.mark.parametrize(
-    "text",
-    ["20261123-14.30", "2026-W48T14.30", "2026-11-23-14-15", "2026-11-23+0100", "20261123101500Z"],
-)
-def test_a_further_form_is_rejected_if_it_would_be_misread(text: str) -> None:
     with pytest.raises(ArgumentTypeError, match="is not a time such as"):
         time_ms(text)

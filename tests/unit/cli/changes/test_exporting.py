@@ -36,7 +36,7 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
 
     def client(endpoints: str, **given: object) -> ToolClient:
         made = ToolClient(endpoints=endpoints, transport=httpx.MockTransport(respond), **given)  # type: ignore[arg-type]
-        made.clock = clock
+        made.executor.clock = clock
         return made
 
     monkeypatch.setattr(session, "ToolClient", client)

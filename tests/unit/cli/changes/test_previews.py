@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.bulk import differences
 from kvorum.bulk.change_set import KeyChange
-from kvorum.bulk.readers import Entry
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.planning import differences
 from kvorum.cli.changes.change_set import DIFFERENCES_MAX, describe
 from kvorum.cli.shell_commands import Invocation
 
@@ -144,4 +144,9 @@ def test_a_long_name_is_not_copied_for_each_difference(changed: Callable[[int], 
 def test_no_command_is_given_for_a_key_that_an_argument_cannot_hold() -> None:
     invocation = Invocation((), ())
     assert invocation.rollback(["a", "a\0b"], {}, 1, fits=True) is None
-    assert invocation.rollback(["a\nb"], {}, 1, fits=True) == r"kvorum rollback $'a\nb' --to 1"
+    assert invocation.rollback(["a\nb"], {}, 1, fits=True) == (
+        r"""kvorum rollback "$(printf 'a\012b')" --to 1"""
+    )
+    assert invocation.rollback([], {"prefix": "ab"}, 1, fits=True) == (
+        "kvorum rollback --start ab --end ac --to 1"
+    )

@@ -35,7 +35,7 @@ from kvorum.cli.cluster.node_metrics import FSYNC, Histogram, parse_metrics
 from kvorum.cli.output import json_block
 from kvorum.client.errors import Full
 from kvorum.client.request import Response
-from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.cli.command_line import CommandLine
 from tests.support.net.dead_endpoint import dead_endpoint
 from tests.support.storage.snaps import fails_with
@@ -80,11 +80,10 @@ class TestLatencies:
 
 
 class TestMetrics:
-    def test_values_histograms_and_release(self) -> None:
-        found = parse_metrics(Response(200, {"date": "Tue, 14 Nov 2023 22:14:20 GMT"}, METRICS))
+    def test_values_and_histograms(self) -> None:
+        found = parse_metrics(Response(200, {}, METRICS))
         assert found.values["kvorum_is_serving"] == 1.0
         assert "kvorum_peer_connected" not in found.values
-        assert (found.version, found.uptime_ms) == ("1.2", 60_000)
         assert found.histograms[FSYNC].quantile(0.5) == 0.001
 
     def test_a_quantile_is_the_bound_above_it(self) -> None:
@@ -99,10 +98,6 @@ class TestMetrics:
         assert after.since(before).quantile(0.99) == 0.001
         assert after.since(after).quantile(0.99) is None
         assert Histogram(()).quantile(0.5) is None
-
-    def test_a_start_time_in_the_future_gives_zero_uptime(self) -> None:
-        found = parse_metrics(Response(200, {}, b"process_start_time_seconds 9e+15\n"))
-        assert found.uptime_ms == 0
 
 
 class TestVerdicts:

@@ -1,7 +1,6 @@
 """The states, health issues, output and exit codes of `kvorum status`."""
 
 import io
-from time import time
 
 import pytest
 from msgspec.structs import replace
@@ -13,11 +12,9 @@ from kvorum.cli.cluster.status import Overview, exit_of, fields, plain, screen
 from kvorum.cli.cluster.view import Endpoint
 from kvorum.cli.parsers.common import load
 from kvorum.cli.stdio import Console, Exit
-from kvorum.client.model import RetainedPrefix
 from kvorum.client.wire.retry import Cause
 from kvorum.schemas.health_issues import Health, HealthIssue, Kind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
-from kvorum.schemas.replace_token import ReplaceToken
 from tests.support.cli.command_line import Terminal
 from tests.support.cli.statuses import STORE, THREE, dead, member, node, silent
 
@@ -61,8 +58,6 @@ class TestOutput:
     def test_json(self) -> None:
         reported = fields(Overview.of([node(1, ONE_DOWN), dead(3)]))
         nodes, issues = reported.pop("nodes"), reported.pop("alarms")
-        token = ReplaceToken.parse(reported.pop("restoreReplaces"))
-        assert (token.cluster_id, token.expires_s) == ("c1", pytest.approx(time() + 7200, abs=600))
         assert isinstance(nodes, list)
         assert isinstance(issues, list)
         assert reported == {
@@ -245,13 +240,6 @@ class TestIssues:
         lost = (HealthIssue(Kind.LOST_WRITES, "writes were lost"),)
         assert kinds(node(1), node(2, findings=lost), node(3, findings=lost)) == [Kind.LOST_WRITES]
 
-    def test_issues_of_release_0_6_0_name_no_member_and_are_not_repeated(self) -> None:
-        lagging = [member(1), member(2, lag=81), member(3)]
-        unnamed = (HealthIssue(Kind.LAGGING, "Node-2 is 80 entries behind"),)
-        own = node(2, lagging, findings=unnamed)
-        assert kinds(node(1, lagging, findings=unnamed), own) == [Kind.LAGGING]
-        assert kinds(node(1), own) == [Kind.LAGGING]
-
 
 class TestLinks:
     CUT = (member(1, unreachable=("h:3",)), member(2), member(3, is_cut_off=True))
@@ -268,21 +256,12 @@ class TestLinks:
             assert states(asked)[2] == ("Node-3", Health.CUT_OFF)
             assert code(asked) is Exit.CONFLICT
 
-    def test_a_follower_that_knows_the_links_is_preferred_to_an_older_leader(self) -> None:
-        assert "0 may fail" in shown(node(1), node(2, margin=0))
-
 
 class TestNotes:
     def test_warnings_about_security_and_notices_do_not_change_the_exit_code(self) -> None:
         warning, notice = HealthIssue(Kind.OPEN_PEERS, "open"), HealthIssue(Kind.REPAIRED, "done")
         overview = Overview.of([node(1, findings=(warning,), notices=(notice,))])
         assert (overview.notes, exit_of(overview)) == (["done", "open"], Exit.DONE)
-
-    def test_an_old_follower_knows_only_itself(self) -> None:
-        old = node(2, is_old=True)
-        assert [state for _, state in states(old)] == [Health.UNKNOWN, Health.OK, Health.UNKNOWN]
-        assert "note: Node-2 does not know the state of all members" in shown(old)
-        assert "leader Node-1, term 3, 3 voters" in shown(old)
 
     def test_a_quarantined_node_does_not_call_the_others_silent(self) -> None:
         own = node(3, [silent(1), silent(2, refusal="outdated"), member(3, refusal="outdated")])
@@ -298,16 +277,11 @@ class TestNotes:
         assert "a membership change is in progress" in shown(node(1, is_joint=True))
 
 
-@pytest.mark.parametrize("is_reported", [True, False], ids=["this release", "0.11"])
-def test_reserved_bytes_are_shown_apart_from_the_keys(is_reported: bool) -> None:
+def test_reserved_bytes_are_shown_apart_from_the_keys() -> None:
     budget = 1 << 19
-    usage = MemberStoreItem(12, 3_400 + budget, 1_000_000, False, budget if is_reported else None)
-    store = STORE | {"sizeBytes": usage.size_bytes}
-    if is_reported:  # The caller may not see the prefix.
-        endpoint = node(1, [member(1, store=usage)], store=store | {"reservedBytes": budget})
-    else:
-        retained = RetainedPrefix("s/", budget, None, 0, 0, 1, None, "declared", False)
-        endpoint = node(1, [member(1, store=usage)], store=store, retention=(retained,))
+    usage = MemberStoreItem(12, 3_400 + budget, 1_000_000, False, budget)
+    store = STORE | {"sizeBytes": usage.size_bytes, "reservedBytes": budget}
+    endpoint = node(1, [member(1, store=usage)], store=store)
     text = shown(endpoint)
     assert "12 keys, 3.3 KiB, plus 512 KiB reserved by retention budgets, of 977 KiB;" in text
     assert " 12 3.3 KiB 1.0 h " in " ".join(text.split())

@@ -23,6 +23,7 @@ def load_of(prefix: str | None, rows: int = 1) -> ClusterLoad:
         watches=900,
         leases=0,
         share=0.93,
+        share_of="watches",
         is_estimate=True,
     )
     members = [LoadMemberItem("Node-1", 7, True), LoadMemberItem("Node-2", 0, False)]
@@ -31,7 +32,7 @@ def load_of(prefix: str | None, rows: int = 1) -> ClusterLoad:
 
 def test_estimates_hidden_keys_and_missing_members_are_marked() -> None:
     lines = render(load_of(None), "client")
-    assert lines[3].split()[:4] == [r"ann\x1b[2J@10.0.0.7", "(hidden)", "~93%", "12"]
+    assert lines[3].split()[:4] == [r"ann\x1b[2J@10.0.0.7", "(hidden)", "~100%", "12"]
     assert lines[-1].startswith("not included: Node-2")
 
 

@@ -50,7 +50,9 @@ def answers(*first: httpx.Response, last: httpx.Response) -> Handler:
 
 
 def part(revision: int, *, more: bool = True) -> httpx.Response:
-    return ok(revision=revision, deleted=10_000, more=more, requestId="r")
+    response = ok(revision=revision, deleted=10_000, more=more, requestId="r")
+    response.headers["kvorum-changeset"] = "6"
+    return response
 
 
 @pytest.mark.usefixtures("virtual_clock")
@@ -71,7 +73,7 @@ def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPa
     result = json.loads(err)  # Programs parse all of it, or its only line.
     assert err.count("\n") == 1
     announcement = result["beforeWrites"]
-    assert announcement["undo"] == result["undo"] == "kvorum rollback --all --to 5 --batched"
+    assert announcement["undo"] == result["undo"] == "kvorum revert 6"
     assert result["kind"] == "failed"
     assert (result["deleted"], result["firstRevision"], result["revision"]) == (10_000, 6, 6)
 
@@ -93,7 +95,6 @@ def test_a_replay_warning_is_shown_only_if_the_whole_range_was_replayed(
     run = run_of(monkeypatch, answers(repeated, last=part(7, more=False)))
     ran = run("del", "--prefix", "a/", "--request-id", "r")
     assert ("nothing was changed now" in ran.err) is not more
-    assert ran.out.startswith("result of an earlier request: ") is not more
 
 
 @pytest.mark.usefixtures("virtual_clock")
@@ -108,6 +109,16 @@ def test_an_error_has_no_advice_about_headers(
     err = run("del", *selection.split(), code=Exit.UNKNOWN).err
     assert "may or may not" in err
     assert not re.search("header|Idempotency|GET /", err)
+
+
+def test_a_range_in_several_changesets_has_no_undo(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A cluster below format level 11 names no changeset."""
+    parts = [part(6), part(7, more=False)]
+    for response in parts:
+        del response.headers["kvorum-changeset"]
+    err = run_of(monkeypatch, answers(*parts, last=NOBODY))("del", "--all").err
+    assert err.startswith("This cannot be reverted as a whole")
+    assert "To undo it" not in err
 
 
 def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -132,7 +143,7 @@ def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
     assert err.startswith("kvorum: deleted 1 key before b b, then: ")
     assert re.search(r"To finish it: kvorum del 'b b' --request-id \w+ && kvorum del c\n", err)
-    assert err.endswith("To undo it: kvorum rollback a 'b b' --to 5 --batched\n")
+    assert "cannot be reverted as a whole" in err, "the node records no changesets"
 
     run = run_of(monkeypatch, answers(written(6), last=NOBODY))
     err = run("del", "a", "b", "c", "--timeout", "1s", code=Exit.FAILED).err

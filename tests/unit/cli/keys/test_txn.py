@@ -105,7 +105,7 @@ def test_a_key_may_be_called_like_a_property(line: str, key: str) -> None:
         ("put a make --ttls 5", {"put": {"key": "a", "value": "make --ttls 5"}}),
         ("delete a", {"delete": {"key": "a"}}),
         ("delete --prefix a/", {"delete": {"prefix": "a/"}}),
-        ('delete --prefix ""', {"delete": {"prefix": ""}}),
+        ("delete --all", {"delete": {"all": True}}),
         ("get --prefix a/ --limit 5", {"get": {"prefix": "a/", "limit": 5}}),
         ("get --limit 5 --prefix a/", {"get": {"prefix": "a/", "limit": 5}}),
     ],
@@ -144,7 +144,7 @@ def test_text_after_a_value_is_rejected(line: str) -> None:
     [
         ("", "the transaction is empty"),
         ("# nothing", "the transaction is empty"),
-        ("fly a", "line 1: unexpected 'fly'; expected if, then, else, put, delete or get"),
+        ("fly a", "line 1: expected if, then, else, put, delete or get"),
         ("put a", "line 1: the value is missing"),
         ("put", "line 1: the key is missing"),
         ("put --tll 5s a 1", "line 1: unknown option --tll; allowed here: --ttl, --lease"),
@@ -152,17 +152,23 @@ def test_text_after_a_value_is_rejected(line: str) -> None:
         ("put a b --ttl never", "line 1: 'never' is not a positive duration"),
         ("put a b --ttl", "line 1: --ttl is missing"),
         ("put a --ttl 5s", "line 1: the value is missing"),
-        ("get a b", "line 1: unexpected 'b' at the end of the line"),
-        ("get --limit x a", "line 1: 'x' is not a non-negative integer"),
+        ("get a b", "line 1: unexpected text at the end of the line"),
+        ("get --limit x a", "line 1: expected a non-negative integer"),
         ("delete --limit 3 a", "line 1: unknown option --limit; allowed here"),
         ("get a\nif a exists", "line 2: conditions must come before operations"),
         ("if a\nget a", "line 1: =, !=, < or > is missing"),
-        ("if a == 1\nget a", "line 1: '==' is not =, !=, < or >"),
-        ("if version a = x\nget a", "line 1: 'x' is not a non-negative integer"),
-        ("if a exists\nget a\nelse\nget b\nelse\nget c", "line 5: unexpected 'else'"),
-        ("if a exists\nget a\nthen\nget b", "line 3: unexpected 'then'"),
+        ("if a == 1\nget a", "line 1: expected =, !=, < or >"),
+        ("if version a = x\nget a", "line 1: expected a non-negative integer"),
+        ("if a exists\nget a\nelse\nget b\nelse\nget c", "line 5: expected if"),
+        ("if a exists\nget a\nthen\nget b", "line 3: expected if"),
         ("get a\nelse\nget b", "`else` without an `if`"),
         ('get "a', "line 1:"),
+        ("put a [1,]", "line 1: the value starts like JSON"),
+        ("put --ttl 1s a 1 --ttl 2s", "line 1: --ttl must be given once"),
+        ("get --limit 1 a --limit 2", "line 1: --limit must be given once"),
+        ('put a 1 --lease ""', "line 1: --lease must be given once, and must not be empty"),
+        ("delete --prefix shop", "line 1: the prefix shop also selects shop-admin/"),
+        pytest.param("get a\n" * 2000, "line 1537: it exceeds the limit of 1,536", id="long"),
     ],
 )
 def test_syntax_errors_name_their_line(text: str, words: str) -> None:
@@ -171,34 +177,28 @@ def test_syntax_errors_name_their_line(text: str, words: str) -> None:
     assert words in str(caught.value)
 
 
-def warnings_of(text: str) -> list[str]:
-    warnings: list[str] = []
-    parse_txn(text, warnings.append, warnings.append)
-    return warnings
-
-
 @pytest.mark.parametrize(
-    ("line", "text"),
+    "line",
     [
-        ("if 'job/owner' missing", "'job/owner'"),
-        ("if version 'a' = 1", "'a'"),
-        ("if lease a = '7'", "'7'"),
-        ("if a = 'first'", "'first'"),
-        ('if a != "first', '"first'),
-        ('put a "two words --ttl 5s', '"two words'),
-        ('put a {"name": "ann}', '{"name": "ann}'),
-        (r'put a "ends with \"', r'"ends with \"'),
-        (r'put a "C:\data"', r'"C:\data"'),
-        ("put a 'open", "'open"),
-        ("put 'a b' 1", "'a"),
-        ("delete --prefix 'jobs/'", "'jobs/'"),
-        ('get a"', 'a"'),
-        ("get \u201ca\u201d", "\u201ca\u201d"),
+        "if 'job/owner' missing",
+        "if version 'a' = 1",
+        "if lease a = '7'",
+        "if a = 'first'",
+        'if a != "first',
+        'put a "two words --ttl 5s',
+        'put a {"name": "ann}',
+        r'put a "ends with \"',
+        r'put a "C:\data"',
+        "put a 'open",
+        "put 'a b' 1",
+        "delete --prefix 'jobs/'",
+        'get a"',
+        "get \u201ca\u201d",
     ],
 )
-def test_quotes_that_are_taken_as_text_get_a_warning(line: str, text: str) -> None:
-    [warning] = warnings_of(f"# a comment's quote\n{line}")
-    assert f"line 2: the quotes in {text} are part of the text" in warning
+def test_other_quotes_are_rejected(line: str) -> None:
+    with pytest.raises(TxnSyntaxError, match=r"line 2: .* has quotes, but is not a JSON string"):
+        parse_txn(f"# a comment's quote\n{line}")
 
 
 @pytest.mark.parametrize(
@@ -212,9 +212,5 @@ def test_quotes_that_are_taken_as_text_get_a_warning(line: str, text: str) -> No
         'put a {"size": "5\\\\"}',
     ],
 )
-def test_json_strings_and_apostrophes_get_no_warning(line: str) -> None:
-    assert warnings_of(line) == []
-
-
-def test_a_warning_does_not_change_the_transaction() -> None:
-    assert then("put 'a' \"b") == {"put": {"key": "'a'", "value": '"b'}}
+def test_json_strings_and_apostrophes_are_accepted(line: str) -> None:
+    assert parse_txn(line)

@@ -32,8 +32,8 @@ from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
 from kvorum.restore.checks import survivor_warnings
 from kvorum.storage.fs import write_file
-from kvorum.storage.recover_cluster import force_new_cluster
-from kvorum.testing.memory_fs import MemoryFileSystem
+from kvorum.storage.recover_cluster import surviving_data
+from tests.simulator.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import flipped, state
 from tests.support.storage.opening import opened, segments, with_entries
 from tests.support.storage.snaps import DATA, snaps
@@ -182,7 +182,7 @@ def test_a_truncated_log_shows_what_recover_would_keep() -> None:
     assert run.code == 1
     (line,) = [line for line in run.out.splitlines() if line.startswith("a node would not")]
     reported = dumped(fs, as_json=True).found("verdict")[0]["recoverable"]
-    report = force_new_cluster(fs, DATA, cluster_id="c2", uid="u2")
+    report = surviving_data(fs, DATA, is_last_copy=True)
     assert line.endswith(
         f"`kvorum recover` would keep the log up to entry {report.last.index} of term 1"
     )

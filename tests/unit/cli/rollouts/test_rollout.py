@@ -92,7 +92,7 @@ class FakeCluster:
         assert address == member, "members of this test have their first ids"
         assert seconds > LIMITS.drain_s, "ready again before it is removed"
         if member in self.undrainable:
-            raise ToolError("there is no such route")
+            raise ToolError("connection refused")
         self.drained.append(member.partition(".")[0])
 
     def change(self, call: Call[T]) -> T:
@@ -191,28 +191,26 @@ def test_a_set_without_nodes_is_not_described() -> None:
     assert run._carry_out(next_replica_step, LIMITS, removes=True).told == ["read replicas: none"]
 
 
-def test_an_upgrade_that_restores_needs_no_majority() -> None:
+def test_an_unavailable_cluster_stops_the_upgrade_with_advice() -> None:
     cluster, progress = Mock(**{"read_members.side_effect": UNREACHED}), Mock()
     options = RolloutOptions(voters=NodeSet(ORDINALS, 3), timeout_s=1e-9)
     before = partial(Phases(cluster, options, progress, Mock()).before, force=False, drain_s=0)
 
     with pytest.raises(ClusterUnavailable, match=r"restore-on-kubernetes"):
         before(may_move_lead=True)
-    before(may_move_lead=True, restores=True)
-    assert "this upgrade restores it" in progress.report.call_args.args[1]
 
 
 def test_leaving_nodes_are_drained_before_removal() -> None:
     states = [members_response(*voters(*range(count))) for count in (5, 4, 3)]
     run = Run(*states)
-    run.cluster.undrainable = {ORDINALS.address(3)}  # an older release
+    run.cluster.undrainable = {ORDINALS.address(3)}
     run.before()
     assert run.cluster.drained == ["kv-4"]
     assert run.clock_s == pytest.approx(100 + LIMITS.steady_s + LIMITS.drain_s, abs=1)
-    assert "kv-3 could not be drained: there is no such route" in run.told
+    assert "kv-3 could not be drained: connection refused" in run.told
 
 
-def test_unreachable_nodes_and_those_without_drain_support_are_not_awaited() -> None:
+def test_unreachable_nodes_and_those_that_cannot_be_drained_are_not_awaited() -> None:
     run = Run(
         members_response(*voters(0, 1, 2, 3), silent(4)),
         members_response(*voters(0, 1, 2, 3)),
@@ -423,7 +421,17 @@ def test_the_hook_rejects_an_upgrade_that_skips_a_release(*, force: bool) -> Non
     run.cluster.too_old = ["kv-1"]
     plan = partial(next_before, may_move_lead=True, force=force, is_hook=True)
     failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
-    assert "kv-1 must run release 0.8.0 or later" in str(failure)
+    assert "kv-1 must run release 0.14.0 or later" in str(failure)
+    assert not run.cluster.asked
+
+
+@pytest.mark.parametrize("force", [False, True])
+def test_the_hook_rejects_a_cluster_below_the_level_that_it_writes(*, force: bool) -> None:
+    run = Run(THREE, replicas=5)
+    run.cluster.level = 9
+    plan = partial(next_before, may_move_lead=True, force=force, is_hook=True)
+    failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
+    assert "uses format level 9, but this release writes only level 10" in str(failure)
     assert not run.cluster.asked
 
 
@@ -431,9 +439,9 @@ def test_the_hook_rejects_an_upgrade_that_skips_a_release(*, force: bool) -> Non
 def test_old_members_block_neither_a_single_pod_nor_an_operator(
     replicas: int, *, is_hook: bool
 ) -> None:
-    view = View(ORDINALS, replicas, THREE)
+    view = View(ORDINALS, replicas, THREE, format_level=NEWEST_LEVEL)
     plan = partial(next_before, may_move_lead=True, force=False, is_hook=is_hook)
-    assert plan(replace(view, too_old=["kv-1"])) == plan(view)
+    assert plan(replace(view, too_old=["kv-1"], format_level=9)) == plan(view)
 
 
 # --- Finding the leader ----------------------------------------------------------------------
@@ -477,20 +485,17 @@ def test_by_the_socket_only_the_leader_can_be_asked(
     assert set(asked) == {"localhost"}
 
 
-@pytest.mark.parametrize("knows_status", [True, False])
-def test_problems_come_from_the_status_of_each_member(
-    monkeypatch: pytest.MonkeyPatch, *, knows_status: bool
-) -> None:
+def test_problems_come_from_the_status_of_each_member(monkeypatch: pytest.MonkeyPatch) -> None:
     status = documented()
     well, refuses, stalled = status["members"]
     well.update(refusal=None, isDiskStalled=False, unreachable=[stalled["id"]])
     refuses.update(refusal="its state differs", isDiskStalled=False)
     stalled.update(refusal=None, isDiskStalled=True)
-    well["release"], refuses["release"], stalled["release"] = "0.7.0", "0.8.0", "0.10.0"
+    well["release"], refuses["release"], stalled["release"] = "0.13.0", "0.14.0", "0.15.0"
 
     def handler(request: httpx.Request) -> httpx.Response:
         assert request.url.path == "/cluster/status"
-        return httpx.Response(200, json=status) if knows_status else httpx.Response(404)
+        return httpx.Response(200, json=status)
 
     def client(endpoints: str, **options: object) -> ToolClient:
         return ToolClient(endpoints=endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
@@ -500,14 +505,12 @@ def test_problems_come_from_the_status_of_each_member(
     problems, level, links, too_old = LeaderView(
         {"endpoints": ["http://localhost:8081"]}, 8081
     ).read_status()
-    assert list(links) == [(well["id"], stalled["id"])] * knows_status
-    assert list(too_old) == ([well["name"]] if knows_status else ["all nodes"])
-    assert level == (99 if knows_status else 0)
+    assert list(links) == [(well["id"], stalled["id"])]
+    assert list(too_old) == [well["name"]]
+    assert level == 99
     assert problems == (
         {
             refuses["id"]: "rejects requests: its state differs",
             stalled["id"]: "has a stalled disk",
         }
-        if knows_status
-        else {}
     )

@@ -13,16 +13,15 @@ from kvorum.util.reporting import ToolError
 @pytest.mark.parametrize(
     ("option", "terms"),
     [
-        ("--request=1", ("restore.users=latest", "restore.chain", "restore.untilRevision")),
-        ("--bootstrap", ("bootstrap.users=latest", "bootstrap.chain", "bootstrap.untilRevision")),
-        ("--request=1/command", ("--users latest", "--chain", "--until-revision")),
+        ("--bootstrap", ("bootstrap.users=backup", "bootstrap.chain", "bootstrap.untilRevision")),
+        ("--request=1/command", ("--users backup", "--chain", "--until-revision")),
     ],
 )
 def test_warnings_and_errors_name_values_or_the_options_of_the_command(
     monkeypatch: pytest.MonkeyPatch, option: str, terms: tuple[str, ...]
 ) -> None:
     def load(_arguments: object, console: Console, *_: object, **__: object) -> None:
-        console.warn("restore with --latest-users")
+        console.warn("restore with --backup-users")
         raise ToolError("choose one with --chain", hint="Omit --until-revision.")
 
     monkeypatch.setattr(restore, "load", load)

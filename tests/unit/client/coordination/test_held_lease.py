@@ -288,9 +288,9 @@ async def test_a_reacquired_lock_is_lost_when_its_client_closes(
     client = make_client(kind, cluster)
     lock = client.lock("l", ttl_s=0.6)
     await settled(lock.acquire())
-    waiting = asyncio.create_task(is_set(lock.lost))
     await settled(lock.release())
     await settled(lock.acquire())
+    waiting = asyncio.create_task(is_set(lock.lost))
     await settled(client.close())
     assert await waiting
 

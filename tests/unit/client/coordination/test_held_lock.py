@@ -44,8 +44,8 @@ async def test_a_lock_gives_a_token_and_is_released(client: Any, cluster: FakeCl
         assert (queue.holder.lease, queue.holder.value) == (lock.lease_id, "me")
     assert not lock.is_held
     assert cluster.leases == {}
-    async with entered(lock):  # it can be used again
-        assert lock.token == 102
+    async with entered(lock) as held:  # it can be used again
+        assert held.token == 102
 
 
 async def test_the_next_one_gets_a_greater_token(client: Any, cluster: FakeCluster) -> None:
@@ -79,6 +79,16 @@ async def test_nothing_is_released_if_no_node_was_reached(kind: str) -> None:
         with pytest.raises(Unavailable, match="refused"):
             await settled(client.lock("l", wait_s=0).acquire())
     assert {request.method for request in log.requests} == {"POST"}
+
+
+async def test_a_timeout_reports_the_whole_wait(kind: str, cluster: FakeCluster) -> None:
+    async with entered(make_client(kind, cluster, timeout_s=2)) as client:
+        async with entered(client.lock("l")):
+            with pytest.raises(Taken, match=r"after 5(\.\d)? s"):
+                await call(client.lock("l", wait_s=5).acquire)
+        cluster.is_out = True
+        with pytest.raises(Unavailable, match=r"gave up after 10[01] s"):
+            await call(client.lock("l", wait_s=100).acquire)
 
 
 async def test_an_unbounded_wait_logs_an_outage(
@@ -165,9 +175,9 @@ async def test_a_lock_is_lost_with_its_lease(client: Any, cluster: FakeCluster) 
         assert await is_set(lock.lost)
         assert not lock.is_held
     await until(lambda: reported)
-    async with entered(lock):
-        assert lock.is_held
-        assert not lock.lost.is_set()
+    async with entered(lock) as held:
+        assert held.is_held
+        assert not held.lost.is_set()
 
 
 async def test_locks_can_share_a_lease(client: Any, cluster: FakeCluster) -> None:

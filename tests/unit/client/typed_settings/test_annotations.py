@@ -11,8 +11,13 @@ import pytest
 from pydantic_settings import BaseSettings
 from typing_extensions import TypeAliasType
 
-from kvorum.client.typed_settings.fields import Fields
-from tests.support.client.settings_types import PlainDatabase, imported, stored, value_of
+from tests.support.client.settings_types import (
+    PlainDatabase,
+    check,
+    imported,
+    stored,
+    value_of,
+)
 
 if TYPE_CHECKING:
     import ssl
@@ -58,7 +63,7 @@ def test_a_nested_model_is_resolved_too() -> None:
 
 def test_a_model_that_was_incomplete_is_read_again(monkeypatch: pytest.MonkeyPatch) -> None:
     kind = pydantic.create_model("Early", __module__=__name__, db="NotYetDefined")
-    assert Fields("app/", imported("DB/HOST=a")).check(kind).error
+    assert check(kind, imported("DB/HOST=a")).error
     monkeypatch.setitem(globals(), "NotYetDefined", Database)
     assert value_of(imported("DB/HOST=a"), kind).db.host == "a"
 
@@ -96,7 +101,7 @@ def test_an_alias_reads_keys_like_the_type_that_it_stands_for(aliased: Any, plai
     server = '{"HOST": "A"}'
     kinds = [make_dataclass("Settings", [("x", annotation)]) for annotation in (aliased, plain)]
     for text in (server, f'{{"a": {server}}}', f'["1", {server}]', f'[{{"a": {server}}}]', '"a"'):
-        first, second = (Fields("app/", stored(x=text)).check(kind) for kind in kinds)
+        first, second = (check(kind, stored(x=text)) for kind in kinds)
         assert (repr(first.value), first.problems) == (repr(second.value), second.problems)
 
 
@@ -125,7 +130,7 @@ class SecureAttrs:
 
 @pytest.mark.parametrize("kind", [Secure, SecureChild, SecureAttrs])
 def test_an_undefined_type_matters_only_to_a_key_for_its_field(kind: Any) -> None:
-    items = imported("DB/HOST=a\ncontexts=1\ncomputed=1")
+    items = imported("DB/HOST=a\ncontexts=1")
     assert value_of(items, kind) == kind(PlainDatabase("a"))
-    [problem] = Fields("app/", [*items, *stored(given="1")]).check(kind).problems
-    assert problem.text == "given has a type that is not defined at run time: import ssl"
+    [problem] = check(kind, [*items, *stored(given="1")]).problems
+    assert problem == "given has a type that is not defined at run time: import ssl"

@@ -1,5 +1,6 @@
 """A mirror builds a class as its own constructor does."""
 
+import json
 import re
 from dataclasses import InitVar, astuple, dataclass, field, make_dataclass
 from datetime import timedelta
@@ -12,15 +13,19 @@ import msgspec
 import pydantic
 import pytest
 
-from kvorum.client.typed_settings.fields import Fields
-from tests.support.client.settings_types import PlainDatabase, imported, stored, value_of
+from tests.support.client.settings_types import (
+    PlainDatabase,
+    check,
+    imported,
+    stored,
+    value_of,
+)
 
 T = TypeVar("T")
 
 
-def problems(kind: Any, **texts: str) -> dict[str, str]:
-    checked = Fields("app/", stored(**texts)).check(kind)
-    return {problem.key: problem.text for problem in checked.problems}
+def problems(kind: Any, **texts: str) -> list[str]:
+    return check(kind, stored(**texts)).problems
 
 
 @attrs.frozen
@@ -40,11 +45,10 @@ class Derived:
         self.url = f"{self.kind}://{password}@{self.host}"
 
 
-def test_a_computed_field_needs_no_key_and_takes_none() -> None:
-    checked = Fields("app/", stored(HOST='"a"', password="1.10", retries="9")).check(Derived)
-    assert checked.value == Derived("a", "1.10")
-    assert [warning.text for warning in checked.warnings] == ["retries matches no field"]
-    assert problems(Derived) == {"app/host": "host is missing"}
+def test_a_computed_field_needs_no_key() -> None:
+    checked = check(Derived, stored(HOST='"a"', password="1.10"))
+    assert (checked.value, checked.warnings) == (Derived("a", "1.10"), [])
+    assert problems(Derived) == ["host is missing"]
 
 
 def test_a_model_computes_the_field_of_a_dataclass() -> None:
@@ -55,7 +59,7 @@ def test_a_model_computes_the_field_of_a_dataclass() -> None:
 def test_a_field_that_nothing_computes_comes_from_its_key() -> None:
     kind = make_dataclass("Late", [("port", int, field(init=False))])
     assert value_of(imported("PORT=1"), kind).port == 1
-    assert problems(kind) == {"app/port": "port is missing"}
+    assert problems(kind) == ["port is missing"]
 
 
 class InStruct(msgspec.Struct):
@@ -115,6 +119,7 @@ Databases = pydantic.RootModel[list[PlainDatabase]]
             Tree(Pool(), [Tree(CAPPED)]),
         ),
         (list[Derived], '[{"host": "a"}]', [Derived("a")]),
+        (pydantic.RootModel[int], "7", pydantic.RootModel[int](7)),
         (Databases, '[{"host": "a"}]', Databases([PlainDatabase("a")])),
     ],
 )
@@ -138,7 +143,7 @@ def test_a_nested_class_is_constructed(annotation: Any, text: str, expected: obj
     ],
 )
 def test_a_nested_class_is_still_validated(annotation: Any, text: str, reason: str) -> None:
-    assert problems(make_dataclass("Settings", [("x", annotation)]), x=text) == {"app/x": reason}
+    assert problems(make_dataclass("Settings", [("x", annotation)]), x=text) == [reason]
 
 
 def converting(annotation: Any, converter: Any) -> Any:
@@ -180,7 +185,7 @@ def test_a_converter_gets_a_value_that_it_can_convert(
 ) -> None:
     kind = converting(annotation, converter)
     assert repr(value_of(stored(x=text), kind).x) == repr(expected)
-    assert problems(kind, x=text, other='"a"') == {"app/other": "other is not a valid integer"}
+    assert problems(kind, x=text, other='"a"') == ["other is not a valid integer"]
 
 
 def positive(size: int) -> int:
@@ -198,7 +203,7 @@ def positive(size: int) -> int:
     ],
 )
 def test_a_converter_does_not_hide_an_invalid_value(converter: Any, text: str, reason: str) -> None:
-    assert problems(converting(int, converter), x=text) == {"app/x": reason}
+    assert problems(converting(int, converter), x=text) == [reason]
 
 
 @pytest.mark.parametrize("name", ["token", "_token"])
@@ -241,131 +246,58 @@ def test_a_nested_pydantic_dataclass_validates_itself() -> None:
 
     kind = make_dataclass("Settings", [("x", Limits)])
     assert value_of(stored(x="{}"), kind).x == Limits(5)
-    assert problems(kind, x='{"rate": 0}') == {"app/x": "x.rate should be greater than 0"}
+    assert problems(kind, x='{"rate": 0}') == ["x.rate should be greater than 0"]
 
 
-# --- Values that a constructor cannot take ---------------------------------------------------
+@pytest.mark.parametrize("text", ['["a"]', '"[1, 2]"', "null"])
+def test_a_converter_is_never_skipped(text: str) -> None:
+    kind = converting(list[str] | None, lambda text: text.split(","))
+    assert check(kind, stored(x=text)).error.key == "app/x"
 
 
-def split(text: str) -> list[str]:
-    return text.split(",")
+def test_a_converter_can_parse_json_text() -> None:
+    kind = converting(dict[str, int], json.loads)
+    assert value_of(imported('x={"a": 1}'), kind).x == {"a": 1}
 
 
-@pytest.mark.parametrize(
-    ("annotation", "converter", "text", "expected"),
-    [
-        (tuple[Path, ...], split, '["a"]', (Path("a"),)),
-        (list[Pool], split, f"[{LARGE}]", [CAPPED]),
-        (list[int], lambda text: [int(part) for part in split(text)], "[1, 2]", [1, 2]),
-        (timedelta, lambda minutes: timedelta(minutes=minutes), '"PT5M"', timedelta(minutes=5)),
-        (list[str], attrs.Converter(lambda text, _self: split(text), takes_self=True), "[]", []),
-    ],
-)
-def test_a_value_of_the_fields_type_is_kept_if_the_converter_wants_another_type(
-    annotation: Any, converter: Any, text: str, expected: object
-) -> None:
-    kind = converting(annotation, converter)
-    assert repr(value_of(stored(x=text), kind).x) == repr(expected)
-    assert problems(kind, x=text, other='"a"') == {"app/other": "other is not a valid integer"}
+def test_a_converter_that_builds_a_class_gets_converted_members() -> None:
+    kind = converting(PlainDatabase, lambda members: PlainDatabase(**members))
+    assert value_of(imported("X__HOST=1\nX__PORT=2"), kind).x == PlainDatabase("1", 2)
 
 
-@attrs.frozen
-class Hosts:
-    hosts: list[str] = attrs.field(
-        factory=list, converter=split, validator=attrs.validators.max_len(2)
-    )
-    zone: str = attrs.field(default="eu", converter=str.upper)
-    label: str = attrs.field(default=attrs.Factory(lambda own: own.zone, takes_self=True))
-    count: int = attrs.field(init=False)
-
-    def __attrs_post_init__(self) -> None:
-        object.__setattr__(self, "count", len(self.hosts))
-
-
-def test_only_the_converter_that_raises_is_skipped() -> None:
-    assert value_of(stored(hosts='["a", "b"]', zone='"us"'), Hosts) == Hosts("a,b", "us")
-    assert attrs.astuple(value_of([], Hosts)) == ([], "EU", "EU", 0)
-    assert "must be <= 2" in problems(Hosts, hosts='["a", "b", "c"]')["app/"]
-    assert problems(Hosts, hosts="{}") == {"app/hosts": "hosts is not a valid array"}
+# --- Fields with init=False ------------------------------------------------------------------
 
 
 @dataclass
-class Flags:
-    stage: str = "test"
-    is_live: bool = field(default=False, init=False)
-    blocked: list[str] = field(default_factory=list, init=False)
-    count: int = field(init=False)
+class Limited:
+    limit: int = field(default=100, init=False)
+    double: int = field(init=False)
 
     def __post_init__(self) -> None:
-        self.is_live = self.stage == "live"
-        self.count = len(self.blocked)
-        if "root" in self.blocked:
-            raise ValueError("root cannot be blocked")
+        if self.limit < 0:
+            raise ValueError("negative")
+        self.double = 2 * self.limit
+
+
+def test_the_hook_of_a_class_sees_the_key_of_a_field_without_init() -> None:
+    assert astuple(value_of(stored(limit='"4"'), Limited)) == (4, 8)
+    assert problems(Limited, limit="-1") == ["Limited is rejected by a validator (negative)"]
+    assert problems(Limited, limit='"many"') == ["limit is not a valid integer"]
+
+
+def test_a_computed_field_can_be_stored_with_the_value_that_it_gets() -> None:
+    assert astuple(value_of(stored(limit="4", double="8"), Limited)) == (4, 8)
+    assert check(Limited, stored(limit="4", double="9")).error.key == "app/double"
 
 
 @pytest.mark.parametrize(
-    ("texts", "blocked", "ignored"),
+    "kind",
     [
-        ({"BLOCKED": "[1.10]"}, ["1.10"], []),
-        ({"blocked": '["a"]', "is_live": "true", "count": '"many"'}, ["a"], ["count", "is_live"]),
-        ({"blocked": "{}"}, [], ["blocked"]),
-        ({"blocked": '["root"]'}, [], ["blocked"]),
+        make_dataclass("Slots", [("x", int, field(default=1, init=False))], slots=True),
+        make_dataclass("Factory", [("x", int, field(default_factory=int, init=False))]),
+        attrs.make_class("Attrs", {"x": attrs.field(default=1, init=False)}),
     ],
 )
-def test_a_field_without_init_has_its_key_unless_the_class_replaces_or_rejects_it(
-    texts: dict[str, str], blocked: list[str], ignored: list[str]
-) -> None:
-    checked = Fields("app/", stored(**texts)).check(Flags)
-    assert astuple(checked.value) == ("test", False, blocked, len(blocked))
-    warnings = sorted(warning.text for warning in checked.warnings)
-    assert warnings == [f"{name} matches no field" for name in ignored]
-
-
-def test_an_attrs_field_without_init_has_its_key_unless_its_default_computes_it() -> None:
-    @attrs.frozen
-    class Limits:
-        low: int = attrs.field(default=1, init=False, validator=attrs.validators.gt(0))
-        high: int = attrs.field(
-            default=attrs.Factory(lambda own: own.low * 2, takes_self=True), init=False
-        )
-
-    assert attrs.astuple(value_of(stored(low="4", high="5"), Limits)) == (4, 8)
-    assert attrs.astuple(value_of(stored(low="0"), Limits)) == (1, 2)
-
-
-@dataclass
-class Summary:
-    hosts: list[str]
-    url: str = field(default="", init=False)
-    total: int = field(default=0, init=False)
-    urls: dict[str, str] = field(default_factory=dict, init=False)
-    worker: str = field(default_factory=lambda: "this-host", init=False)
-    zones: list[str] = field(default_factory=lambda: ["eu"], init=False)
-
-    def __post_init__(self) -> None:
-        self.hosts.append("spare")
-        self.url = self.url or f"http://{self.hosts[0]}"
-        for host in self.hosts:
-            self.total += 1
-            self.urls[host] = f"http://{host}"
-
-
-@pytest.mark.parametrize(
-    ("name", "text"), [("url", '"old"'), ("total", "7"), ("urls", '{"b": ""}'), ("worker", '"b"')]
-)
-def test_a_key_neither_seeds_nor_overrides_a_computed_field(name: str, text: str) -> None:
-    checked = Fields("app/", stored(hosts='["a"]', zones='["us"]', **{name: text})).check(Summary)
-    expected = Summary(["a"])
-    expected.zones = ["us"]
-    assert checked.value == expected
-    assert [warning.text for warning in checked.warnings] == [f"{name} matches no field"]
-
-
-@pytest.mark.parametrize("slots", [True, False])
-@pytest.mark.parametrize("frozen", [True, False])
-def test_an_assembled_instance_can_cache_its_hash(slots: bool, frozen: bool) -> None:
-    @attrs.define(slots=slots, frozen=frozen, unsafe_hash=True, cache_hash=True)
-    class Hashed:
-        limit: int = attrs.field(default=1, init=False)
-
-    assert hash(value_of(stored(limit="1"), Hashed)) == hash(Hashed())
+def test_a_default_never_replaces_a_key(kind: Any) -> None:
+    [problem] = problems(kind, x="4")
+    assert problem.startswith("x has init=False")

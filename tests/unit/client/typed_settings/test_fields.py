@@ -24,7 +24,6 @@ from pydantic import (
 from pydantic_settings import BaseSettings, NoDecode
 
 from kvorum.client import TypeMismatch
-from kvorum.client.typed_settings.fields import Fields
 from tests.support.client.settings_types import (
     FORMS,
     AsAttrs,
@@ -35,6 +34,7 @@ from tests.support.client.settings_types import (
     Cat,
     Dog,
     PlainDatabase,
+    check,
     from_source,
     imported,
     read_field,
@@ -234,11 +234,9 @@ def test_numbers_are_plain_without_a_field() -> None:
 
 
 def test_the_exact_name_wins_with_one_warning() -> None:
-    checked = Fields("app/", imported("DEBUG=1\ndebug=0\nDB/PORT=1\ndb/host=a")).check(AsDataclass)
+    checked = check(AsDataclass, imported("DEBUG=1\ndebug=0\nDB/PORT=1\ndb/host=a"))
     assert checked.value == AsDataclass(PlainDatabase("a", 1), debug=False)
-    assert [warning.text for warning in checked.warnings] == [
-        "DEBUG is ignored, because debug names the same field"
-    ]
+    assert checked.warnings == ["DEBUG is ignored, because debug names the same field"]
 
 
 @pytest.mark.parametrize("kind", [AsDataclass, AsModel])

@@ -10,14 +10,12 @@ from typing import Any
 import pytest
 from pydantic_settings import BaseSettings
 
-from kvorum.bulk.validating import validate
 from kvorum.client import Unavailable
 from kvorum.client.mirrors.mirror_cache import SourceCluster
 from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.typed_settings.fields import Fields
-from tests.support.client.settings_types import stored, value_of
+from tests.support.client.settings_types import check, import_warnings, stored, value_of
 
 
 class Cluster:
@@ -86,11 +84,11 @@ def load(state: MirrorState[Any], rate: str) -> None:
 @pytest.mark.parametrize("prefixes", [("app/", "shared/"), ("shared", "app")])
 def test_a_second_prefix_is_read_from_the_cluster(cluster: Cluster, prefixes: Any) -> None:
     kind = settings_class(cluster, *prefixes)
-    checked = Fields("app/", stored(rate="2")).check(kind)
+    checked = check(kind, stored(rate="2"))
     assert (checked.value.rate, checked.value.db_host, checked.warnings) == (2, "db-prod", [])
-    assert Fields("app/", stored(rate='"many"')).check(kind).error.key == "app/rate"
+    assert check(kind, stored(rate='"many"')).error.key == "app/rate"
     assert cluster.reads == ["shared/"] * 2
-    assert validate(kind, "app/", stored(rate="2"), []) == []
+    assert import_warnings(kind, stored(rate="2")) == []
 
 
 def test_a_wider_prefix_has_the_keys_under_validation_instead_of_the_stored_ones(
@@ -98,16 +96,6 @@ def test_a_wider_prefix_has_the_keys_under_validation_instead_of_the_stored_ones
 ) -> None:
     settings = value_of(stored(new="2"), settings_class(cluster, "app/", ""))
     assert (settings.db_host, settings.app) == ("db-top", {"new": 2})
-
-
-@pytest.mark.parametrize(("prefix", "rate", "host"), [("shared/", 1, "prod"), ("app/", 9, "local")])
-def test_a_cached_class_gets_no_defaults_when_a_mirror_starts(
-    cluster: Cluster, prefix: str, rate: int, host: str
-) -> None:
-    get_settings = cache(settings_class(cluster, prefix))
-    started(cluster, type_that_calls(get_settings))
-    assert get_settings().rate == rate
-    assert host in get_settings().db_host
 
 
 def test_a_failed_read_is_neither_a_default_nor_a_rejection(cluster: Cluster) -> None:
@@ -191,7 +179,7 @@ def test_a_class_can_catch_the_error_of_an_optional_source(cluster: Cluster, pre
     cluster.is_down = True
     assert value_of(stored(rate="2"), Settings).rate == 2
     assert cluster.reads == ["shared/"]
-    assert validate(Settings, "app/", stored(rate="2"), []) == []
+    assert import_warnings(Settings, stored(rate="2")) == []
 
 
 def test_a_cache_file_with_every_field_does_without_the_second_prefix(

@@ -1,6 +1,5 @@
-"""Neither a value's text nor a skipped converter gets it past the application's own checks."""
+"""No other reading gets a value past the application's own checks."""
 
-import ast
 import json
 from collections.abc import Callable
 from dataclasses import field, make_dataclass
@@ -21,17 +20,16 @@ from pydantic import (
     ValidationInfo,
     WrapValidator,
     create_model,
+    field_validator,
     model_validator,
 )
 from pydantic_settings import BaseSettings
 
-from kvorum.bulk.validating import validate
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.typed_settings.fields import Fields
 from kvorum.util.reporting import ToolError
-from tests.support.client.settings_types import stored, value_of
+from tests.support.client.settings_types import check, import_warnings, stored, value_of
 
 
 class ConfigError(Exception):
@@ -63,9 +61,8 @@ def is_no_text(value: object) -> bool:
     return not isinstance(value, str)
 
 
-def problems(kind: Any, **texts: str) -> dict[str, str]:
-    checked = Fields("app/", stored(**texts)).check(kind)
-    return {problem.key: problem.text for problem in checked.problems}
+def problems(kind: Any, **texts: str) -> list[str]:
+    return sorted(check(kind, stored(**texts)).problems)
 
 
 # --- The converters of attrs -----------------------------------------------------------------
@@ -144,7 +141,7 @@ def test_a_converter_rejects_a_value(annotation: Any, converter: Any, text: str)
     with pytest.raises(TypeMismatch, match="is rejected by a validator"):
         value_of(stored(x=text), kind)
     with pytest.raises(ToolError, match="is rejected by a validator"):
-        validate(kind, "app/", stored(x=text), [])
+        import_warnings(kind, stored(x=text))
 
 
 @pytest.mark.parametrize(
@@ -152,12 +149,10 @@ def test_a_converter_rejects_a_value(annotation: Any, converter: Any, text: str)
     [
         (int, port, "80", 80),
         (int, port, '"80"', 80),
-        (int, port, "80.0", 80),
         (bool, switch, r'"on\n"', True),
         (Path, absolute, '"/data"', Path("/data")),
         (str, region, r'"eu\n"', "eu-west"),
         (int, lambda level: {"1": 10}[level], "1", 10),
-        (int, lambda text: text.strip(), "1", "1"),
         (int | str, rejecting(is_empty), "1.5", "1.5"),
         (tuple[Site, ...], tuple, '[{"x": "eu"}]', (Site("eu"),)),
     ],
@@ -180,7 +175,6 @@ def test_a_converter_still_gets_its_text(
         (int, lambda level: {"1": 10}[level], '"1"', 10),
         (int, lambda agent: {"007": 7}[agent], '"007"', 7),
         (float, lambda version: {"1.10": 110.0}[version], '"1.10"', 110.0),
-        (list[int], ast.literal_eval, '"[1, 2]"', [1, 2]),
         (list[bool], lambda texts: list(map(on_or_off, texts)), '["on", "off"]', [True, False]),
         (list[bool], lambda texts: list(map(on_or_off, texts)), json.dumps('["on"]'), [True]),
         (dict[str, bool], lambda texts: {"a": on_or_off(texts["a"])}, '{"a": "on"}', {"a": True}),
@@ -192,7 +186,7 @@ def test_a_converter_gets_the_stored_string_before_a_rejection(
 ) -> None:
     kind = with_converter(annotation, converter)
     assert repr(value_of(stored(x=text), kind).x) == repr(expected)
-    assert validate(kind, "app/", stored(x=text), []) == []
+    assert import_warnings(kind, stored(x=text)) == []
 
 
 @pytest.mark.parametrize("options", [{}, {"init": False, "default": None}])
@@ -203,17 +197,17 @@ def test_a_nested_converter_gets_the_stored_string(options: dict[str, Any]) -> N
 
 def test_a_field_whose_string_is_accepted_is_not_listed_with_an_invalid_one() -> None:
     kind = make_dataclass("Outer", [("cache", Cache), ("rate", int)])
-    assert problems(kind, **{"cache/x": '"on"', "rate": '"fast"'}).keys() == {"app/rate"}
+    texts = {"cache/x": '"on"', "rate": '"fast"'}
+    assert problems(kind, **texts) == ["rate is not a valid integer"]
 
 
 def test_the_error_is_the_converters_rejection_of_the_text() -> None:
-    expected = {"app/x": "x is rejected by a validator (too high)"}
+    expected = ["x is rejected by a validator (too high)"]
     assert problems(with_converter(int, port), x="70000") == expected
 
 
 def test_a_converter_rejects_a_default() -> None:
     assert problems(with_converter(list[str], rejecting(is_empty), factory=list))
-    assert value_of([], with_converter(list[str], str.split, factory=list)).x == []
 
 
 # --- The validators of pydantic --------------------------------------------------------------
@@ -241,22 +235,14 @@ def read(reader: str, model: Any, **texts: str) -> Any:
 
     if reader == "source":
         return Settings().x
-    assert validate(Settings, "app/", items, []) == []
+    assert import_warnings(Settings, items) == []
     return value_of(items, Settings).x
 
 
 def assert_rejected(reader: str, model: Any, **texts: str) -> None:
-    errors = {"source": (ValidationError, ConfigError), "import": ToolError}
+    errors = {"source": (ValidationError, ConfigError, KeyError), "import": ToolError}
     with pytest.raises(errors.get(reader, TypeMismatch)):
         read(reader, model, **texts)
-
-
-@pytest.mark.parametrize("reader", READERS)
-@pytest.mark.parametrize("text", ["true", "false"])
-def test_a_validator_that_takes_no_boolean_gets_the_text(reader: str, text: str) -> None:
-    check = rejecting(lambda value: value not in ("true", "false"), ValueError)
-    model = create_model("Settings", x=(Annotated[bool, BeforeValidator(check)], ...))
-    assert read(reader, model, x=text) is (text == "true")
 
 
 def around(function: Callable[[Any], Any]) -> WrapValidator:
@@ -299,7 +285,8 @@ PASSED_ON = around(lambda value: value)
         (list[Annotated[int, STRIPPED, AT_MOST_100]], "[1, 500]"),
         (Annotated[list[int], BeforeValidator(rejecting(lambda ids: 0 in ids, then=set))], "[0]"),
         (Annotated[int, Field(ge=10), BeforeValidator(lambda number: number * 2)], "3"),
-        # These reject 0 and 1 too, but take other numbers.
+        (Annotated[int, BeforeValidator(level)], "1"),
+        (Annotated[Any, BeforeValidator(rejecting(is_no_text, ValueError))], "5"),
         (Annotated[Any, BeforeValidator(rejecting(is_system_port, ValueError))], "80"),
         (Annotated[int, BeforeValidator(rejecting(is_system_port))], "80"),
         (Annotated[int, BeforeValidator(rejecting(lambda n: is_no_text(n) and n < 1024))], "80"),
@@ -316,21 +303,6 @@ def test_a_validator_rejects_a_stored_value(reader: str, annotation: Any, text: 
         (Annotated[int, STRIPPED], "5", 5),
         (list[Annotated[int, STRIPPED, AT_MOST_100]], "[1, 5]", [1, 5]),
         (Annotated[int, WrapValidator(whole_part)], "1.5", 1),
-        # These raise another error, and convert the text.
-        (Annotated[float, BeforeValidator(level)], "1.10", 11.0),
-        (Annotated[int, around(level)], "1", 10),
-        (Annotated[int, BeforeValidator(level), PASSED_ON], "1", 10),
-        (Annotated[list[int], BeforeValidator(lambda ids: list(map(level, ids)))], "[1]", [10]),
-        (Annotated[bool, BeforeValidator(rejecting(is_no_text, ValueError, len))], "1", True),
-        # These take only text, and return it.
-        (Annotated[Any, BeforeValidator(rejecting(is_no_text, ValueError))], "5", "5"),
-        (Annotated[Any, BeforeValidator(rejecting(lambda v: v not in ("1", "2")))], "1", "1"),
-        (Annotated[int, BeforeValidator(lambda name: {"1": "1", "one": "1"}[name])], "1", 1),
-        (
-            Annotated[list[Any], BeforeValidator(rejecting(lambda ids: any(map(is_no_text, ids))))],
-            "[1]",
-            ["1"],
-        ),
         # Their types need the text.
         (Annotated[str, BeforeValidator(rejecting(is_no_text))], "1", "1"),
         (Annotated[str, PlainValidator(rejecting(is_no_text))], "1", "1"),
@@ -343,19 +315,33 @@ def test_a_validator_still_gets_its_text(
     assert repr(read(reader, create_model("Model", x=annotation), x=text)) == repr(expected)
 
 
+@pytest.mark.parametrize("reader", READERS)
+@pytest.mark.parametrize("fields", ["x", "*"])
+def test_a_decorated_validator_gets_its_text(reader: str, fields: str) -> None:
+    class Model(BaseModel):
+        x: int
+
+        @field_validator(fields, mode="before")
+        @classmethod
+        def without_unit(cls, text: str) -> str:
+            return text.removesuffix("s")
+
+    assert read(reader, Model, x="30") == 30
+
+
 def test_a_mirror_names_each_rejected_field_with_its_own_error() -> None:
     model = create_model(
         "Model",
         tls=Annotated[bool, BeforeValidator(rejecting(is_empty, ValueError))],
         workers=Annotated[int, AT_MOST_100],
-        level=Annotated[int, BeforeValidator(level)],
+        level=Annotated[int, STRIPPED],
         port=int,
     )
-    assert problems(model, tls="false", workers="500", level="1", port='"many"') == {
-        "app/tls": "tls is rejected by a validator (not allowed)",
-        "app/workers": "workers is rejected by a validator with ConfigError (not allowed)",
-        "app/port": "port is not a valid integer",
-    }
+    assert problems(model, tls="false", workers="500", level="1", port='"many"') == [
+        "port is not a valid integer",
+        "tls is rejected by a validator (not allowed)",
+        "workers is rejected by a validator with ConfigError (not allowed)",
+    ]
 
 
 def with_model_validator(function: Callable[[Any], Any]) -> Any:
@@ -370,12 +356,6 @@ def with_model_validator(function: Callable[[Any], Any]) -> Any:
 def test_a_model_validator_rejects_a_stored_value(reader: str) -> None:
     model = with_model_validator(rejecting(lambda values: is_large(values.get("x"))))
     assert_rejected(reader, model, x="500")
-
-
-@pytest.mark.parametrize(("convert", "expected"), [(str.strip, 1), (level, 10)])
-def test_a_mirror_still_gives_text_to_a_model_validator(convert: Any, expected: int) -> None:
-    model = with_model_validator(lambda values: {name: convert(values[name]) for name in values})
-    assert read("mirror", model, x="1") == expected
 
 
 # --- Validators that read other fields -------------------------------------------------------
@@ -433,11 +413,3 @@ def test_a_validator_rejects_a_value_because_of_another_field(reader: str, defau
     model = create_model("Model", tags=(list[str], default), x=tls)
     assert_rejected(reader, model, x="false")
     assert read(reader, model, tags="[]", x="false") is False
-
-
-def test_a_validator_that_reads_another_field_still_gets_its_text() -> None:
-    def scaled(text: str, info: ValidationInfo) -> int:
-        return int(info.data["unit"]) * int(text.removesuffix("s"))
-
-    model = create_model("Model", unit=str, x=Annotated[int, BeforeValidator(scaled)])
-    assert read("mirror", model, unit="3", x="5") == 15

@@ -1,12 +1,11 @@
 """What ``KvorumSettingsSource`` supplies, during a validation and outside one."""
 
-import json
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
-from types import SimpleNamespace
+from traceback import format_exception
 from typing import Annotated, Any, Literal, NamedTuple, Self
 
 import pytest
@@ -18,6 +17,7 @@ from pydantic import (
     BeforeValidator,
     Field,
     PlainValidator,
+    SecretStr,
     ValidationError,
     ValidationInfo,
     WrapValidator,
@@ -27,13 +27,18 @@ from pydantic import (
 from pydantic_core import PydanticUseDefault, core_schema
 from pydantic_settings import BaseSettings
 
-from kvorum.bulk.readers import Entry
-from kvorum.bulk.validating import validate
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.typed_settings.fields import Fields
 from kvorum.util.reporting import ToolError
-from tests.support.client.settings_types import from_source, imported, read_field, stored, value_of
+from tests.support.client.settings_types import (
+    check,
+    from_source,
+    import_warnings,
+    imported,
+    read_field,
+    stored,
+    value_of,
+)
 
 
 class Cluster:
@@ -74,10 +79,10 @@ def test_a_validation_sees_only_its_own_keys(order: tuple[str, ...]) -> None:
         version: str
         rate: int = 1
 
-    checked = Fields("app/", stored(version="1.10")).check(Settings)
+    checked = check(Settings, stored(version="1.10"))
     assert checked.value.model_dump() == {"version": "1.10", "rate": 1}
     assert not checked.warnings
-    assert Fields("app/").check(Settings).error.key == "app/version"
+    assert check(Settings, []).error.key == "app/version"
     assert not cluster.reads
     assert Settings().version == "live"
 
@@ -102,9 +107,9 @@ def test_a_source_for_another_prefix_is_not_read() -> None:
     class Settings(with_sources(cluster, "production/")):
         rate: int
 
-    checked = Fields("app/", stored(rate="2")).check(Settings)
+    checked = check(Settings, stored(rate="2"))
     assert checked.value.rate == 2
-    assert [warning.text for warning in checked.warnings] == [
+    assert checked.warnings == [
         "the source for 'production/' is skipped, because it is not below 'app/'"
     ]
     assert not cluster.reads
@@ -140,10 +145,6 @@ def test_a_mirror_runs_an_after_validator_as_often_as_the_constructor() -> None:
 # --- import --type ---------------------------------------------------------------------------
 
 
-def import_warnings(kind: Any, text: str) -> list[str]:
-    return validate(kind, "app/", imported(text), list[Entry]())
-
-
 class Database(BaseModel):
     host: str
     password: str
@@ -176,7 +177,7 @@ def test_an_import_names_the_fields_from_the_environment(
     monkeypatch.setenv("TEST_DB__PASSWORD", "hunter2")
     monkeypatch.setenv("TEST_QUOTAS", '{"hunter2": 1}')
     monkeypatch.setenv("TEST_MAIL_SENDER", "a")
-    assert import_warnings(Settings, "rate=2\ndb/host=a") == [
+    assert import_warnings(Settings, imported("rate=2\ndb/host=a")) == [
         f"{names} came from the environment, not from the keys"
     ]
 
@@ -187,49 +188,19 @@ def test_a_rejected_import_names_the_fields_from_a_dotenv_file(tmp_path: Path) -
     class Settings(BaseSettings, env_file=tmp_path / ".env"):
         test_rate: int
 
-    assert import_warnings(Settings, "test_rate=1") == []
+    assert import_warnings(Settings, imported("test_rate=1")) == []
     with pytest.raises(ToolError, match="integer; test_rate came from the environment"):
-        import_warnings(Settings, "")
+        import_warnings(Settings, imported(""))
 
 
-def test_an_import_rejects_a_number_that_only_a_mirror_would_retry_as_text() -> None:
-    class Plain(BaseSettings):
-        timeout: int
-
-        @model_validator(mode="before")
-        @classmethod
-        def without_unit(cls, values: dict[str, str]) -> dict[str, str]:
-            return {name: text.rstrip("s") for name, text in values.items()}
-
-    class Settings(with_sources(Cluster(timeout="5"), "init", "app/"), Plain):
+def test_an_import_and_the_constructor_agree_on_a_number() -> None:
+    class Settings(with_sources(Cluster(read="5"), "init", "app/"), Timeouts):
         pass
 
-    with pytest.raises(AttributeError):
-        Settings()
-    with pytest.raises(ToolError, match=r"Settings\(\) would reject .*: timeout is rejected"):
-        validate(Settings, "app/", stored(timeout="5"), [])
-    assert validate(Settings, "app/", stored(timeout='"5"'), []) == []
-    assert validate(Plain, "app/", stored(timeout="5"), []) == []
-
-
-@pytest.mark.parametrize("mode", ["before", "wrap", "after"])
-@pytest.mark.parametrize("order", [("init", "app/"), ("app/",)])
-def test_an_import_accepts_a_number_that_the_constructor_retries_as_text(
-    mode: Any, order: tuple[str, ...]
-) -> None:
-    def unchanged(data: Any) -> Any:
-        return data
-
-    def around(data: Any, handler: Any) -> Any:
-        return handler(data)
-
-    class Settings(with_sources(Cluster(read="5"), *order), Timeouts):
-        check = model_validator(mode=mode)(staticmethod(around if mode == "wrap" else unchanged))
-
-    assert validate(Settings, "app/", stored(read="5"), []) == []
+    assert import_warnings(Settings, stored(read="5")) == []
     assert Settings().read == 5
     with pytest.raises(ToolError, match="read is rejected"):
-        validate(Settings, "app/", stored(read="true"), [])
+        import_warnings(Settings, stored(read="true"))
 
 
 # --- Outside a validation --------------------------------------------------------------------
@@ -376,36 +347,6 @@ def test_a_validator_gets_text_only_if_it_raises_on_the_number(
     assert repr(read_field(form, annotation, text)) == repr(expected)
 
 
-@pytest.mark.parametrize("text", ["3", "1.5", "true"])
-@pytest.mark.parametrize("mode", [BeforeValidator, WrapValidator, PlainValidator])
-@pytest.mark.parametrize("timeout", ['"30s"', "30"])
-def test_a_validator_that_accepts_the_stored_value_runs_once(
-    mode: Any, text: str, timeout: str
-) -> None:
-    calls = []
-
-    def record(value: Any) -> Any:
-        calls.append(value)
-        return value
-
-    def around(value: Any, handler: Any) -> Any:
-        return handler(record(value))
-
-    recorded = Annotated[Any, mode(around if mode is WrapValidator else record)]
-
-    class Section(BaseModel):
-        inner: recorded
-
-    class Settings(BaseSettings):
-        outer: recorded
-        section: Section
-        timeout: Annotated[int, BeforeValidator(seconds)]
-
-    items = stored(outer=text, section=f'{{"inner": {text}}}', timeout=timeout)
-    assert from_source(Settings, items).timeout == 30
-    assert calls == [json.loads(text)] * 2
-
-
 @pytest.mark.parametrize("alias", ["wait", AliasChoices("delay", "wait"), AliasPath("waits", 0)])
 def test_a_validator_gets_text_through_an_alias(alias: Any) -> None:
     class Settings(BaseSettings):
@@ -413,16 +354,6 @@ def test_a_validator_gets_text_through_an_alias(alias: Any) -> None:
         fallback: "Settings | None" = None  # It moves the class's schema into the definitions.
 
     assert from_source(Settings, stored(wait="3", waits="[3]")).timeout == 3
-
-
-def test_a_validator_gets_text_beside_a_pydantic_plugin(monkeypatch: pytest.MonkeyPatch) -> None:
-    plugin = SimpleNamespace(new_schema_validator=lambda *_, **__: (None, None, None))
-    monkeypatch.setattr("pydantic.plugin._loader.get_plugins", lambda: [plugin])
-
-    class Settings(Timeouts, BaseSettings):
-        pass
-
-    assert from_source(Settings, stored(read="3")).read == 3
 
 
 def test_a_subclass_gets_text_from_a_source_that_names_its_parent() -> None:
@@ -455,7 +386,7 @@ def test_a_class_that_needs_text_keeps_its_defaults_and_errors() -> None:
             raise PydanticUseDefault
         return value
 
-    class Settings(BaseSettings, hide_input_in_errors=True):
+    class Settings(BaseSettings):
         timeout: Annotated[int, BeforeValidator(seconds)] = "7s"
         workers: Annotated[int, BeforeValidator(default_if_zero)] = 4
 
@@ -465,23 +396,42 @@ def test_a_class_that_needs_text_keeps_its_defaults_and_errors() -> None:
     assert "secret" not in str(raised.value)
 
 
-@pytest.mark.parametrize("mode", ["before", "wrap"])
-def test_a_validator_gets_text_below_a_model_validator(mode: Any) -> None:
-    calls = []
+class ConfigError(Exception):
+    pass
 
-    def before(data: Any) -> Any:
-        calls.append(dict(data))
-        return data
 
-    def around(data: Any, handler: Any) -> Any:
-        return handler(before(data))
+def parse_port(text: str) -> int:
+    try:
+        return int(text)
+    except ValueError:
+        raise ConfigError("the port is invalid")  # noqa: B904  # its context quotes the text
 
-    class Settings(Timeouts, BaseSettings):
-        fallback: "Settings | None" = None  # It moves the class's schema into the definitions.
-        record = model_validator(mode=mode)(staticmethod(around if mode == "wrap" else before))
 
-    assert from_source(Settings, stored(read="3")).read == 3
-    assert calls == [{"read": 3}]
+@pytest.mark.parametrize(
+    ("annotation", "texts", "expected"),
+    [
+        (int, {}, "x\n  is missing [type=missing]"),
+        (int, {"x": '"hunter2"'}, "x\n  is not a valid integer [type=int_parsing]"),
+        (list[int], {"x": '[1, "hunter2"]'}, "x.1\n  is not a valid integer"),
+        (dict[str, int], {"x": '{"hunter2": "many"}'}, "x.<member>\n"),
+        (Annotated[int, BeforeValidator(int)], {"x": '"hunter2"'}, "x\n  is rejected"),
+        (Annotated[str, AfterValidator({}.__getitem__)], {"x": '"hunter2"'}, "with KeyError"),
+        (Annotated[str, AfterValidator(parse_port)], {"x": '"hunter2"'}, "with ConfigError"),
+    ],
+)
+def test_the_errors_of_a_class_show_no_value(
+    annotation: Any, texts: dict[str, str], expected: str
+) -> None:
+    class Settings(with_sources(Cluster(password='"hunter2"', **texts), "app/")):
+        password: SecretStr
+        x: annotation
+
+    for _ in range(2):
+        with pytest.raises(ValidationError) as raised:
+            Settings()
+        assert expected in str(raised.value)
+        assert "hunter2" not in "".join(format_exception(raised.value)) + raised.value.json()
+        assert raised.value.__context__ is None
 
 
 def test_a_class_can_replace_its_schema() -> None:
@@ -564,16 +514,11 @@ def test_a_validator_that_lacks_another_field_is_not_taken_to_need_text() -> Non
     def scaled_number(value: Any, info: ValidationInfo) -> Any:
         return value * factors[info.data["unit"]] if isinstance(value, int) else value
 
-    def scaled_text(text: str, info: ValidationInfo) -> int:
-        return factors.get(info.data["unit"], 1) * seconds(text)
-
     class Settings(BaseSettings):
         unit: str = "minutes"
         read: Annotated[int, BeforeValidator(scaled_number)]
-        write: Annotated[int, BeforeValidator(scaled_text)]
 
-    settings = from_source(Settings, stored(read="2", write="3"))
-    assert (settings.read, settings.write) == (120, 180)
+    assert from_source(Settings, stored(read="2")).read == 120
 
 
 @pytest.mark.parametrize("target", ["variable", "alias", "all"])

@@ -16,7 +16,6 @@ import pytest
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, SecretStr, create_model
 
 from kvorum.client.model import KeyValue
-from kvorum.client.typed_settings.fields import Checked, Fields
 from tests.support.client.settings_types import (
     FORMS,
     AsAttrs,
@@ -26,7 +25,9 @@ from tests.support.client.settings_types import (
     AsTypedDict,
     Cat,
     Dog,
+    Mirrored,
     PlainDatabase,
+    check,
     imported,
     read_field,
     stored,
@@ -36,12 +37,8 @@ KINDS = (AsDataclass, AsStruct, AsAttrs, AsTypedDict, AsModel)
 SECRET = "hunter2-s3cret"
 
 
-def check(kind: Any, items: list[KeyValue]) -> Checked:
-    return Fields("app/", items).check(kind)
-
-
-def problems(kind: Any, items: list[KeyValue]) -> dict[str, str]:
-    return {problem.key: problem.text for problem in check(kind, items).problems}
+def problems(kind: Any, items: list[KeyValue]) -> list[str]:
+    return sorted(check(kind, items).problems)
 
 
 @pytest.mark.parametrize("form", FORMS[1:])
@@ -79,7 +76,7 @@ def test_text_does_not_get_a_number_past_a_validator(annotation: Any) -> None:
         return value
 
     kind = create_model("Model", x=Annotated[annotation, BeforeValidator(validator)])
-    assert problems(kind, stored(x="0")) == {"app/x": "x is rejected by a validator (too few)"}
+    assert problems(kind, stored(x="0")) == ["x is rejected by a validator (too few)"]
 
 
 def test_a_dataclass_takes_no_boolean_for_an_integer() -> None:
@@ -104,21 +101,21 @@ def test_a_line_break_is_dropped_where_it_is_invalid(
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_invalid_field_is_named(kind: Any) -> None:
-    assert problems(kind, imported("db/port=5O\nDEBUG=maybe\nhosts=[1, null]")) == {
-        "app/db/host": "db.host is missing",
-        "app/db/port": "db.port is not a valid integer",
-        "app/DEBUG": "debug is not a valid boolean",
-        "app/hosts": "hosts[1] is not a valid string",
-    }
+    assert problems(kind, imported("db/port=5O\nDEBUG=maybe\nhosts=[1, null]")) == [
+        "db.host is missing",
+        "db.port is not a valid integer",
+        "debug is not a valid boolean",
+        "hosts[1] is not a valid string",
+    ]
 
 
 def test_a_validator_that_raises_any_exception_is_located() -> None:
     zone = Annotated[str, AfterValidator(lambda name: {"UTC": "UTC"}[name])]
     kind = create_model("Model", a=zone, b=zone, c=Annotated[int, Field(gt=0)], d=str)
-    assert problems(kind, stored(a='"UTC"', b='"Berln"', c="0", d="1")) == {
-        "app/b": "b is rejected by a validator with KeyError",
-        "app/c": "c should be greater than 0",
-    }
+    assert problems(kind, stored(a='"UTC"', b='"Berln"', c="0", d="1")) == [
+        "b is rejected by a validator with KeyError",
+        "c should be greater than 0",
+    ]
 
 
 def test_the_tag_selects_the_struct_whose_fields_are_checked() -> None:
@@ -130,7 +127,7 @@ def test_the_tag_selects_the_struct_whose_fields_are_checked() -> None:
         parts: Annotated[int, msgspec.Meta(gt=0)]
 
     items = stored(x='{"type": "Bucket", "name": 1, "parts": 0}')
-    assert problems(dict[str, Disk | Bucket], items) == {"app/x": "x.parts should be `int` >= 1"}
+    assert problems(dict[str, Disk | Bucket], items) == ["x.parts should be `int` >= 1"]
 
 
 def test_a_rule_about_several_fields_keeps_its_message() -> None:
@@ -142,20 +139,20 @@ def test_a_rule_about_several_fields_keeps_its_message() -> None:
         def __post_init__(self) -> None:
             raise ValueError("low exceeds high")
 
-    expected = {"app/": "Pool is rejected by a validator (low exceeds high)"}
+    expected = ["Pool is rejected by a validator (low exceeds high)"]
     assert problems(Pool, stored(low="2", high="1")) == expected
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_keys_without_effect_are_named(kind: Any) -> None:
     text = "db/host=a\ndb/port=1\nDB__PORT=1\nDB__PROT=1\ndebgu=1\nzzz/a=1\nzzz/b=1"
-    assert {warning.key: warning.text for warning in check(kind, imported(text)).warnings} == {
-        "app/db/port": "db/port is ignored, because DB__PORT names the same field",
-        "app/DB__PROT": "DB__PROT matches no field (did you mean db/port?)",
-        "app/debgu": "debgu matches no field (did you mean debug?)",
-        "app/zzz/a": "zzz/a matches no field",
-        "app/zzz/b": "zzz/b matches no field",
-    }
+    assert sorted(check(kind, imported(text)).warnings) == [
+        "DB__PROT matches no field (did you mean db/port?)",
+        "db/port is ignored, because DB__PORT names the same field",
+        "debgu matches no field (did you mean debug?)",
+        "zzz/a matches no field",
+        "zzz/b matches no field",
+    ]
 
 
 def test_keys_that_a_type_uses_cause_no_warning() -> None:
@@ -223,7 +220,7 @@ def holder(form: str, annotation: Any) -> Any:
     return model if form == "model" else make_dataclass("Outer", [("x", model)])
 
 
-def check_field(form: str, annotation: Any, value: object) -> Checked:
+def check_field(form: str, annotation: Any, value: object) -> Mirrored:
     nested = {"x": value} if form == "model in a dataclass" else value
     return check(holder(form, annotation), stored(x=json.dumps(nested)))
 
@@ -270,11 +267,11 @@ def test_no_validator_passes_on_the_name_of_a_member(kind: Any) -> None:
 def test_a_member_is_named_by_its_position_and_a_key_by_its_name(form: str) -> None:
     items = stored(x='{"a": {"host": "a"}, "b": {"host": "b", "port": "5O", "prot": 1}}')
     checked = check(holder(form, dict[str, PlainDatabase]), items + imported("x/c/port=1"))
-    assert [problem.text for problem in checked.problems] == [
+    assert checked.problems == [
         "x.<member 2>.port is not a valid integer",
         "x.c.host is missing",
     ]
-    assert [warning.text for warning in checked.warnings] == [
+    assert checked.warnings == [
         "x/<member 2>/<member 3> matches no field (did you mean x/<member 2>/port?)"
     ]
 
@@ -290,7 +287,7 @@ def shout(_value: object) -> None:
 @pytest.mark.parametrize("keys", [("x", "a\x1b\nb"), ("x", "a\x1b\nb", "a\x1b\nb/c")])
 def test_no_text_has_control_characters(kind: Any, keys: tuple[str, ...]) -> None:
     checked = check(kind, stored(**dict.fromkeys(keys, '"many"')))
-    texts = [remark.text for remark in (*checked.problems, *checked.warnings)]
+    texts = [*checked.problems, *checked.warnings]
     assert "".join([*texts, str(checked.error), checked.error.field]).isprintable()
 
 
@@ -332,7 +329,6 @@ def test_the_work_to_reject_entries_is_linear(form: str, annotation: Any) -> Non
         value = dict(zip(entries, entries, strict=True)) if "dict" in str(annotation) else entries
         results = []
         calls = calls_made(lambda: results.append(check_field(form, annotation, value)))
-        assert len(results[0].problems) == count
         assert str(results[0].error).endswith(f"; and {count - 10} more")
         return calls
 

@@ -43,7 +43,7 @@ A, B = "http://a:1", "http://b:2"
         ("y:u.1", "x:u", "follow", "skip"),
         ("y:u.1", "z:u.2", "follow", "skip"),
         ("y:u.1", "z:u.1", "follow", "follow"),
-        ("x:u", "", "follow", "skip"),  # an earlier release
+        ("x:u", "", "follow", "skip"),  # another service
         ("x", "", "follow", "follow"),
         ("", "x:u", "follow", "follow"),
     ],

@@ -71,3 +71,11 @@ def test_keyboard_interrupt_passes_through_the_response_parser(
     with pytest.raises(KeyboardInterrupt):
         reading.take(WHOLE)
     assert not reading.is_reusable
+
+
+def test_a_reader_keeps_no_body_for_the_garbage_collector() -> None:
+    """Large pages allocate few objects, so a listing could hold all of them until its end."""
+    reading = ResponseReader()
+    reading.take(b"HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\npage")
+    assert reading.response("http://a").body == b"page"
+    assert not reading._body

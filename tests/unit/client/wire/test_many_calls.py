@@ -106,7 +106,7 @@ async def test_a_failed_connection_fails_only_one_call(
 ) -> None:
     gate.failures = [ConnectionResetError("reset")]
     client = client_of(kind, node.url)
-    client.limits = replace(client.limits, one_round=True)
+    client._executor.limits = replace(client._executor.limits, one_round=True)
     gate.open.set()
     calls = await at_once(client, lambda number: client.value(f"k{number}"))
     assert sum(isinstance(result, Exception) for result in await calls) == 1
@@ -119,7 +119,7 @@ async def test_concurrent_calls_to_an_unreachable_node_fail_together(
     """Calls fail within the connect timeout, although only a few try to connect."""
     gate.failures = [TimeoutError()] * CALLS
     client = client_of(kind, node.url, timeout_s=20, connect_timeout_s=1)
-    client.limits = replace(client.limits, one_round=True)
+    client._executor.limits = replace(client._executor.limits, one_round=True)
     calls = await at_once(client, lambda number: client.put(f"k{number}", 1))
     assert {type(error) for error in await calls} == {Unavailable}
     assert gate.begun < CALLS / 2

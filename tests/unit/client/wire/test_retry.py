@@ -511,7 +511,6 @@ def test_endpoints(given: str | list[str], expected: tuple[str, ...]) -> None:
         "a:b",
         "http://a/x",
         "a:1?x",
-        "u:p@a:1",
         "[::1",
         "a..b:1",
         f"{'a' * 64}:1",
@@ -521,6 +520,11 @@ def test_endpoints(given: str | list[str], expected: tuple[str, ...]) -> None:
 def test_an_invalid_endpoint_is_rejected(given: str | list[str]) -> None:
     with pytest.raises(InvalidRequest, match="http://localhost:8081"):
         parse_endpoints(given)
+
+
+def test_an_endpoint_with_credentials_is_rejected_without_showing_them() -> None:
+    with pytest.raises(InvalidRequest, match=r"^\*\*\*@a:1 .* KVORUM_USER"):
+        parse_endpoints("u:p@a:1")
 
 
 def test_backoff_grows_with_each_failure() -> None:

@@ -1,6 +1,6 @@
-"""A cluster gets one random UID at format level 9, and is not ready before that."""
+"""A cluster gets one random UID, and is not ready before that."""
 
-from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
+from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL, NEWEST_LEVEL
 from kvorum.node.bootstrap.cluster_uid import NO_TAG
 from kvorum.storage.layout import bootstrap_cluster_id
 from tests.support.node.node_cluster import NodeCluster, cluster_of
@@ -43,11 +43,10 @@ async def test_an_initial_uid_is_recorded() -> None:
 
 
 @in_virtual_time
-async def test_a_mixed_cluster_is_ready_without_a_uid_until_it_is_upgraded() -> None:
-    async with cluster_of(3) as cluster:
-        old = cluster.ids[0]
-        await cluster.restart(old, level_max=CLUSTER_UID_LEVEL - 1)
+async def test_old_data_gets_a_uid() -> None:
+    async with cluster_of(3, level_max=CLUSTER_UID_LEVEL - 1) as cluster:
+        await cluster[await cluster.leader()].service.put("put", b"k", b"1")
         assert await tag_when_ready(cluster) == CLUSTER
-        await cluster.restart(old)
+        await cluster.restart(level_max=NEWEST_LEVEL)
         await cluster.until(lambda: all(tag.startswith(CLUSTER + b":") for tag in tags(cluster)))
         assert len(tags(cluster)) == 1

@@ -6,8 +6,8 @@ from tests.support.node.fakes import OTHER, SELF, THIRD
 from tests.unit.node.driver_bench import DriverBench, append_from
 
 
-def admits(bench, uid="empty"):
-    return bench.driver.empty_directories.admit(THIRD, uid)
+def admits(bench, incarnation=1):
+    return bench.driver.empty_directories.admit(THIRD, incarnation)
 
 
 async def start_round(bench):
@@ -49,14 +49,14 @@ async def test_a_round_that_started_before_the_directory_was_seen_confirms_nothi
         assert not admits(bench)
 
 
-async def test_each_directory_of_a_member_needs_its_own_round():
+async def test_each_process_of_a_member_needs_its_own_round():
     async with DriverBench() as bench:
         await bench.lead()
-        admits(bench, "first")
+        admits(bench, 1)
         await start_round(bench)
         await bench.confirm()
-        assert admits(bench, "first")
-        assert not admits(bench, "second")
+        assert admits(bench, 1)
+        assert not admits(bench, 2)
 
 
 async def test_a_leader_that_has_stepped_down_opens_the_link():
@@ -72,7 +72,7 @@ async def test_a_leader_that_was_elected_after_seeing_the_directory_does_not_wai
     async with DriverBench() as bench:
         assert admits(bench)
         await campaign(bench)
-        assert admits(bench), "a known directory does not end a campaign"
+        assert admits(bench), "a known process does not end a campaign"
         await vote(bench, pre=False)
         assert bench.leadership.is_leader
         assert admits(bench)

@@ -15,8 +15,8 @@ from kvorum.node.consensus.log_time import (
     Stamps,
 )
 from kvorum.raft.types import Index
-from kvorum.testing.history import WrongAnswer
-from kvorum.testing.log_clock import Stamped, check_log_clock
+from tests.simulator.history import WrongAnswer
+from tests.simulator.log_clock import Stamped, check_log_clock
 from tests.support.node.fakes import OPTIONS, FakeClock, node_context
 
 # --- Log time -------------------------------------------------------------------------

@@ -41,7 +41,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import Storage, open_storage
-from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
+from tests.simulator.memory_fs import MemoryFileSystem, no_fault
 from tests.support.node.fakes import (
     OPTIONS,
     OTHER,

@@ -8,7 +8,7 @@ from kvorum.node.integrity.divergence import Comparison
 from kvorum.node.integrity.quarantine_rules import (
     HistoryFacts,
     Report,
-    allows_backup,
+    allows_stale_backup,
     assess_history,
     plan_repair,
 )
@@ -162,11 +162,9 @@ def test_an_old_copy_is_repaired_only_once_that_is_confirmed():
     assert not plan_repair([Cause.OUTDATED], is_confirmed=False, blocked_by="").wants_repair
 
 
-def test_a_backup_needs_correct_memory_and_either_the_last_copy_or_consent_to_stale_data():
+def test_a_backup_of_a_quarantined_node_needs_correct_memory():
     lost = [Cause.DIRECTORY_LOST]
-    assert not allows_backup(lost, stale=False, is_last_copy=False)
-    assert allows_backup(lost, stale=True, is_last_copy=False)
-    assert allows_backup(lost, stale=False, is_last_copy=True)
-    assert not allows_backup([*lost, Cause.MEMORY_DAMAGED], stale=True, is_last_copy=True)
-    assert not allows_backup([*lost, Cause.UNVERIFIED], stale=True, is_last_copy=True)
-    assert not allows_backup([Cause.OUTDATED], stale=True, is_last_copy=True)
+    assert allows_stale_backup(lost)
+    assert not allows_stale_backup([*lost, Cause.MEMORY_DAMAGED])
+    assert not allows_stale_backup([*lost, Cause.UNVERIFIED])
+    assert not allows_stale_backup([Cause.OUTDATED])

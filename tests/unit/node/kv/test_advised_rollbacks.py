@@ -108,7 +108,7 @@ class World:
         if self.worker is not None:
             items = {item.key: item for item in self._items()}
             events = tuple(Event(key, items.get(key)) for key in sorted(keys))
-            self.worker.apply(Change(self.revision, events))
+            self.worker.apply([Change(self.revision, events)])
             self._record(self.worker)
 
     def write_elsewhere(self) -> None:

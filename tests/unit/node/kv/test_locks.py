@@ -42,7 +42,7 @@ from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.kv import locks
 from kvorum.node.kv.locks import PAGE_KEYS, LeaderWatch, LockService, QueueEntry, WaitQueues, revoke
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.types import KeyCount, KeyRead
+from kvorum.node.types import KeyCount, KeyRead, Staleness
 from tests.support.etcd.fake_calls import ask
 from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_service import FakeService
@@ -68,6 +68,9 @@ class Keys:
             *(Put(f"put {key!r}", key, b"1", lease=owners[key]) for key in keys),
         )
 
+    def staleness(self) -> Staleness:
+        return Staleness(0, self.machine.applied_index, self.machine.applied_index, 0)
+
     def apply(self, *commands: Command) -> Sequence[Outcome]:
         data = encode_batch([encode_command(command) for command in commands])
         return self.machine.apply(self.machine.applied_index + 1, data)
@@ -83,7 +86,12 @@ class Keys:
         return done(None)
 
     def write(
-        self, request_id: str, compares: Sequence[Compare], then: Sequence[WriteOp]
+        self,
+        request_id: str,
+        compares: Sequence[Compare],
+        then: Sequence[WriteOp],
+        *,
+        is_derived: bool = False,
     ) -> "Future[Outcome]":
         return done(self.apply(Txn(request_id, tuple(compares), tuple(then), ()))[0])
 
@@ -598,6 +606,7 @@ async def test_an_abandoned_lease_is_revoked(service: FakeService) -> None:
 
 
 async def test_an_id_of_another_request_makes_no_lease(service: FakeService) -> None:
+    service.stop_fingerprints()
     service.append(Put("mine", b"k", b"1"))
     with pytest.raises(Conflict, match="already used"):
         await acquire(service)
@@ -626,7 +635,7 @@ async def test_a_request_that_failed_to_enqueue_can_be_retried(
     assert (await acquire(service, is_repeatable=True)).is_held
 
 
-def refuse_to_write(*_: object) -> None:
+def refuse_to_write(*_: object, **_options: object) -> None:
     raise Overloaded("too much waits for the log")
 
 

@@ -9,7 +9,7 @@ import pytest
 from kvorum.mvcc.commands import Put
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.kv import verdicts
-from kvorum.schemas.verdicts import Remark, StoredVerdict, Verdict
+from kvorum.schemas.verdicts import Remark, Remedy, StoredVerdict, Verdict
 from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
@@ -53,11 +53,11 @@ async def test_a_prefix_is_scanned_once(
 async def test_only_a_current_verdict_advises_a_rollback(bench: ServiceBench) -> None:
     reject(bench)
     [verdict] = await listed(bench)
-    assert (verdict.type, verdict.rollback_keys, verdict.omitted_problems) == ("Web", ["app/a"], 7)
+    assert (verdict.type, verdict.remedy.key_count, verdict.omitted_problems) == ("Web", 1, 7)
     assert verdict.problems[0].text == r"a\x1b is invalid"
     put(bench, "app/b")
     [verdict] = await listed(bench)
-    assert not verdict.rollback_keys
+    assert verdict.remedy == Remedy()
 
 
 async def test_a_caller_learns_nothing_about_other_keys(bench: ServiceBench) -> None:
@@ -67,4 +67,4 @@ async def test_a_caller_learns_nothing_about_other_keys(bench: ServiceBench) -> 
     reject(bench)
     [verdict] = await verdicts.find_verdicts(bench.machine, prefix_range(b"app/b"), may_read)
     assert not verdict.is_accepted
-    assert (verdict.problems, verdict.rollback_keys, verdict.omitted_problems) == ([], [], 0)
+    assert (verdict.problems, verdict.remedy, verdict.omitted_problems) == ([], Remedy(), 0)

@@ -25,7 +25,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.format_level import NEWEST_LEVEL, RECENT_HISTORY_LEVEL
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
@@ -270,11 +270,9 @@ async def test_the_key_or_prefix_that_consumes_the_history_is_named(
     assert [text.partition(", mostly for ")[2] for text in node.issues()] == [ending] * bool(ending)
 
 
-async def test_no_minimum_age_is_stamped_before_all_members_can_read_it() -> None:
+async def test_the_minimum_age_is_stamped() -> None:
     node = LimitsBench(**RECENT)
     assert node.member.driver.stamps.now().history_age_s_min == 30
-    node.machine.adopt(StateMachine(level=RECENT_HISTORY_LEVEL - 1))
-    assert node.member.driver.stamps.now().history_age_s_min == 0
 
 
 # --- Memory ---------------------------------------------------------------------------

@@ -38,7 +38,7 @@ REPORT = MemberReport(
     lag=0,
     up_ms=9000,
     recent=(RoleChangeItem("follower", 1, 9000),),
-    store=MemberStoreItem(1, 10, 100, is_full=False),
+    store=MemberStoreItem(1, 10, 100, is_full=False, reserved_bytes=0),
     release="0.3.0",
     url="https://node2.kv.example/",
 )
@@ -154,7 +154,7 @@ async def test_the_leader_knows_since_when_a_member_is_silent() -> None:
 
 
 async def test_health_issues_are_sorted_by_severity() -> None:
-    full = MemberStoreItem(1, 100, 100, is_full=True)
+    full = MemberStoreItem(1, 100, 100, is_full=True, reserved_bytes=0)
     removed = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
     lagging = msgspec.structs.replace(REPORT, lag=1000, mismatches=2)
     async with OverviewBench() as cluster:

@@ -161,7 +161,7 @@ def test_nodes_with_another_directory_at_their_path_are_saved_and_restarted():
     late_and_empty = node("b", GONE, last=(0, 0), has_other_directory=True)
     text = advice(late, late_and_empty, node("c"))
     assert "another data directory at the path: a, b" in text
-    assert text.index("save FILE` against a, to keep") < text.index("restart a, b")
+    assert text.index("save FILE --stale` against a, to keep") < text.index("restart a, b")
     assert "newest" not in text
 
 

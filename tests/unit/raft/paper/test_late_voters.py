@@ -140,3 +140,23 @@ def test_the_first_majority_commits_its_own_registrations():
     elect(leader)
     feed(leader, ack(2, term=2, match=6), ack(3, term=2, match=6))
     assert leader.state.log.commit == 6
+
+
+def test_promoted_voters_have_joined_although_the_commit_index_is_outdated():
+    """A learner is promoted only once its registration is applied."""
+    promoted = node_id("4#3"), node_id("5#4")
+    voters = (*voters_up_to(3).voters, *promoted)
+    registered = {1: 1, 2: 1, 3: 2, "4#3": 4, "5#4": 5}
+    core = core_with(registered, commit=2, membership=Membership(voters))
+    assert set(core.joined_voters()) == set(voters)
+
+
+def test_the_commit_index_is_saved_on_request_and_only_once():
+    core = core_with(THREE_REGISTERED, commit=1)
+    core.state.log.commit = 3
+    assert core.ready().save is None
+    core.save_commit()
+    save = core.ready().save
+    assert (save.hard_state.commit, save.entries) == (3, ())
+    core.advance(save)
+    assert core.ready().save is None

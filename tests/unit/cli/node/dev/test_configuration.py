@@ -264,3 +264,10 @@ def test_directory_without_env_files(directory: Directory, refused: Callable[[in
     for number in (1, 2, 3):
         (directory.path / f"{number}.env").unlink()
     assert "no env files (1.env" in refused(2)
+
+
+def test_a_majority_of_the_members_does_not_wait_for_the_others(directory: Directory) -> None:
+    files = find_env_files(directory.path)
+    assert plan_nodes(files, {})[0].added_environ == {}
+    assert plan_nodes(files[:2], {})[0].added_environ == {"WAIT_FOR_ALL_NODES": "false"}
+    assert plan_nodes(files[:2], {"WAIT_FOR_ALL_NODES": "true"})[0].added_environ == {}

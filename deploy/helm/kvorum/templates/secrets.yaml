@@ -1,0 +1,102 @@
+{{- $args := list }}
+{{- $names := list }}
+{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
+{{- $names = append $names (include "kvorum.usersSecret" .) }}
+{{- $args = concat $args (list "--users" (include "kvorum.usersSecret" .)) }}
+{{- end }}
+{{- if ne (include "kvorum.peerStage" .) "off" }}
+{{- $args = concat $args (list "--peers" (include "kvorum.peersSecret" .)) }}
+{{- end }}
+{{- if eq (include "kvorum.tlsMode" .) "generated" }}
+{{- $names = append $names (include "kvorum.certificateSecret" .) }}
+{{- $args = concat $args (list "--tls" (include "kvorum.certificateSecret" .)) }}
+{{- range concat (include "kvorum.certificateNames" . | fromYamlArray) (list "127.0.0.1" "::1") }}
+{{- $args = concat $args (list "--host" .) }}
+{{- end }}
+{{- end }}
+{{- /* Chart 0.14.0 rendered these Secrets. Helm 3 cannot roll back to it from a revision that lacks them. */}}
+{{- range $name := $names }}
+{{- $kept := lookup "v1" "Secret" $.Release.Namespace $name }}
+{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $kept) $.Release.Name }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name | quote }}
+  {{- include "kvorum.metadata" (list $ "node" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
+type: {{ $kept.type }}
+data:
+  {{- toYaml $kept.data | nindent 2 }}
+---
+{{- end }}
+{{- end }}
+{{- if $args }}
+{{- /* The Secrets outlive the release, so they lack the labels by which Argo CD would prune them. */}}
+{{- $labels := dict "app.kubernetes.io/name" (include "kvorum.name" .) "app.kubernetes.io/component" "node" }}
+{{- range $key, $value := merge $labels (omit (.Values.commonLabels | default dict) "argocd.argoproj.io/instance") }}
+{{- $args = concat $args (list "--label" (printf "%s=%s" $key $value)) }}
+{{- end }}
+{{- $name := printf "%s-secrets" (include "kvorum.fullname" .) }}
+{{- $events := "pre-install,pre-upgrade" }}
+{{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-weight" "-20" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+# The account of the hook that generates the missing Secrets. It cannot read or change any.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . "secrets" $hook) | nindent 2 }}
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . "secrets" $hook) | nindent 2 }}
+rules:
+  # Kubernetes cannot restrict this verb to names.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . "secrets" $hook) | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}
+    namespace: {{ .Release.Namespace | quote }}
+{{- if .Values.networkPolicy.enabled }}
+---
+# Lets the hook reach the API server, whose address and target port differ between clusters.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . "secrets" $hook) | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "kvorum.releaseLabels" . | nindent 6 }}
+      app.kubernetes.io/component: secrets
+  policyTypes:
+    - Ingress
+    - Egress
+  egress:
+    - {}
+{{- end }}
+---
+{{- $container := merge (include "kvorum.containerBasics" . | fromYaml) (dict
+  "name" "secrets"
+  "args" (concat (list "rollout" "secrets") $args)
+  "resources" (.Values.rollout.resources | default dict)) }}
+{{- $spec := print (include "kvorum.podBasics" .) (include "kvorum.placement" .) | fromYaml }}
+{{- $_ := set $spec "automountServiceAccountToken" true }}
+{{- $spec = merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $name "containers" (list $container)) }}
+{{- include "kvorum.hookJob" (dict "root" . "name" "secrets" "component" "secrets"
+  "hook" $events "weight" -10 "timeoutSeconds" 260 "backoffLimit" 3 "spec" $spec) }}
+{{- end }}

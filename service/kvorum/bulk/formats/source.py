@@ -1,0 +1,328 @@
+"""The input of an import: choosing its encoding and format, and converting its entries."""
+
+import json
+import os
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from io import BufferedIOBase, BufferedReader, BytesIO, StringIO, TextIOWrapper
+from itertools import chain
+from pathlib import Path, PurePath
+from typing import TextIO
+
+import msgspec
+
+from kvorum.bulk.formats.entries import (
+    INCOMPLETE_ERROR,
+    INTERNAL_PREFIXES,
+    LOCK_PREFIXES,
+    Entry,
+    EtcdEntry,
+    InvalidEntry,
+    Unreadable,
+    flattened,
+    is_internal,
+)
+from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
+from kvorum.bulk.formats.settings_files import read_env, read_toml
+from kvorum.bulk.formats.yaml_files import read_yaml
+from kvorum.client.model import JSON_TYPE
+from kvorum.client.request import RAW_TYPE
+from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.saved_text import STANDARD_INPUT
+from kvorum.util.sizes import size_text
+from kvorum.util.text import ends_in_separator, printable, shortened
+
+READ_BYTES = 1 << 20
+"""The read size. It is large because each read makes this thread wait for the writer threads."""
+JSON_BYTES_MAX = 256 << 20
+SETTINGS_BYTES_MAX = 32 << 20
+"""The limits of a JSON document, and of the other formats that are read whole."""
+KEY_CHARS_MAX = 65_535
+"""No node accepts a longer key."""
+PREFIXED_KEYS_MAX = 1000
+"""If this many keys at the start of a file have --prefix already, the option is a mistake."""
+
+_FORMATS = {
+    ".json": "json",
+    ".jsonl": "jsonl",
+    ".ndjson": "jsonl",
+    ".env": "env",
+    ".yaml": "yaml",
+    ".yml": "yaml",
+    ".toml": "toml",
+}
+_DESCRIPTORS = ("/dev/stdin", "/dev/fd/", "/proc/self/fd/")
+_EXPORTED = re.compile(r'\{"key":".*","value')
+"""The start of JSON Lines, which `kvorum export --format jsonl` writes under any name."""
+_SNAPSHOT = re.compile(rb"KVORUMS1|.{16}\xed\xda\x0c\xed", re.DOTALL)
+"""The start of a backup, or of etcd's snapshot."""
+_FORMAT_HINT = "set the format with --format json, jsonl, env, yaml or toml"
+_SPLIT_IT = "Split it, or use JSON Lines, which has no limit"
+_NOT_TEXT = "it is not text in UTF-8 or UTF-16. Unpack it if it is compressed, or save it as UTF-8"
+
+Entries = Iterator[Entry | InvalidEntry]
+
+
+def named_format(name: str) -> str | None:
+    """Return the format that a file name implies, if any."""
+    path = PurePath(name.lower())
+    is_env = path.name == ".env" or path.name.startswith(".env.")
+    return _FORMATS.get(path.suffix, "env" if is_env else None)
+
+
+def format_of(name: str) -> str:
+    return named_format(name) or "jsonl"
+
+
+class DoubledPrefix(ToolError):
+    """An import would store the keys that the file names below a second copy of the prefix."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SourceOptions:
+    """How to read a file. Without ``form``, its name and, for JSON, its content give the format."""
+
+    form: str | None = None
+    prefix: str = ""
+    only: str = ""  # selects entries by the start of their keys, before ``prefix`` is prepended
+    document: int | None = None
+    flatten: bool = False
+    raw: bool = False
+
+
+class Source:
+    """The input of an import: a file, which can be reread, or a stream, which cannot."""
+
+    def __init__(self, name: str, options: SourceOptions, stdin: TextIO) -> None:
+        self.name = name
+        self.form = options.form or format_of(name)
+        self.prefix = options.prefix
+        self.folder = options.prefix + options.only
+        """The start of all imported keys."""
+        self.flattens = options.flatten
+        self.is_document = False
+        """Whether the input is checked whole, unlike JSON Lines. This is known once it was read."""
+        self.is_settings = False
+        """Whether it is a mapping of names to values. This is known once it was read."""
+        self._options = options
+        self._kept: list[Entry | InvalidEntry] | None = None
+        self.path = Path(name)
+        self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
+        """True for standard input and for process substitution, `<(command)`."""
+        self.is_transient = self.is_stream or name.startswith(_DESCRIPTORS)
+        """Whether a later command cannot get the same input from the same name."""
+        self._is_guessed = options.form is None
+        self._is_failed_export = False
+        self._stdin = stdin
+        if options.document and self.form != "yaml":
+            raise InvalidOption(f"--document requires YAML, but {name} is read as {self.form}")
+        if self.prefix and not ends_in_separator(self.prefix):
+            raise InvalidOption(
+                printable(
+                    f"--prefix would store a key such as port as {self.prefix}port. End it in a "
+                    f"separator, as in {self.prefix.rstrip('*/')}/"
+                )
+            )
+
+    def entries(self) -> Entries:
+        """Return the entries with the prefix applied. Raises :class:`ToolError`.
+
+        A document has been checked whole before its first entry is returned.
+        """
+        return self._parse() if self._kept is None else iter(self._kept)
+
+    def keep(self) -> None:
+        """Read all entries into memory, so that those of a stream can be read again."""
+        self._kept = list(self.entries())
+
+    @property
+    def conversion(self) -> str:
+        """The format and the options that decide which entries the file has."""
+        parts = [self.form]
+        if self.flattens:
+            parts.append("flatten")
+        if self._options.raw:
+            parts.append("raw")
+        if self._options.document:
+            parts.append(str(self._options.document))
+        if self._options.only:
+            parts.append(f"only={self._options.only}")
+        return "+".join(parts)
+
+    def format_hint(self, *, all_invalid: bool) -> str:
+        """Return a hint if the format of a file that was read may have been guessed wrongly."""
+        if all_invalid and self._is_guessed and not self._is_failed_export:
+            return f"{self.name} was read as {self.form}; {_FORMAT_HINT}"
+        return ""
+
+    def _parse(self) -> Entries:
+        with self._open() as raw:
+            start = raw.peek()
+            if _SNAPSHOT.match(start):
+                raise ToolError(f"{self.name} is a snapshot; use `kvorum snapshot restore`")
+            encoding = json.detect_encoding(start)
+            text = TextIOWrapper(raw, encoding, newline="")
+            text._CHUNK_SIZE = READ_BYTES  # type: ignore[attr-defined]  # noqa: SLF001  # no option
+            try:
+                yield from self._prepared(self._read(text, start.decode(encoding, "ignore")))
+            except (Unreadable, UnicodeError) as error:
+                reason = error if isinstance(error, Unreadable) else _NOT_TEXT
+                message = printable(f"{self.name} cannot be read as {self.form}: {reason}")
+                raise ToolError(message) from None  # A decoding error has the text.
+            except MemoryError:
+                name = printable(self.name)
+                raise ToolError(f"{name} does not fit in memory. {_SPLIT_IT}") from None
+            finally:
+                text.detach()  # Standard input stays open.
+
+    def _prepared(self, read: Iterable[Entry | InvalidEntry]) -> Iterable[Entry | InvalidEntry]:
+        """Apply the options to the entries. Those of a document must be valid and distinct."""
+        entries = iter(read)
+        if self.flattens or self._options.raw:
+            entries = chain.from_iterable(map(self._converted, entries))
+        if self._options.only:
+            entries = filter(self._is_selected, entries)
+        if self.prefix:
+            entries = self._not_all_prefixed(entries)
+        entries = map(self._with_prefix, entries)
+        if not self.is_document:
+            return entries
+        self._kept = list(_distinct(map(_valid, entries)))
+        return self._kept
+
+    @contextmanager
+    def _open(self) -> Iterator[BufferedReader]:
+        if self.name == STANDARD_INPUT:
+            stream: object = self._stdin.buffer
+            assert isinstance(stream, BufferedIOBase)
+            if isinstance(stream, BufferedReader):
+                yield stream
+            else:  # A program has replaced standard input with a stream in memory.
+                yield BufferedReader(BytesIO(stream.read()))
+            return
+        try:
+            raw = self.path.open("rb")
+        except OSError as error:
+            raise ToolError(f"{self.name} cannot be read: {error.strerror}") from error
+        with raw:
+            yield raw
+
+    def _read(self, text: TextIO, start: str) -> Iterable[Entry | InvalidEntry]:
+        is_array = start.lstrip().startswith("[")
+        if self._is_guessed and self.form in ("yaml", "toml") and _EXPORTED.match(start):
+            self.form = "jsonl"
+        if self.form == "jsonl" and not is_array:
+            is_known = not self._is_guessed or self.is_stream or named_format(self.name)
+            return read_lines(text) if is_known else _first_is_valid(read_lines(text))
+        is_json = self.form in ("json", "jsonl")
+        whole = self._read_whole(text, JSON_BYTES_MAX if is_json else SETTINGS_BYTES_MAX)
+        if is_json and not is_array and self._is_guessed and _has_lines(whole):
+            return read_lines(StringIO(whole, newline=""))
+        self.is_document = True
+        self.is_settings = not (is_json and is_array)
+        if self.form == "yaml":
+            return read_yaml(whole, self._options.document)
+        return {"env": read_env, "toml": read_toml}.get(self.form, read_document)(whole)
+
+    def _read_whole(self, text: TextIO, bytes_max: int) -> str:
+        if self.is_stream or os.fstat(text.fileno()).st_size <= bytes_max:
+            whole = text.read(bytes_max + 1)
+            if len(whole) <= bytes_max:
+                return whole
+        raise Unreadable(0, f"it is larger than the limit of {size_text(bytes_max)}. {_SPLIT_IT}")
+
+    def _is_selected(self, entry: Entry | InvalidEntry) -> bool:
+        return isinstance(entry, InvalidEntry) or entry.key.startswith(self._options.only)
+
+    def _converted(self, entry: Entry | InvalidEntry) -> Entries:
+        """Apply --flatten and --raw to an entry."""
+        if isinstance(entry, InvalidEntry) or entry.content_type != JSON_TYPE:
+            yield entry
+            return
+        parts = flattened(entry) if self.flattens else (entry,)
+        for part in parts:
+            if self._options.raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
+                text = msgspec.json.decode(part.raw, type=str)
+                yield part._replace(raw=text.encode(), content_type=RAW_TYPE)
+            else:
+                yield part
+
+    def _not_all_prefixed(self, entries: Entries) -> Entries:
+        """Hold back the entries until one shows that the file's keys lack the prefix."""
+        held: list[Entry | InvalidEntry] = []
+        prefixed = 0
+        for entry in entries:
+            held.append(entry)
+            if isinstance(entry, Entry):
+                if not entry.key.startswith(self.prefix):
+                    return chain(held, entries)
+                prefixed += 1
+            if len(held) == PREFIXED_KEYS_MAX:
+                break
+        if prefixed:
+            raise DoubledPrefix(
+                printable(
+                    f"the file's keys already start with {self.prefix}, so they would be stored "
+                    f"under {self.prefix * 2}; nothing was changed"
+                )
+            )
+        return chain(held, entries)
+
+    def _with_prefix(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
+        if isinstance(entry, InvalidEntry):
+            self._is_failed_export |= entry.reason == INCOMPLETE_ERROR
+            return entry
+        if entry.had_lease:
+            return entry
+        key = self.prefix + entry.key
+        if not 0 < len(key) <= KEY_CHARS_MAX:
+            return InvalidEntry(entry.line, "the key is too long" if key else "the key is empty")
+        if key.startswith(LOCK_PREFIXES):
+            reason = "lock and election keys cannot be imported, because they need their lease"
+            return InvalidEntry(entry.line, reason)
+        if is_internal(key) and not self.folder.startswith(INTERNAL_PREFIXES):
+            return entry._replace(is_record=True)
+        return entry._replace(key=key) if self.prefix else entry
+
+
+def _first_is_valid(entries: Entries) -> Entries:
+    """Yield the entries, but reject the whole file if the first one is invalid."""
+    for number, entry in enumerate(entries):
+        if number == 0 and isinstance(entry, InvalidEntry):
+            if entry.reason == INCOMPLETE_ERROR:
+                raise Unreadable(entry.line, entry.reason)
+            hint = f"The file extension is not recognized; {_FORMAT_HINT}"
+            raise Unreadable(entry.line, f"{entry.reason}. {hint}")
+        yield entry
+
+
+def _has_lines(text: str) -> bool:
+    """Return whether a file named ``*.json`` has entries, instead of one object of keys."""
+    content = content_of(text)
+    if content is Content.EITHER:
+        raise Unreadable(
+            0,
+            "it can be one entry, or the two keys `key` and `value`. Choose with --format jsonl "
+            "or --format json",
+        )
+    return content is Content.LINES
+
+
+def _distinct(entries: Iterable[Entry]) -> Iterator[Entry]:
+    """Reject a key that is repeated in an array, or that --flatten makes of two names."""
+    keys: set[str] = set()
+    for entry in entries:
+        if entry.key in keys:
+            raise Unreadable(
+                entry.line, f"it has the key {shortened(entry.key, 80)} twice; keep one"
+            )
+        keys.add(entry.key)
+        yield entry
+
+
+def _valid(entry: Entry | InvalidEntry) -> Entry:
+    if isinstance(entry, InvalidEntry):
+        raise Unreadable(entry.line, entry.reason)
+    return entry

@@ -1,0 +1,111 @@
+"""Writers for the export formats: JSON Lines, JSON and env files."""
+
+import re
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from kvorum.client.model import KeyValue
+from kvorum.util.reporting import ToolError
+from kvorum.util.text import json_line, printable
+
+_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_SHELL_NAME = re.compile(
+    r"BASH.*|PS[0-4]|PROMPT_COMMAND|SHELLOPTS|S?RANDOM|SECONDS|EPOCH(SECONDS|REALTIME)|OPTIND"
+    r"|LINENO|HISTCMD|MAILCHECK|E?UID|PPID|GROUPS|FUNCNAME|DIRSTACK|PIPESTATUS|_"
+)
+"""The variables whose value a shell evaluates, or that it sets itself."""
+_PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
+_CHANGED_ANYWHERE = re.compile(r"[\0\r\ufeff]|\$\{[^}]*\}|[^\S\n]{1001}")
+"""What some reader changes in any quotes, or rejects, as an import does so many spaces."""
+_CHANGED_IN_SINGLE_QUOTES = re.compile(r"'|\\\\|\\\Z")
+_NAMED_KEYS_MAX = 20
+
+
+def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
+    """Serialize keys to lines. Raise ToolError for a key that the format cannot represent."""
+    if form == "json":
+        return _object(items)
+    return _assignments(items) if form == "env" else map(_entry, items)
+
+
+def delete_line(key: str) -> str:
+    """Return the JSON line that makes an import delete a key."""
+    return json_line({"key": key, "delete": True}) + "\n"
+
+
+def value_fields(item: KeyValue) -> dict[str, object]:
+    """Return the JSON fields for a value: ``value``, or ``valueBase64`` and ``contentType``.
+
+    The result is empty for a keys-only read. JSON is passed through unparsed, so numbers keep all
+    their digits.
+    """
+    if item.is_json:
+        return {"value": msgspec.Raw(item.raw)} if item.raw else {}
+    return {"valueBase64": item.raw, "contentType": item.content_type}
+
+
+def _entry(item: KeyValue) -> str:
+    """Serialize a key on one line. ``valueText`` keeps the layout of a multi-line JSON value."""
+    fields = {"key": item.key} | value_fields(item)
+    if item.is_json and (b"\n" in item.raw or b"\r" in item.raw):
+        fields["valueText"] = item.raw.decode()
+    return json_line(fields) + "\n"
+
+
+def _object(items: Iterable[KeyValue]) -> Iterator[str]:
+    between = "{\n"
+    for item in items:
+        if not item.is_json:
+            raise ToolError(
+                f"{printable(item.key)} cannot be written as json: its value is binary "
+                f"({item.content_type}). Use --format jsonl"
+            )
+        yield f"{between}  {json_line(item.key)}: {item.raw.decode()}"
+        between = ",\n"
+    yield "{}\n" if between == "{\n" else "\n}\n"
+
+
+def _assignments(items: Iterable[KeyValue]) -> Iterator[str]:
+    """Yield the lines of an env file, but none unless all keys can be written."""
+    lines, problems = [], []
+    for item in items:
+        try:
+            lines.append(_assignment(item))
+        except ValueError as error:
+            problems.append(f"{printable(item.key)} ({error})")
+    if problems:
+        more = len(problems) - _NAMED_KEYS_MAX
+        named = ", ".join(problems[:_NAMED_KEYS_MAX]) + (f" and {more} more" if more > 0 else "")
+        raise ToolError(f"these keys cannot be written as env: {named}. Use --format json or jsonl")
+    yield from lines
+
+
+def _assignment(item: KeyValue) -> str:
+    """Return a line that a shell, python-dotenv and an import read alike, or raise ValueError."""
+    if not _NAME.fullmatch(item.key):
+        raise ValueError("not a variable name; --strip removes the prefix")
+    if _SHELL_NAME.fullmatch(item.key):
+        raise ValueError("a variable of the shell")
+    if not item.is_json:
+        raise ValueError("binary")
+    text = item.raw.decode()
+    value = msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
+    return f"{item.key}={_quoted(value)}\n"
+
+
+def _quoted(text: str) -> str:
+    r"""Quote a value, or raise ValueError.
+
+    Shells have no escapes in single quotes, where python-dotenv decodes ``\\`` and ``\'``.
+    python-dotenv has no ``\$`` in double quotes, and expands ``${NAME}`` in any quotes.
+    """
+    if _PLAIN.fullmatch(text):
+        return text
+    if not _CHANGED_ANYWHERE.search(text):
+        if not _CHANGED_IN_SINGLE_QUOTES.search(text):
+            return f"'{text}'"
+        if set("$`").isdisjoint(text):
+            escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+            return f'"{escaped}"'
+    raise ValueError("a shell or python-dotenv would change its value")

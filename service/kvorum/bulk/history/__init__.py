@@ -1,0 +1,1 @@
+"""Reading the past: states, changes, their authors, and copies that outlive an erasure."""

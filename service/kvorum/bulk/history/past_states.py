@@ -1,0 +1,380 @@
+"""Reading the history of some keys, and its state at a revision or a time."""
+
+import time
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from heapq import heappop, heappush, merge
+from itertools import chain, groupby, islice, takewhile
+from typing import NamedTuple
+
+from kvorum.bulk.change_set import KeyChange
+from kvorum.bulk.selection import Scope, Selection, Span
+from kvorum.client.errors import Compacted, InvalidRequest, PermissionDenied
+from kvorum.client.model import Author, KeyValue
+from kvorum.client.request import Query
+from kvorum.client.sync.streams import Items
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import history_calls, revert_calls
+from kvorum.client.wire.feeds import PAGE_SIZE, Pager
+from kvorum.client.wire.history_calls import ChangesPage, WireChange
+from kvorum.util.local_time import local_time
+from kvorum.util.reporting import ToolError
+
+EXACT_MS = 2000
+"""A time counts as known if its bounds are at most this far apart."""
+_CHOOSE_A_REVISION = "Choose a revision with `kvorum history`, and pass it to --to."
+
+
+class BeyondHistory(ToolError):
+    """A state is older than the start of ``history``."""
+
+    def __init__(self, text: str, history: "ChangeHistory") -> None:
+        super().__init__(text)
+        self.history = history
+
+
+class DatedChange(NamedTuple):
+    """A change that was made between two Unix times. ``earliest_ms`` is None if it is unknown.
+
+    A change with an ``author`` has the leader's stamp as both times. Below format level 10 there is
+    no stamp, and the node knows only when it saw the change.
+
+    ``is_unchanged`` marks a write of the value that the key had.
+    """
+
+    revision: int
+    change: KeyChange
+    earliest_ms: int | None
+    latest_ms: int
+    author: Author | None = None
+    user: str | None = None
+    is_unchanged: bool = False
+    changeset: int = 0
+    message: str | None = None
+
+    @property
+    def is_exact(self) -> bool:
+        return self.earliest_ms is not None and self.latest_ms - self.earliest_ms <= EXACT_MS
+
+    @property
+    def time_text(self) -> str:
+        latest = local_time(self.latest_ms)
+        if self.earliest_ms is None:
+            return f"{latest} or earlier"
+        return latest if self.is_exact else f"{local_time(self.earliest_ms)} to {latest}"
+
+
+class ChangeHistory:
+    """A reader of the changes of a scope, newest first. ``time_s`` returns the Unix time.
+
+    ``page`` is the last page read, which says after which revision the history is complete.
+    ``oldest_ms`` is a time at which that revision existed already.
+
+    With ``since_ms``, the changes that are certainly older are skipped. The reader does not stop at
+    the first of them, because stamps can decrease when leaders' clocks differ.
+
+    With ``changeset``, only that one is read. ``hidden`` counts its unreadable keys.
+    """
+
+    def __init__(
+        self,
+        client: ToolClient,
+        scope: Scope | Span,
+        time_s: Callable[[], float],
+        *,
+        since_ms: int | None = None,
+        changeset: int | None = None,
+    ) -> None:
+        self.changeset = changeset
+        self.hidden = 0
+        self.scope = scope
+        self.since_ms = since_ms
+        self.page: ChangesPage | None = None
+        self.oldest_ms = 0
+        self._client = client
+        self._time_s = time_s
+        self.first_revision = 0
+        self._unread: deque[DatedChange] = deque()
+        self._skipped = 0
+
+    @property
+    def oldest_revision(self) -> int:
+        return 0 if self.page is None else self.page.oldest_revision
+
+    def read(self, limit: int | None = None, *, values: bool) -> Iterator[DatedChange]:
+        """Yield up to ``limit`` changes after those already read, and download few others."""
+        count = 0
+        while count != limit:
+            if self._unread:
+                count += 1
+                yield self._unread.popleft()
+            elif self.page is None or self.page.cursor:
+                # Pages grow with the skipped changes, which would otherwise fill them.
+                size = PAGE_SIZE if limit is None else limit - count + self._skipped
+                self._read_page(min(size, PAGE_SIZE), values=values)
+            else:
+                return
+
+    def has_more(self) -> bool:
+        """Return whether there are older changes than those read. This skips one of them."""
+        return any(self.read(1, values=False))
+
+    def _read_page(self, limit: int, *, values: bool) -> None:
+        # With a start time, most pages have no selected change, and their values are not needed.
+        has_values = values and self.since_ms is None
+        page, selected, received_ms = self._request(limit, values=has_values)
+        if values and not has_values and selected:
+            page, selected, received_ms = self._request(limit, values=True)
+        self.page = page
+        self.hidden += page.hidden
+        self.first_revision = self.first_revision or page.revision
+        self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
+        self._skipped += len(page.items) - len(selected)
+        self._unread += selected
+
+    def _request(self, limit: int, *, values: bool) -> tuple[ChangesPage, list[DatedChange], int]:
+        """Return the page after ``page``, its selected changes, and the time of the response."""
+        cursor = "" if self.page is None else self.page.cursor
+        query = _query(self.scope)
+        if self.changeset is not None:
+            query += (("changeset", str(self.changeset)),)
+        call = history_calls.changes(query, cursor, limit, values=values)
+        sent_ms = int(self._time_s() * 1000)
+        page = self._client.executor.run(call)
+        received_ms = int(self._time_s() * 1000)
+        selected = []
+        for item in page.items:
+            if self.changeset or self.scope.covers(item.key):
+                past = _dated(item, sent_ms, received_ms)
+                if self.since_ms is None or past.latest_ms >= self.since_ms:
+                    selected.append(past)
+        return page, selected, received_ms
+
+    @property
+    def reach(self) -> str:
+        is_exact = self.page is not None and self.page.oldest_time_ms is not None
+        since = local_time(self.oldest_ms) + ("" if is_exact else " or earlier")
+        return f"the history reaches back to revision {self.oldest_revision} ({since})"
+
+    def keys_at(self, revision: int, limit: int | None = None) -> Iterator[KeyValue]:
+        """Yield the keys at a past revision. Revision 0 precedes the first write, and has none."""
+        call = partial(history_calls.past_keys, _query(self.scope), max(revision, 1))
+        try:
+            for item in Items(self._client.executor, Pager(call, limit=limit), None):
+                if revision:
+                    yield item
+        except Compacted as error:
+            self.page = None
+            self._read_page(1, values=False)
+            text = f"revision {revision} has been compacted: {self.reach}. Nothing was changed"
+            raise BeyondHistory(text, self) from error
+
+
+def _query(scope: Scope | Span) -> Query:
+    if scope.names:
+        return (("key", scope.names[0]),)
+    return tuple((name, str(bound)) for name, bound in scope.bounds.items())
+
+
+def histories_of(client: ToolClient, selection: Selection) -> list[ChangeHistory]:
+    """Return the histories that together have the changes of a selection."""
+    if isinstance(selection, Scope | Span):
+        return [ChangeHistory(client, selection, time.time)]
+    scopes = (Scope(name, is_prefix=False) for name in selection.names)
+    return [ChangeHistory(client, scope, time.time) for scope in scopes]
+
+
+def changes_of_changeset(client: ToolClient, changeset: int) -> ChangeHistory:
+    return ChangeHistory(client, Scope("", is_prefix=True), time.time, changeset=changeset)
+
+
+def revert_preview(
+    client: ToolClient, changeset: int, *, values: bool = False
+) -> Iterator[revert_calls.RevertPage]:
+    """Yield the pages of what the revert of a changeset would do now."""
+    page = client.executor.run(revert_calls.preview(changeset, "", values=values))
+    yield page
+    while page.cursor:
+        page = client.executor.run(revert_calls.preview(changeset, page.cursor, values=values))
+        yield page
+
+
+def revision_at(histories: Sequence[ChangeHistory], time_ms: int) -> int:
+    """Return a revision that lacks exactly the changes after a time. Raises ``ToolError``.
+
+    Suppose that the history starts at 13:00, with changes at 14:00 (revision 5) and at 15:00
+    (revision 9). Then 14:30 gives revision 5, 13:30 gives 4, and 12:30 is beyond the history.
+    """
+    each = [history.read(values=False) for history in histories]
+    changes = iter(merge(*each, key=lambda past: -past.revision))
+    undone = 0
+    for past in changes:
+        if past.latest_ms <= time_ms:
+            _check_order(past, changes, time_ms)
+            return past.revision
+        if past.earliest_ms is None or past.earliest_ms <= time_ms:
+            reason = "is too close" if past.is_exact else "is uncertain because of downtime"
+            raise ToolError(
+                f"revision {past.revision} may be older or newer than that: its time, "
+                f"{past.time_text}, {reason}. Nothing was changed",
+                hint=_CHOOSE_A_REVISION,
+            )
+        undone = past.revision
+    for history in histories:
+        if time_ms < history.oldest_ms:
+            text = f"the state at that time is unknown: {history.reach}. Nothing was changed"
+            raise BeyondHistory(text, history)
+    # Not the oldest revision, which a busy cluster compacts at any moment.
+    return undone - 1 if undone else min(history.first_revision for history in histories)
+
+
+def past_keys(client: ToolClient, names: Iterable[str], revision: int) -> dict[str, KeyValue]:
+    """Return those of the keys that existed at a revision. Raises ``BeyondHistory``."""
+    return {item.key: item for item in _past_keys(client, sorted(names), revision)}
+
+
+def _past_keys(client: ToolClient, names: Sequence[str], revision: int) -> list[KeyValue]:
+    """Read sorted keys as one range. Bisect them if other keys between them prevent that.
+
+    Those may be many, or not permitted, or have a shorter history.
+    """
+    if not names:
+        return []
+    if len(names) == 1:
+        history = ChangeHistory(client, Scope(names[0], is_prefix=False), time.time)
+        return list(history.keys_at(revision))
+    with suppress(BeyondHistory, InvalidRequest, PermissionDenied):
+        history = ChangeHistory(client, Span(names[0], f"{names[-1]}\0"), time.time)
+        limit = 2 * len(names)
+        items = list(history.keys_at(revision, limit))
+        if len(items) < limit:
+            wanted = set(names)
+            return [item for item in items if item.key in wanted and item.key_bytes is None]
+    middle = len(names) // 2
+    return _past_keys(client, names[:middle], revision) + _past_keys(
+        client, names[middle:], revision
+    )
+
+
+def _dated(item: WireChange, sent_ms: int, received_ms: int) -> DatedChange:
+    past = item.change()
+    change = KeyChange(past.key, past.old, past.new)
+    dated = partial(
+        DatedChange,
+        item.revision,
+        change,
+        is_unchanged=item.unchanged,
+        changeset=past.changeset,
+        message=past.message,
+    )
+    if item.time_ms is not None:
+        return dated(item.time_ms, item.time_ms, item.author, item.user)
+    # The node measured the ages at some moment between the request and the response.
+    earliest_ms = None if item.age_max_ms is None else sent_ms - item.age_max_ms
+    return dated(earliest_ms, received_ms - item.age_ms)
+
+
+def _check_order(kept: DatedChange, older: Iterator[DatedChange], time_ms: int) -> None:
+    """Raise ``ToolError`` if one of the ``older`` changes is stamped after a time.
+
+    Stamps are never corrected, so they can decrease when leaders' clocks differ.
+    """
+    if kept.author is None:
+        return
+    for past in takewhile(lambda past: past.author, older):
+        if past.latest_ms > time_ms:
+            raise ToolError(
+                f"the changes are not in the order of their times: revision {past.revision} has "
+                f"the time {past.time_text}, and the later revision {kept.revision} has "
+                f"{kept.time_text}. A leader's clock was wrong. Nothing was changed",
+                hint=_CHOOSE_A_REVISION,
+            )
+
+
+# --- Summaries of large revisions ------------------------------------------------------------
+
+
+class RevisionSummary(NamedTuple):
+    """One of a revision's changes, for its time and author, and the number of each kind.
+
+    A write of the value that a key had is of the kind "unchanged". If ``first_revision`` is earlier
+    than ``revision``, the counts include the revisions from that one on.
+    """
+
+    sample: DatedChange
+    counts: Counter[str]
+    first_revision: int
+
+    @property
+    def revision(self) -> int:
+        return self.sample.revision
+
+
+def summarize(
+    changes: Iterable[DatedChange], changes_max: int
+) -> Iterator[DatedChange | RevisionSummary]:
+    """Replace the changes of each revision that has more than ``changes_max`` with a summary."""
+    for _, revision in groupby(changes, key=lambda past: past.revision):
+        first = list(islice(revision, changes_max + 1))
+        if len(first) <= changes_max:
+            yield from first
+        else:
+            kinds = (_kind_of(past) for past in chain(first, revision))
+            yield RevisionSummary(first[0], Counter(kinds), first[0].revision)
+
+
+def merge_bursts(
+    rows: Iterable[DatedChange | RevisionSummary], summaries_max: int
+) -> Iterator[DatedChange | RevisionSummary]:
+    """Merge more than ``summaries_max`` adjacent summaries of one time, author and changeset.
+
+    A large import writes hundreds of revisions a second. ``rows`` must be newest first.
+    """
+    for origin, adjacent in groupby(rows, key=_origin_of):
+        if origin is None:
+            yield from adjacent
+            continue
+        burst = [row for row in adjacent if isinstance(row, RevisionSummary)]
+        if len(burst) <= summaries_max:
+            yield from burst
+        else:
+            counts = sum((summary.counts for summary in burst), Counter[str]())
+            yield RevisionSummary(burst[0].sample, counts, burst[-1].revision)
+
+
+def _origin_of(row: DatedChange | RevisionSummary) -> tuple[object, ...] | None:
+    if isinstance(row, RevisionSummary):
+        past = row.sample
+        continued = 0 if past.changeset == past.revision else past.changeset
+        return past.time_text, past.author, past.user, continued, past.message
+    return None
+
+
+def summarize_changesets(changes: Iterable[DatedChange]) -> Iterator[RevisionSummary]:
+    """Yield a summary of each changeset, highest number first, with its oldest change as sample.
+
+    A changeset is complete when the changes, which must be newest first, have passed its start.
+    """
+    counts: dict[int, Counter[str]] = defaultdict(Counter)
+    oldest: dict[int, DatedChange] = {}
+    unfinished: list[int] = []  # a heap of negated numbers
+
+    def finished(revision: int) -> Iterator[RevisionSummary]:
+        while unfinished and -unfinished[0] > revision:
+            number = -heappop(unfinished)
+            sample = oldest.pop(number)
+            yield RevisionSummary(sample, counts.pop(number), sample.revision)
+
+    for past in changes:
+        yield from finished(past.revision)
+        if past.changeset not in oldest:
+            heappush(unfinished, -past.changeset)
+        oldest[past.changeset] = past
+        counts[past.changeset][_kind_of(past)] += 1
+    yield from finished(0)
+
+
+def _kind_of(past: DatedChange) -> str:
+    return "unchanged" if past.is_unchanged else past.change.kind

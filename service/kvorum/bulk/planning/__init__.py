@@ -1,0 +1,1 @@
+"""Comparing selected keys with a wanted state, for previews, `--replace` and rollbacks."""

@@ -1,0 +1,42 @@
+"""Reading the current state of many named keys, with permission for only those keys."""
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+
+from kvorum.bulk.planning.spool import Spooled
+from kvorum.bulk.writing.batching import OPERATIONS_MAX
+from kvorum.bulk.writing.journal import changing_nothing
+from kvorum.client import Client
+from kvorum.client.errors import ClientError, InvalidRequest, NotFound, PermissionDenied
+from kvorum.client.model import KeyValue
+from kvorum.client.txn import get
+
+
+def stored_keys(client: Client, names: Sequence[str]) -> dict[str, KeyValue]:
+    """Return those of the keys that exist."""
+    found: dict[str, KeyValue] = {}
+    for first in range(0, len(names), OPERATIONS_MAX):
+        items = _read(client, names[first : first + OPERATIONS_MAX])
+        found.update((item.key, item) for item in items)
+    return found
+
+
+def _read(client: Client, names: Sequence[str]) -> list[KeyValue]:
+    """Read keys in one transaction. If that fails, bisect them."""
+    if len(names) == 1:
+        try:
+            return [client.get(names[0])]
+        except NotFound:
+            return []
+    with suppress(InvalidRequest, PermissionDenied):
+        with changing_nothing():
+            done = client.txn(then=[get(name) for name in names])
+        with suppress(ClientError):  # The values exceed one response.
+            return [item for result in done.results for item in result.items]
+    middle = len(names) // 2
+    return _read(client, names[:middle]) + _read(client, names[middle:])
+
+
+def leased_count(items: Iterable[object]) -> int:
+    """Count the stored keys among ``items`` that have a lease."""
+    return sum(isinstance(item, KeyValue | Spooled) and bool(item.lease) for item in items)

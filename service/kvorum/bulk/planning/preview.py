@@ -1,0 +1,99 @@
+"""The changes that a plain import would make, computed in constant memory.
+
+The changes are listed in key order, and the last entry of a repeated key counts. Both need all
+entries at once, so they go into a temporary SQLite database. It has a small cache, and beyond that
+a file that only this process can open and that disappears with it.
+"""
+
+import sqlite3
+import weakref
+from collections.abc import Iterator
+
+from kvorum.bulk.change_set import KeyChange, Value, changes_between, is_same
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.history.authors import OtherAuthors
+from kvorum.bulk.planning.lookups import leased_count
+from kvorum.bulk.writing.batching import OPERATIONS_MAX, batches
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.txn import get
+from kvorum.util.reporting import Progress, ToolError
+
+_TABLES = """
+CREATE TABLE entries (key BLOB PRIMARY KEY, raw BLOB, type TEXT);
+CREATE TABLE changes (
+    key TEXT, old_raw BLOB, old_type TEXT, new_raw BLOB, new_type TEXT, author TEXT
+);
+"""
+
+
+class Preview:
+    """Takes the entries of a file, compares them with a cluster, and then yields the changes."""
+
+    def __init__(self) -> None:
+        # The finalizer closes it in whichever thread runs the garbage collector.
+        self._database = sqlite3.connect("", check_same_thread=False)
+        self._database.executescript(_TABLES)
+        self._failure = ""
+        self.lost_leases = 0
+        """How many keys with a lease the import would overwrite or delete."""
+        self.rewritten = 0
+        """How many keys it would write with the value that they have."""
+        weakref.finalize(self, self._database.close)
+
+    def add(self, entry: Entry) -> None:
+        row = (entry.key.encode(), *_columns(None if entry.is_delete else entry))
+        self._insert("REPLACE INTO entries VALUES (?, ?, ?)", row)
+
+    def compare(self, client: ToolClient, on_progress: Progress) -> None:
+        """Read the keys that the entries name, and store the changes.
+
+        Raises :class:`ToolError` if the temporary file could not be written, now or before.
+        """
+        self._check_file()
+        authors = OtherAuthors(client)
+        for batch in batches(enumerate(self._entries()), OPERATIONS_MAX):
+            results = client.txn(then=[get(entry.key) for entry in batch.entries]).results
+            stored = {item.key: item for result in results for item in result.items}
+            written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
+            self.lost_leases += leased_count(stored.values())
+            self.rewritten += sum(is_same(stored.get(key), new) for key, new in written.items())
+            for change in changes_between(stored, written):
+                author = "" if change.old is None else authors.of_value(stored[change.key])
+                row = (change.key, *_columns(change.old), *_columns(change.new), author)
+                self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?, ?)", row)
+            self._check_file()
+            on_progress(batch.end)
+
+    def __iter__(self) -> Iterator[KeyChange]:
+        rows = self._database.execute("SELECT * FROM changes ORDER BY rowid")
+        for key, old_raw, old_type, new_raw, new_type, author in rows:
+            old, new = _value(key, old_raw, old_type), _value(key, new_raw, new_type)
+            yield KeyChange(key, old, new, author)
+
+    def __bool__(self) -> bool:
+        return any(True for _ in self)
+
+    def _entries(self) -> Iterator[Entry]:
+        for name, raw, content_type in self._database.execute("SELECT * FROM entries ORDER BY key"):
+            key = name.decode()
+            yield _value(key, raw, content_type) or Entry(0, key, b"", is_delete=True)
+
+    def _insert(self, statement: str, row: tuple[object, ...]) -> None:
+        """Insert a row. A failure is reported later, so that the whole file is still checked."""
+        if not self._failure:
+            try:
+                self._database.execute(statement, row)
+            except sqlite3.OperationalError as error:
+                self._failure = str(error)
+
+    def _check_file(self) -> None:
+        if self._failure:
+            raise ToolError(f"a temporary file cannot be written ({self._failure}); set TMPDIR")
+
+
+def _columns(value: Value | None) -> tuple[bytes | None, str]:
+    return (None, "") if value is None else (value.raw, value.content_type)
+
+
+def _value(key: str, raw: bytes | None, content_type: str) -> Entry | None:
+    return None if raw is None else Entry(0, key, raw, content_type)

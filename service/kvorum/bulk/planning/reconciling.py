@@ -1,0 +1,333 @@
+"""Making selected keys equal to a wanted state, for `rollback` and `import --replace`.
+
+Only the keys that differ are written, in one transaction if they fit. That transaction must fail if
+a key has changed since the plan was made. One comparison of the range detects writes, but not
+deletes, so each key is also required to exist. If there are more keys than comparisons, those that
+the plan changes come first, and the keys are counted just before the transaction. A delete that
+escapes both does not overlap the plan's writes, and has the same effect as one just after them.
+
+For example, ``app/a`` and ``app/b`` are stored, the newer one at revision 7. ``app/a`` is wanted as
+it is, and ``app/c`` instead of ``app/b``::
+
+    when   no key below app/ is newer than revision 7, app/b exists, and app/a exists
+    then   put app/c, and delete app/b
+
+Named keys need one comparison each, of their revision.
+
+Changes that do not fit are written in batches, without comparisons. The keys are read again
+afterwards, to detect other writers. The puts come first, so that readers miss no key, unless the
+store has room only for the result.
+
+A plan has all keys in memory, but its values are in a :class:`~kvorum.bulk.planning.spool.Spool`.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+from functools import cached_property
+from typing import NamedTuple
+
+from kvorum.bulk.change_set import KeyChange, is_same
+from kvorum.bulk.planning.lookups import stored_keys
+from kvorum.bulk.planning.space import Space, growth_bytes
+from kvorum.bulk.planning.spool import Spool, Spooled
+from kvorum.bulk.selection import Selection
+from kvorum.bulk.writing.batching import (
+    OPERATIONS_MAX,
+    change_batches,
+)
+from kvorum.bulk.writing.journal import (
+    Journal,
+    StepRejected,
+    changing_nothing,
+    current_revision,
+)
+from kvorum.client.errors import ClientError, Full, TooLarge
+from kvorum.client.model import KeyValue
+from kvorum.client.sync.changesets import Changeset
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.txn import Comparison, key, keys, put
+from kvorum.client.wire import calls
+from kvorum.util.text import printable, shortened
+
+CHANGES_MAX = OPERATIONS_MAX - 1
+"""The most keys that one transaction changes. Each needs a comparison, and so does the range."""
+KEYS_MAX = 10_000
+"""The most keys of a range that a node compares in one transaction."""
+BYTES_MAX = 15 << 20
+"""The size of the largest transaction that any node accepts."""
+
+
+class DoesNotFit(StepRejected):
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"the rollback does not fit one transaction: {reason}")
+
+
+class Plan(NamedTuple):
+    """The changes to the keys that were stored at ``revision``.
+
+    The keys ``leased`` differ too, but are left alone.
+    """
+
+    scope: Selection
+    revision: int
+    changes: list[KeyChange]
+    leased: list[str]
+    mod_revisions: Mapping[str, int]  # of all stored keys
+    first_keys: list[str]  # as many stored keys as can be guarded
+
+    @property
+    def stored(self) -> int:
+        return len(self.mod_revisions)
+
+    def check_fits(self) -> None:
+        """Raise ``DoesNotFit`` if it is certainly too large for one transaction."""
+        if len(self.changes) > 1 and sum(map(_size_bytes, self.changes)) > BYTES_MAX:
+            raise DoesNotFit(f"its values exceed {BYTES_MAX >> 20} MiB")
+        if len(self.changes) > CHANGES_MAX:
+            raise DoesNotFit(f"it changes {len(self.changes)} keys, and the limit is {CHANGES_MAX}")
+        if self.changes and not self.scope.names and self.stored > KEYS_MAX:
+            raise DoesNotFit(f"{self.scope} has {self.stored} keys, and the limit is {KEYS_MAX}")
+
+    @property
+    def guards(self) -> list[Comparison]:
+        if self.scope.names:
+            names = dict.fromkeys([*(change.key for change in self.changes), *self.scope.names])
+            guarded = list(names)[:OPERATIONS_MAX]
+            return [key(name).mod_revision == self.mod_revisions.get(name, 0) for name in guarded]
+        changed = [change.key for change in self.changes if change.old is not None]
+        existing = list(dict.fromkeys([*changed, *self.first_keys]))[:CHANGES_MAX]
+        newest_revision = max(self.mod_revisions.values(), default=0)
+        unwritten = keys(**self.scope.bounds).mod_revision < newest_revision + 1
+        return [unwritten, *(key(name).exists for name in existing)]
+
+    @property
+    def changed_revisions(self) -> dict[str, int]:
+        """The keys that it changes, with their mod revisions, which are 0 for missing ones."""
+        return {change.key: self.mod_revisions.get(change.key, 0) for change in self.changes}
+
+    @property
+    def oldest_revision(self) -> int:
+        """The revision of the oldest value that it replaces."""
+        return min(filter(None, self.changed_revisions.values()), default=self.revision)
+
+    def key_changed_since(self, earlier: "Plan") -> str | None:
+        """Return a key that was written or deleted between an earlier plan and this one."""
+        differing = self.mod_revisions.items() ^ earlier.mod_revisions.items()
+        return min((name for name, _ in differing), default=None)
+
+
+class Reconciler:
+    """Makes the keys of ``scope`` equal to ``wanted``, and records its writes in ``journal``.
+
+    With ``keeps_leased``, a key is left alone if it has a lease or is wanted with one. Otherwise a
+    lease counts as a difference.
+    """
+
+    def __init__(
+        self,
+        client: ToolClient,
+        scope: Selection,
+        wanted: Iterable[Spooled],
+        journal: Journal,
+        *,
+        keeps_leased: bool,
+        warn: Callable[[str], None] = lambda _text: None,
+    ) -> None:
+        self._client = client
+        self.scope = scope
+        self._wanted = {_exact_key(item): item for item in wanted}
+        self._journal = journal
+        self._keeps_leased = keeps_leased
+        self._warn = warn
+        self.revisions: list[int] = []
+        """The revisions of its writes."""
+        self._written: list[Plan] = []
+        self._overtaken_key: str | None = None  # It differed after the last batches.
+
+    @cached_property
+    def _changeset(self) -> Changeset:
+        return self._journal.begin(self._client)
+
+    def plan(self) -> Plan:
+        """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
+        missing, spool = dict(self._wanted), Spool()
+        pairs: list[tuple[Spooled | None, Spooled | None]] = []
+        first_keys: list[str] = []
+        mod_revisions = {}
+        # Only a range reports the revision at which it was read.
+        names = self.scope.names
+        revision = current_revision(self._client, names[0]) if names else 0
+        items = self._stored()
+        for item in items:
+            mod_revisions[item.key] = item.mod_revision
+            if item.key_bytes is None and len(first_keys) < CHANGES_MAX:
+                first_keys.append(item.key)
+            wanted = missing.pop(_exact_key(item), None)
+            if self._differs(item, wanted):
+                pairs.append((spool.keep(item), wanted))
+        pairs += [(None, wanted) for wanted in missing.values()]
+        changes, leased = self._without_leased(pairs)
+        revision = getattr(items, "revision", revision)
+        return Plan(self.scope, revision, changes, leased, mod_revisions, first_keys)
+
+    def _stored(self) -> Iterable[KeyValue]:
+        if self.scope.names:
+            return stored_keys(self._client, self.scope.names).values()
+        return self._client.range(**self.scope.bounds)
+
+    def _differs(self, item: KeyValue, wanted: Spooled | None) -> bool:
+        if wanted is None:
+            return self.scope.covers(item.key)
+        return not is_same(item, wanted) or (bool(item.lease) and not self._keeps_leased)
+
+    def _without_leased(
+        self, pairs: Iterable[tuple[Spooled | None, Spooled | None]]
+    ) -> tuple[list[KeyChange], list[str]]:
+        """Return the changes to make, and the keys that are left alone, both in key order."""
+        changes = []
+        leased = []
+        for old, new in pairs:
+            items = [side for side in (old, new) if side is not None]
+            name = items[0].key
+            if self._keeps_leased and any(item.lease for item in items):
+                leased.append(name)
+            elif any(item.key_bytes for item in items):
+                raise StepRejected(
+                    f"the key {printable(name)} is not UTF-8",
+                    hint="Restore or delete it with etcdctl, and repeat this command.",
+                )
+            else:
+                changes.append(KeyChange(name, old, new))
+        return sorted(changes, key=lambda change: change.key), sorted(leased)
+
+    def write(self, plan: Plan, *, may_split: bool) -> int | None:
+        """Write a plan. Return a revision with the wanted keys, or None if another client wrote.
+
+        Raises ``DoesNotFit`` if the plan needs several transactions, unless ``may_split`` is set.
+        """
+        # The largest value goes first, so that nothing has changed if the nodes reject it.
+        changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
+        if not may_split:
+            return self._write_atomically(plan, changes)
+        space = self._space()
+        if not (space.has_alarm or _fits(space, changes)):
+            advice = "Delete other keys, or raise QUOTA_BYTES on all nodes"
+            effect = "" if self._journal.may_have_changed else " Nothing was changed."
+            raise Full(f"{space.shortage(changes)}.{effect} {advice}")
+        try:
+            return self._write_atomically(plan, changes)
+        except DoesNotFit:
+            return self._write_batches(plan, self._in_fitting_order(changes, space))
+
+    def shortage(self, plan: Plan) -> str:
+        """Describe why the store has no room for a plan, or return "" if it has."""
+        space = self._space()
+        return "" if _fits(space, plan.changes) else space.shortage(plan.changes)
+
+    def _space(self) -> Space:
+        try:
+            store = self._client.executor.run(calls.node_status()).store
+        except ClientError:  # The quota is unknown. A proxy may pass only the routes for keys.
+            return Space()
+        return Space(store["sizeBytes"], store["quotaBytes"], store["isFull"])
+
+    def _in_fitting_order(self, changes: list[KeyChange], space: Space) -> list[KeyChange]:
+        """Return ``changes``, whose largest value is first, in an order that the quota allows."""
+        if space.has_alarm or space.accepts(change_batches(changes)):
+            return changes
+        self._check_limits(changes)  # No delete may precede a put that the nodes reject.
+        self._warn("the store has room only for the result, so the deletes come first")
+        return sorted(changes, key=growth_bytes)
+
+    def _check_limits(self, changes: list[KeyChange]) -> None:
+        """Let the node check the longest key and the largest value, in a branch that never runs."""
+        longest = max(changes, key=lambda change: len(change.key.encode()))
+        largest = max(changes, key=_size_bytes)
+        for change, operation, size in (
+            (longest, put(longest.key, None), f"the key has {len(longest.key.encode())} bytes"),
+            (largest, largest.operation, f"the value has {_size_bytes(largest)} bytes"),
+        ):
+            try:
+                with changing_nothing():
+                    self._client.txn(otherwise=operation)
+            except TooLarge as error:
+                raise _rejected(change, f"{size}, and is rejected ({error})") from error
+
+    def _write_atomically(self, plan: Plan, changes: list[KeyChange]) -> int | None:
+        plan.check_fits()
+        # Only a count can show that a key without a guard has been deleted.
+        has_unguarded = not self.scope.names and plan.stored > len(plan.first_keys)
+        if has_unguarded and self.count() != plan.stored:
+            return None
+        operations = [change.operation for change in changes]
+        try:
+            with self._journal.sending(changes=len(changes)):
+                done = self._client.txn(
+                    when=plan.guards, then=operations, changeset=self._changeset
+                )
+                if done.succeeded:
+                    self._record(changes, done.revision)
+        except TooLarge as error:
+            self._check_limits(changes)
+            raise DoesNotFit(str(error)) from error
+        if not done.succeeded:
+            return None
+        self._written.append(plan)
+        self._journal.mark_complete()
+        return done.revision
+
+    def _record(self, changes: list[KeyChange], revision: int) -> None:
+        self._journal.record(len(changes), revision)
+        self.revisions.append(revision)
+
+    def count(self) -> int:
+        """Return the number of stored keys."""
+        if self.scope.names:
+            return len(list(self._stored()))
+        return self._client.count(**self.scope.bounds)
+
+    def _write_batches(self, plan: Plan, changes: list[KeyChange]) -> int | None:
+        for batch in change_batches(changes):
+            self._journal.announce()
+            with self._journal.sending(changes=len(batch)):
+                operations = (change.operation for change in batch)
+                done = self._client.batch(operations, changeset=self._changeset)
+                self._record(batch, done.revision)
+        self._written.append(plan)
+        left = self.plan()
+        if left.changes:
+            self._overtaken_key = left.changes[0].key
+            return None
+        self._journal.mark_complete()
+        return left.revision
+
+    def blocking_key(self, plan: Plan) -> str | None:
+        """Return a key of the client that made :meth:`write` fail, unless it has left no trace."""
+        if self._written and self._written[-1] is plan:
+            return self._overtaken_key
+        return self.plan().key_changed_since(plan)
+
+    @property
+    def changes(self) -> list[KeyChange]:
+        """The changes that it has written."""
+        return [change for plan in self._written for change in plan.changes]
+
+
+def _exact_key(item: KeyValue | Spooled) -> str | bytes:
+    return item.key_bytes or item.key
+
+
+def _size_bytes(change: KeyChange) -> int:
+    return change.new.size_bytes if isinstance(change.new, Spooled) else 0
+
+
+def _fits(space: Space, changes: list[KeyChange]) -> bool:
+    """Return whether the quota allows the changes at once, or with those that free space first."""
+    return space.accepts([changes]) or space.accepts(
+        change_batches(sorted(changes, key=growth_bytes))
+    )
+
+
+def _rejected(change: KeyChange, reason: str) -> StepRejected:
+    line = change.new.line if isinstance(change.new, Spooled) else 0
+    name = shortened(printable(change.key), 80)
+    return StepRejected(f"line {line}: {name}: {reason}" if line else f"{name}: {reason}")

@@ -1,0 +1,1 @@
+"""The three-way comparison that finds the writes that a cluster has missed."""

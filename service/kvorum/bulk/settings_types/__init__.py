@@ -1,0 +1,1 @@
+"""`import --type`: whether an application's type accepts the imported settings."""

@@ -1,0 +1,1 @@
+"""Sending a change in several transactions, and recording its progress."""

@@ -1,0 +1,195 @@
+"""The `revert` command. The node plans the revert; this shows, asks, and sends its steps."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+
+from kvorum.bulk.change_set import KINDS, KeyChange, SentKeys
+from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.history.authors import author_name
+from kvorum.bulk.history.past_states import revert_preview
+from kvorum.bulk.writing.batching import OPERATIONS_MAX
+from kvorum.cli.changes.change_set import (
+    ValuesArguments,
+    change_fields,
+    confirm,
+    show_preview,
+    shows_values,
+)
+from kvorum.cli.declarations import MessageArguments
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.multi_write import MultiWrite
+from kvorum.cli.output import LISTED_MAX, counted, json_block_from_list, printable
+from kvorum.cli.session import with_client
+from kvorum.cli.stdio import Console, Exit
+from kvorum.client.errors import Compacted
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import revert_calls
+from kvorum.client.wire.revert_calls import RevertItem, RevertPage, RevertTally
+from kvorum.util.text import ELLIPSIS, printable_key
+
+_COMPACTED_HINT = "For an older state, use `kvorum rollback --from BACKUP`."
+
+
+class RevertArguments(MessageArguments, ValuesArguments):
+    changeset: int
+    dry_run: bool
+    yes: bool
+
+
+class _Pages:
+    """Turns the pages of a preview, or of the steps, into changes, and counts them."""
+
+    def __init__(self, number: int) -> None:
+        self.tally = RevertTally(number)
+        self.counts = Counter[str]()
+        self.title = f"changeset {number}"
+        self._number = number
+
+    def changes(self, pages: Iterable[RevertPage]) -> Iterator[KeyChange]:
+        for page in pages:
+            self.tally.add(page)
+            if page.message:
+                self.title = f"changeset {self._number} ({printable(page.message)})"
+            for item in page.items:
+                if item.action not in ("keep", "leaseEnded"):
+                    change = _change_of(item)
+                    self.counts[change.kind] += 1
+                    yield change
+
+    def left_alone(self) -> Iterator[str]:
+        """Yield a line for each key that is not reverted, once the pages have been read."""
+        for kept in self.tally.kept:
+            author = author_name(kept.author, kept.user)
+            by = f" by {printable(author)}" if author else ""
+            yield f"! {printable_key(kept.key)}: kept, because it was changed since{by}"
+        for key in self.tally.lease_ended:
+            yield f"! {printable_key(key)}: not restored, because its lease has ended"
+
+    def summary(self, verb: str) -> str:
+        if not self.counts:
+            return f"nothing to change: the keys of {self.title} are as they were before it"
+        counts = [f"{self.counts[kind]} {kind}" for kind in KINDS]
+        if left := len(self.tally.kept) + len(self.tally.lease_ended):
+            counts.append(f"{left} left alone")
+        return f"{verb} {self.title}: {', '.join(counts)}"
+
+    def fields(self) -> dict[str, object]:
+        tally = self.tally
+        return {"kept": tally.kept, "leaseEnded": tally.lease_ended, "unchanged": tally.unchanged}
+
+
+def _change_of(item: RevertItem) -> KeyChange:
+    omitted = Entry(0, item.key, b"")  # A value that was not requested.
+    old = omitted if item.old is None else item.old.item()
+    new = omitted if item.new is None else item.new.item()
+    return KeyChange(
+        item.key,
+        None if item.action == "recreate" else old,
+        None if item.action == "delete" else new,
+    )
+
+
+def _bounded(lines: Iterable[str]) -> Iterator[str]:
+    listed = list(lines)
+    yield from listed[:LISTED_MAX]
+    if len(listed) > LISTED_MAX:
+        yield f"! {ELLIPSIS} {len(listed) - LISTED_MAX} more; --dry-run -o json lists all"
+
+
+class _RevertRun(MultiWrite):
+    verb = "reverted"
+
+    def steps(self, client: ToolClient, number: int) -> Iterator[RevertPage]:
+        journal, cursor = self.journal, ""
+        own = journal.begin(client)
+        while True:
+            with journal.sending(changes=OPERATIONS_MAX):
+                page = own.run(revert_calls.step(number, cursor))
+                if page.changed:
+                    journal.record(page.changed, page.revision)
+            yield page
+            cursor = page.cursor
+            if not cursor:
+                journal.mark_complete()
+                return
+            journal.announce()
+
+    def hides_error_kind(self) -> bool:
+        return bool(self.journal.writes)
+
+
+@with_client
+def run_revert(client: ToolClient, arguments: RevertArguments, console: Console) -> None:
+    console = console.outliving_reader()
+    asks = console.stdin.isatty() and not (arguments.yes or arguments.dry_run)
+    try:
+        preview = _preview(client, arguments, console, asks=asks)
+    except Compacted as error:
+        text = f"{error}. Nothing was changed"
+        raise CommandFailed(Exit.FAILED, text, hint=_COMPACTED_HINT, kind="compacted") from error
+    if arguments.dry_run:
+        preview.tally.check()
+        if arguments.output not in ("json", "raw"):
+            console.say(preview.summary("would revert"))
+        return
+    preview.tally.check()
+    if asks and preview.counts:
+        confirm(f"Revert {counted(preview.counts.total(), 'key')} of {preview.title}?", console)
+    _revert(client, list(preview.left_alone()), arguments, console)
+
+
+def _preview(
+    client: ToolClient, arguments: RevertArguments, console: Console, *, asks: bool
+) -> _Pages:
+    pages = _Pages(arguments.changeset)
+    values = shows_values(arguments, console.stderr if asks else console.stdout)
+    changes = pages.changes(revert_preview(client, arguments.changeset, values=values))
+    if arguments.dry_run and arguments.output == "json":
+        items = (change_fields(change, values=arguments.values) for change in changes)
+        for line in json_block_from_list(
+            "changes", items, lambda: pages.fields() | {"dryRun": True, "undo": None}
+        ):
+            console.say(line)
+    else:
+        show_preview(changes, _bounded(pages.left_alone()), arguments, console, asks=asks)
+        for _change in changes:  # They are counted also if they are not shown.
+            pass
+    return pages
+
+
+def _revert(
+    client: ToolClient, shown: Sequence[str], arguments: RevertArguments, console: Console
+) -> None:
+    """Send the steps and print the result. ``shown`` has the preview's lines about kept keys."""
+    as_json = arguments.output == "json"
+    run = _RevertRun(arguments.invocation, console, as_json=as_json, message=arguments.message)
+    done, sent = _Pages(arguments.changeset), SentKeys()
+    changes = []
+    with run.running():
+        for change in done.changes(run.steps(client, arguments.changeset)):
+            sent.add(change.key)
+            if as_json:
+                changes.append(change_fields(change, values=False))
+        done.tally.check()
+        revision = run.journal.last_revision
+        if as_json:
+            fields = done.fields() | {"revision": revision or None, "dryRun": False}
+            lines = json_block_from_list("changes", changes, lambda: fields | run.undo_fields())
+        elif arguments.output == "raw":
+            lines = iter([str(revision or "")])
+        else:
+            known = set(shown)
+            newly = _bounded(line for line in done.left_alone() if line not in known)
+            lines = iter([*newly, done.summary("reverted"), *run.undo_lines()])
+        for line in lines:
+            console.say(line)
+        show_verdicts(
+            client,
+            arguments.invocation,
+            console,
+            keys=sent.keys,
+            prefix=sent.rest_prefix,
+            revision=revision,
+            undo=run.undo_lines(),
+        )

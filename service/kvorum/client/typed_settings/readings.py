@@ -1,0 +1,128 @@
+"""The readings of a stored value, in the order in which its field tries them. No I/O.
+
+``kvorum put`` stores ``2028`` as a number even for a ``str`` field, an env file has only text, and
+a pipe adds a line break to ``false``. So:
+
+- A number or a boolean is read as itself, and then as written. A ``Decimal`` gets all digits.
+- Text is read as itself, and then without its line break. Unless pydantic does it, text is first
+  parsed for a field that takes a number or a boolean, and no string.
+"""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from decimal import Decimal
+from typing import Any, Literal
+
+from kvorum.client.model import MISSING
+from kvorum.client.rejections import Rejection
+from kvorum.client.typed_settings.exact_json import Number, text_of
+from kvorum.client.typed_settings.matching import Node
+from kvorum.client.typed_settings.shapes import Form, Shape
+
+_BOOLEANS = dict.fromkeys(("1", "t", "true", "y", "yes", "on"), True)
+_BOOLEANS |= dict.fromkeys(("0", "f", "false", "n", "no", "off"), False)
+
+
+class Invalid(Exception):
+    """The parts of a value that have no accepted reading. Their paths are relative to the value."""
+
+    def __init__(self, rejections: list[Rejection]) -> None:
+        self.rejections = rejections
+
+    def below(self, name: str | int) -> list[Rejection]:
+        return [Rejection((name, *path), *rest) for path, *rest in self.rejections]
+
+
+def readings_of(value: Any, shape: Shape) -> list[Any]:
+    """Return the readings of a scalar."""
+    if type(value) is str:
+        return _of_text(value, shape)
+    if type(value) in (Number, int, bool):
+        return _of_number(value, shape)
+    return [value]
+
+
+def _of_number(stored: Number | int, shape: Shape) -> list[Any]:
+    text = text_of(stored)
+    number = stored.value if isinstance(stored, Number) else stored
+    if shape.is_untyped:
+        return [number, text]
+    has_one_attempt = shape.context.has_one_attempt
+    if shape.is_text and (has_one_attempt or shape.coerces_numbers or not shape.is_model):
+        return [text]
+    if shape.own_type is str and not shape.context.is_rewritten:  # Nothing could take the number.
+        return [text]
+    if shape.is_collection and has_one_attempt:  # Only a validator that splits text can take it.
+        return [text]
+    has_own_type = float in shape.origins or type(number) in shape.origins or type(number) is bool
+    return [Decimal(text) if Decimal in shape.origins and not has_own_type else number, text]
+
+
+def _of_text(text: str, shape: Shape) -> list[Any]:
+    line = text.rstrip("\r\n")
+    if shape.is_collection and shape.context.has_one_attempt:
+        return [line]
+    texts = [text] if line == text else [text, line]
+    config = shape.context.config
+    pydantic_parses = config is not None and (shape.context.is_lax or not config.get("strict"))
+    if pydantic_parses or shape.is_untyped or str in shape.origins:
+        return texts
+    for number in (int, float):
+        if number in shape.origins:
+            with suppress(ValueError):
+                return [number(line), *texts]
+    if bool in shape.origins and line.lower() in _BOOLEANS:
+        return [_BOOLEANS[line.lower()], *texts]
+    return texts
+
+
+def current_reading(node: Node, shape: Shape) -> Any:
+    """Return new nested values, in which each scalar has its chosen reading, or else its first."""
+    if node.members is None:
+        if node.reading is not MISSING:
+            return node.reading
+        is_own = type(node.value) is shape.own_type
+        return node.value if is_own else readings_of(node.value, shape)[0]
+    members = {name: current_reading(each, inner) for name, each, inner in members_of(node, shape)}
+    return members if isinstance(node.members, dict) else list(members.values())
+
+
+def as_stored(node: Node) -> Any:
+    """Return new nested values, in which each scalar is as ``json.loads`` returns it."""
+    if isinstance(node.members, dict):
+        return {name: as_stored(member) for name, member in node.members.items()}
+    if isinstance(node.members, list):
+        return list(map(as_stored, node.members))
+    return node.value.value if isinstance(node.value, Number) else node.value
+
+
+def members_of(node: Node, shape: Shape) -> Iterator[tuple[Any, Node, Shape]]:
+    """Yield the name or index, the value and the shape of each member."""
+    if not isinstance(node.members, dict):
+        for index, item in enumerate(node.members or ()):
+            yield index, item, shape.item(index)
+    elif shape.form is None:
+        for name, member in node.members.items():
+            yield name, member, shape.values
+    else:
+        shapes = form_for(node.members, shape.form).shapes
+        for name, member in node.members.items():
+            yield name, member, shapes.get(name) or shape.anything
+
+
+def form_for(members: dict[str, Node], form: Form) -> Form:
+    """Return the one class of a union whose tags the members have, or else the whole union."""
+    if len(form.classes) == 1:
+        return form
+    fitting = [each for each in form.alternatives if _has_tags(members, each)]
+    return fitting[0] if len(fitting) == 1 else form
+
+
+def _has_tags(members: dict[str, Node], form: Form) -> bool:
+    for name in members.keys() & form.shapes.keys():
+        shape = form.shapes[name]
+        if shape.origins == [Literal]:
+            constants = shape.variants[0].arguments
+            if not any(each in constants for each in readings_of(members[name].value, shape)):
+                return False
+    return True

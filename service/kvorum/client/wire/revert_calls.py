@@ -1,0 +1,90 @@
+"""The calls that preview and revert a changeset, page by page. Nothing here performs I/O."""
+
+from typing import Literal
+
+from msgspec import Struct
+
+from kvorum.client.errors import Conflict, InvalidRequest
+from kvorum.client.model import Author, KeptKey, Reverted
+from kvorum.client.request import Call, Query, WireKeyValue, flag
+from kvorum.client.wire.calls import read_call, reader, write_call
+
+
+class RevertItem(Struct):
+    """A key that is not as it was before the changeset."""
+
+    key: str
+    action: Literal["restore", "recreate", "delete", "keep", "leaseEnded"]
+    author: Author | None = None
+    user: str | None = None
+    old: WireKeyValue | None = None
+    new: WireKeyValue | None = None
+
+
+class RevertPage(Struct, rename="camel"):
+    """A response of `/changesets/{number}/revert`. Its time and author are the changeset's."""
+
+    items: list[RevertItem]
+    keys: int
+    unchanged: int
+    changed: int
+    revision: int
+    message: str | None
+    time_ms: int | None
+    author: Author | None
+    user: str | None
+    cursor: str = ""
+
+
+def preview(number: int, cursor: str, *, values: bool = False) -> Call[RevertPage]:
+    query = (*_query(cursor), *flag("values", values))
+    return read_call("preview_revert", _path(number), reader(RevertPage), query)
+
+
+def step(number: int, cursor: str) -> Call[RevertPage]:
+    return write_call("revert", "POST", _path(number), reader(RevertPage), query=_query(cursor))
+
+
+def _path(number: int) -> str:
+    if type(number) is not int or number < 1:
+        raise InvalidRequest(f"the number of a changeset must be a revision, not {number!r}")
+    return f"/changesets/{number}/revert"
+
+
+def _query(cursor: str) -> Query:
+    return (("cursor", cursor),) if cursor else ()
+
+
+class RevertTally:
+    """The sum of the pages of a revert or its preview."""
+
+    def __init__(self, number: int) -> None:
+        self._number = number
+        self.reverted = 0
+        self.unchanged = 0
+        self.kept: list[KeptKey] = []
+        self.lease_ended: list[str] = []
+
+    def add(self, page: RevertPage) -> None:
+        self.unchanged += page.unchanged
+        for item in page.items:
+            if item.action == "keep":
+                self.kept.append(KeptKey(item.key, item.author, item.user))
+            elif item.action == "leaseEnded":
+                self.lease_ended.append(item.key)
+            else:
+                self.reverted += 1
+
+    def check(self) -> None:
+        """Raise ``Conflict`` if keys differ from their earlier state, and none can return to it."""
+        if self.reverted or not (self.kept or self.lease_ended):
+            return
+        if self.kept:
+            reason = f"{self.kept[0].key!r} has changed since"
+        else:
+            reason = f"the lease of {self.lease_ended[0]!r} has ended"
+        raise Conflict(f"no key of changeset {self._number} can be reverted: {reason}")
+
+    def result(self, changeset: int) -> Reverted:
+        kept, lease_ended = tuple(self.kept), tuple(self.lease_ended)
+        return Reverted(changeset, self.reverted, self.unchanged, kept, lease_ended)

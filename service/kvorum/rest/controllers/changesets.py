@@ -1,0 +1,191 @@
+"""The controller that reverts a changeset."""
+
+import re
+from typing import Annotated
+
+from litestar import Controller, get, post
+from msgspec import UNSET, UnsetType
+
+from kvorum.errors import InvalidRequest
+from kvorum.mvcc.types import Record
+from kvorum.node.api import KvService, RevertAction, RevertItem, RevertPage, RevertPosition
+from kvorum.rest import schemas
+from kvorum.rest.controllers.key_history import (
+    AuthorText,
+    Message,
+    TimeMs,
+    UserName,
+    attribution_fields,
+)
+from kvorum.rest.errors import (
+    COMPACTED,
+    CONFLICT,
+    FULL,
+    TOO_LARGE,
+    command_error,
+    quota_detail,
+    replay_headers,
+)
+from kvorum.rest.framework import (
+    Kv,
+    PreviewLength,
+    RequestId,
+    Response,
+    WriteLabel,
+    in_path,
+    in_query,
+)
+from kvorum.rest.headers import REVISION_MAX
+from kvorum.rest.keys import key_text, key_value, to_base64
+from kvorum.rest.openapi import READ_ERRORS, changeset_route, errors
+from kvorum.rest.schemas import common_fields, doc
+
+_NUMBER = "[1-9][0-9]{0,18}"
+_CURSOR = re.compile(r"([0-9]{1,19})\.((?:[0-9a-f]{2})*)")
+
+Number = Annotated[str, in_path("number", "The changeset.", "46", pattern=f"^{_NUMBER}$")]
+RevertCursor = Annotated[str | None, in_query("The `cursor` of the previous response.")]
+WithValues = Annotated[bool, in_query("Include `old` and `new` for the keys that would change.")]
+
+
+class RevertedKey(schemas.Model, frozen=True, kw_only=True):
+    """A key that is not as it was before the changeset."""
+
+    key: schemas.Key
+    key_base64: Annotated[str, doc("The key, if it is not UTF-8.", "/w==")] | UnsetType = UNSET
+    action: Annotated[
+        str,
+        doc(
+            "`restore`, `recreate` or `delete` returns the key to its earlier state. `keep` leaves "
+            "it because it has changed since, and `leaseEnded` because its earlier lease has.",
+            "restore",
+        ),
+    ]
+    author: Annotated[
+        str | UnsetType | None, doc("With `keep`: the author of the last change, if known.", "user")
+    ] = UNSET
+    user: UserName | UnsetType = UNSET
+    old: schemas.KeyValue | UnsetType | None = UNSET
+    new: schemas.KeyValue | UnsetType | None = UNSET
+
+
+class RevertResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
+    """A page of a revert, and the changeset that is reverted."""
+
+    changeset: Annotated[int, doc("The changeset that is reverted.", 46)]
+    message: Message
+    time_ms: TimeMs
+    author: AuthorText
+    user: UserName
+    keys: Annotated[int, doc("The number of keys in the whole changeset.", 1200)]
+    items: list[RevertedKey]
+    unchanged: Annotated[int, doc("The keys of this page that need no revert.", 0)]
+    changed: Annotated[int, doc("The keys that this request has written.", 512)]
+    revision: schemas.Revision
+    cursor: Annotated[str, doc("Start of the next page, if any.", "0.6b")] | UnsetType = UNSET
+
+
+class ChangesetController(Controller):
+    path = "/changesets/{number:str}/revert"
+    tags = ("keys",)
+
+    @get(operation_id="previewRevert", responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS))
+    async def preview_revert(
+        self,
+        kv: Kv,
+        request_id: RequestId,
+        number: Number,
+        cursor: RevertCursor = None,
+        values: WithValues = False,
+        preview: PreviewLength = None,
+    ) -> RevertResponse:
+        """Preview the revert of a changeset.
+
+        Returns a page of its keys, with what a revert would do now. It fails as the revert would.
+        """
+        changeset = _parse_number(number)
+        page = await kv.reverts.preview(changeset, _position(cursor))
+        items = [_item(item, (preview or 0) if values else None) for item in page.items]
+        return _response(kv, request_id, changeset, page, items)
+
+    @post(operation_id="revertChangeset", **changeset_route(COMPACTED, CONFLICT, FULL, TOO_LARGE))
+    async def revert(
+        self,
+        kv: Kv,
+        request_id: RequestId,
+        label: WriteLabel,
+        number: Number,
+        cursor: RevertCursor = None,
+    ) -> Response[RevertResponse]:
+        """Revert a changeset.
+
+        Each key that still has the value that the changeset gave it returns to its earlier state.
+        One request is one transaction of up to 512 keys. Repeat it with `cursor`, a new
+        `Idempotency-Key` and the same `X-Kvorum-Changeset` until the response has no `cursor`.
+
+        The first request fails unless the caller may read and write all of the changeset's keys,
+        and the history has all of its changes.
+        """
+        changeset = _parse_number(number)
+        page = await kv.reverts.step(request_id, changeset, _position(cursor), label)
+        outcome = page.outcome
+        if outcome is not None and not outcome.success:
+            raise command_error(outcome, detail=quota_detail(outcome, kv.store_info()))
+        items = [_item(item, None) for item in page.items]
+        body = _response(kv, request_id, changeset, page, items)
+        return Response(body, () if outcome is None else replay_headers(outcome))
+
+
+def _parse_number(text: str) -> int:
+    if not re.fullmatch(_NUMBER, text) or int(text) > REVISION_MAX:
+        raise InvalidRequest(f"{text[:40]!r} is not a changeset: give its number from the history")
+    return int(text)
+
+
+def _position(cursor: str | None) -> RevertPosition | None:
+    if not cursor:
+        return None
+    parts = _CURSOR.fullmatch(cursor)
+    if parts is None:
+        raise InvalidRequest("cursor is invalid; pass the cursor of the previous page unchanged")
+    return RevertPosition(bytes.fromhex(parts[2]), int(parts[1]))
+
+
+def _response(
+    kv: KvService, request_id: str, number: int, page: RevertPage, items: list[RevertedKey]
+) -> RevertResponse:
+    rest, outcome = page.rest, page.outcome
+    return RevertResponse(
+        **common_fields(kv, request_id),
+        changeset=number,
+        message=page.changeset.message or None,
+        **attribution_fields(page.changeset.attribution),
+        keys=len(page.changeset.changes),
+        items=items,
+        unchanged=page.unchanged,
+        changed=0 if outcome is None else outcome.changed,
+        revision=kv.revision if outcome is None else outcome.revision,
+        cursor=UNSET if rest is None else f"{rest.raced_revision}.{rest.key.hex()}",
+    )
+
+
+def _item(item: RevertItem, preview: int | None) -> RevertedKey:
+    """Convert a key to JSON. ``preview`` is None for no values, and 0 for whole ones."""
+
+    def side(record: Record | None) -> schemas.KeyValue | UnsetType | None:
+        if preview is None or not item.action.writes:
+            return UNSET
+        return None if record is None else key_value(item.key, record, preview)
+
+    text = key_text(item.key)
+    last_change = attribution_fields(item.attribution)
+    is_kept = item.action is RevertAction.KEEP
+    return RevertedKey(
+        key=text,
+        key_base64=UNSET if text.encode() == item.key else to_base64(item.key),
+        action=item.action.value,
+        author=last_change["author"] if is_kept else UNSET,
+        user=last_change["user"] if is_kept else UNSET,
+        old=side(item.current),
+        new=side(item.earlier),
+    )

@@ -1,5 +1,0 @@
-"""The optional parts of a simulation. Each seed runs some of them beside the basic clients.
-
-A :class:`~kvorum.testing.workloads.base.Workload` bundles clients, faults and their checks in one
-module, and is listed in ``catalogue``. These modules are internal.
-"""

@@ -1,0 +1,129 @@
+"""Record random logs with the state hash after each entry, for ``test_same_state.py``.
+
+python -m tests.compat.released.write_hashes tests/compat/released/NAME
+"""
+
+import json
+import sys
+from pathlib import Path
+from random import Random
+
+from msgspec.structs import replace
+
+from kvorum.mvcc.changesets import Label
+from kvorum.mvcc.commands import (
+    Access,
+    AddRole,
+    AddToken,
+    AddUser,
+    Change,
+    ChangesetWrite,
+    ChangeUsers,
+    Command,
+    CompareAndSet,
+    DeleteUser,
+    GrantPermission,
+    GrantRole,
+    InChangeset,
+    Mode,
+    Permission,
+    Put,
+    RevokeAllTokens,
+    RevokeRole,
+    RotateToken,
+    SetMode,
+    SetPassword,
+    SetRetention,
+    Stamp,
+    UseTokens,
+    encode_batch,
+    encode_command,
+)
+from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.mvcc.types import prefix_range
+from tests.compat.released.kept import compress
+from tests.compat.released.state_hashes import hashes_of
+from tests.faults.mutants import twin_kit
+
+LOGS, ENTRIES = 60, 60
+KEYS = (b"a", b"b")
+DEEP = b"[" * 101 + b"]" * 101
+TEXTS = (
+    b"1",
+    b"1.0",
+    b'"a"',
+    b' "\\u0061"',
+    b'{"a":1,"b":2}',
+    b'{"b":2.0,"a":1e0}',
+    DEEP,
+    b'"' + DEEP,
+)
+
+
+def record(directory: Path) -> None:
+    logs = [_log(Random(seed)) for seed in range(LOGS)]
+    recorded = [
+        {"level": NEWEST_LEVEL, "entries": log, "hashes": hashes_of(NEWEST_LEVEL, log)}
+        for log in logs
+    ]
+    compress(directory / "state-hashes.json.xz", json.dumps(recorded).encode())
+
+
+def _log(random: Random) -> list[str]:
+    log, time_ms = [], 0
+    revisions_max, bytes_max = random.choice((5, 1000)), random.choice((600, 1 << 20))
+    for number in range(ENTRIES):
+        time_ms += random.choice((0, 10, 400, 700))
+        stamp = Stamp(time_ms, 40, 1000, revisions_max, 3, bytes_max, random.choice((0, 1200)))
+        stamp = replace(stamp, unix_ms=1_800_000_000_000 + time_ms)
+        ids = [f"{number}-{each}" for each in range(random.choice((1, 4, 12)))]
+        commands = [encode_command(_command(random, each)) for each in ids]
+        checked_index = random.choice((None, number))
+        log.append(encode_batch(commands, stamp, checked_index).hex())
+    return log
+
+
+def _command(random: Random, request_id: str) -> Command:
+    if random.random() < 0.03:
+        return SetRetention(request_id, random.choice(KEYS), random.choice((700, 5000)))
+    command = _plain_command(random, request_id)
+    if isinstance(command, ChangesetWrite) and random.random() < 0.4:
+        number = random.choice((0, random.randrange(8), random.randrange(60)))
+        return InChangeset(command, Label(number, random.choice(("", "deploy", "ключ"))))
+    return command
+
+
+def _plain_command(random: Random, request_id: str) -> Command:
+    kind, key = random.randrange(6), random.choice(KEYS)
+    if kind == 0:
+        return Put(request_id, key, random.choice(TEXTS))
+    if kind == 1:
+        return CompareAndSet(request_id, key, random.choice(TEXTS), random.choice(TEXTS))
+    if kind == 2:
+        return ChangeUsers(request_id, _change(random), 0)
+    return twin_kit.command(random, request_id)
+
+
+def _change(random: Random) -> Change:
+    user, role, token = random.choice(("root", "ann")), random.choice(("root", "r")), "0" * 16
+    return random.choice(
+        (
+            SetMode(random.choice(tuple(Mode))),
+            AddUser(user, "hash", (role,)),
+            DeleteUser(user),
+            SetPassword(user, "other"),
+            AddRole("r"),
+            GrantRole(user, role),
+            RevokeRole(user, role),
+            GrantPermission("r", Permission(Access.BOTH, prefix_range(b"a"))),
+            AddToken(token, user, b"digest", "name", random.choice((0, 2000))),
+            AddToken("1" * 16, user, b"digest", "login", 0, 1500),
+            RotateToken(token, b"other", 800),
+            RevokeAllTokens(random.choice(("", user))),
+            UseTokens((token, "1" * 16)),
+        )
+    )
+
+
+if __name__ == "__main__":
+    record(Path(sys.argv[1]))

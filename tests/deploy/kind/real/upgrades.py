@@ -1,0 +1,139 @@
+"""The checks of upgrades from the last release, with its chart and its package."""
+
+import shutil
+from functools import cache
+
+import yaml
+
+from tests.compat.released.kept import unpack_documents, unpack_program
+from tests.deploy.kind.real import cluster
+from tests.deploy.kind.real.cluster import STATE, create, get, kubectl, run_documented, wait_for
+from tests.deploy.kind.real.release import (
+    APPLICATIONS,
+    CHART,
+    OWN_VALUES,
+    TIMEOUT,
+    Release,
+    Shop,
+    helm,
+    helm_error,
+    pod_uids,
+    secret_data,
+    wait_until_healthy,
+)
+
+_TAG = "last-release"
+_UPGRADE = ("upgrade", "kvorum", CHART, "--wait", TIMEOUT)
+
+
+@cache
+def _last_release(image):
+    """Load an image with the last release's package, and return the directory of its chart."""
+    for name in ("derived", "released"):
+        shutil.rmtree(STATE / name, ignore_errors=True)
+    package = f"/tmp/derived/{unpack_program(STATE / 'derived').path.name}/kvorum"
+    script = f"cd /opt/kvorum/lib/python*/site-packages && rm -r kvorum && mv {package} ."
+    cluster.derive_image(image, _TAG, f"{script} && python -m compileall -q kvorum")
+    return unpack_documents(STATE / "released") / CHART
+
+
+def _install_last_release(image, *, is_production=False, **values):
+    """Return the release, whose own values then have the current image, and the application."""
+    chart, release = _last_release(image), Release(image)
+    release.set(**values)
+    files = [f"--values={chart}/values-production.yaml"] * is_production
+    helm(
+        "install",
+        "kvorum",
+        str(chart),
+        *files,
+        *OWN_VALUES,
+        f"--set=image.tag={_TAG}",
+        "--wait",
+        TIMEOUT,
+    )
+    shop = Shop(image)
+    shop.wait_for_writes()
+    return release, shop
+
+
+def _versions():
+    return {node["version"] for node in wait_until_healthy()["nodes"]}
+
+
+def _assert_stops(reason, *options):
+    before = pod_uids(), get("configmap", "kvorum")["data"]
+    error = helm_error(*_UPGRADE, *options)
+    assert reason in error, error
+    assert (pod_uids(), get("configmap", "kvorum")["data"]) == before, "the upgrade has begun"
+
+
+def upgrade_secured(image):
+    """Upgrade a release with production values in one step, and roll it back."""
+    release, shop = _install_last_release(image, is_production=True)
+    secrets, old = secret_data(), _versions()
+
+    helm(*_UPGRADE, "--reuse-values", f"--set-string=image.tag={release.values['image']['tag']}")
+    assert secret_data().items() > secrets.items(), "the credentials have changed"
+    assert not _versions() & old
+    helm("test", "kvorum", TIMEOUT)
+    yield f"upgraded from {old} with --reuse-values, and the same credentials; {shop.verify()}"
+
+    helm("rollback", "kvorum", "1", "--wait", TIMEOUT)
+    assert (secret_data().items() > secrets.items(), _versions()) == (True, old)
+    yield f"rolled back; {shop.verify()}"
+
+
+def upgrade_with_users(image):
+    """Close the peer port of a release that has users, but no TLS."""
+    _, shop = _install_last_release(image, auth={"enabled": True, "applications": APPLICATIONS})
+    secrets = secret_data()
+    _assert_stops("Upgrade with auth.peers=optional", *OWN_VALUES)
+
+    for stage in ("optional", "required"):
+        helm(*_UPGRADE, *OWN_VALUES, f"--set=auth.peers={stage}")
+        assert secret_data().items() > secrets.items(), "the credentials have changed"
+        assert not shop.is_served_anonymously()
+        yield f"upgraded with auth.peers={stage}; {shop.verify()}"
+
+
+def upgrade_open(image):
+    """Stop the upgrade of an open release. Then keep it open, and secure it as the README says."""
+    release, shop = _install_last_release(image, auth={})
+    choice = "To keep it open, set auth.enabled=false"
+    _assert_stops(choice, *OWN_VALUES)
+    _assert_stops(choice, "--reuse-values")
+    log = _log_of_failing_offline_hook()
+    assert choice in log, log
+    yield "the upgrade stopped, also with --reuse-values, and without cluster access"
+
+    helm(*_UPGRADE, *OWN_VALUES, "--set=auth.enabled=false")
+    assert shop.is_served_anonymously()
+    yield f"upgraded with auth.enabled=false; {shop.verify()}"
+
+    optional = "--set=auth.stage=optional,auth.peers=optional"
+    helm(*_UPGRADE, *OWN_VALUES, optional)
+    run_documented("kvorum auth enable --optional", file=f"{CHART}/README.md")
+    release.set(auth={"applications": APPLICATIONS})
+    helm(*_UPGRADE, *OWN_VALUES, optional)
+    assert shop.is_served_anonymously()
+    assert shop.kvorum("whoami", "--output=raw") == "shop"
+    yield f"made authentication optional; {shop.verify()}"
+
+    helm(*_UPGRADE, *OWN_VALUES)
+    assert not shop.is_served_anonymously()
+    helm("test", "kvorum", TIMEOUT)
+    yield f"required authentication; {shop.verify()}"
+
+
+def _log_of_failing_offline_hook():
+    """Run the pre-upgrade hook as Argo CD renders it."""
+    text = helm("template", "kvorum", CHART, *OWN_VALUES, "--set=hookSuffix=offline")
+    jobs = {x["metadata"]["name"]: x for x in yaml.safe_load_all(text) if x and x["kind"] == "Job"}
+    name = "kvorum-pre-upgrade-offline"
+    kubectl("create", "secret", "generic", "kvorum-users", "--from-literal=jobs=unknown")
+    create(jobs[name])
+    wait_for("the hook", lambda: get("job", name)["status"].get("conditions"))
+    assert not get("job", name)["status"].get("succeeded")
+    kubectl("delete", "secret", "kvorum-users")
+    return kubectl("logs", f"job/{name}")

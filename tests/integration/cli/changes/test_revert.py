@@ -1,0 +1,166 @@
+"""`kvorum revert`, messages, and the previews of a deploy, against a real node."""
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from kvorum.cli.stdio import Exit
+from kvorum.client import Client, KeptKey
+from kvorum.client.errors import Conflict
+from kvorum.client.txn import delete, put
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
+
+
+@pytest.fixture
+def client(node: NodeProcess) -> Iterator[Client]:
+    with Client(node.url, timeout_s=TIMEOUT_S) as client:
+        yield client
+
+
+def values(client: Client, prefix: str) -> dict[str, object]:
+    return {item.key.removeprefix(prefix): item.value for item in client.range(prefix=prefix)}
+
+
+def test_it_previews_asks_and_can_be_reverted(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.batch(put(own + name, 1) for name in "abc")
+    operations = [put(f"{own}a", 2), put(f"{own}b", 2), delete(f"{own}c"), put(f"{own}d", 2)]
+    number = str(client.batch(operations, message="deploy").revision)
+    client.put(f"{own}b", 3)
+    deployed = values(client, own)
+    assert kvorum("revert", number, "--dry-run", "--values").lines == [
+        f"+ {own}c: 1",
+        f"~ {own}a: 2 -> 1",
+        f"- {own}d: 2",
+        f"! {own}b: kept, because it was changed since by (anonymous)",
+        f"would revert changeset {number} (deploy): 1 added, 1 changed, 1 deleted, 1 left alone",
+    ]
+    preview = kvorum("revert", number, "--dry-run", "-o", "json").json
+    assert "Revert 3 keys of" in kvorum("revert", number, typed="n\n", code=Exit.FAILED).err
+    assert values(client, own) == deployed
+
+    done = kvorum("revert", number, "--yes", "-o", "json", typed="").json
+    assert (done["changes"], done["kept"]) == (preview["changes"], preview["kept"])
+    assert values(client, own) == {"a": 1, "b": 3, "c": 1}
+    assert "can be reverted" in kvorum("revert", number, code=Exit.CONFLICT).err
+    kvorum(*pasted(done["undo"]))
+    assert values(client, own) == deployed
+
+
+def test_reverts_stack_and_a_repeated_one_changes_nothing(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    first, second = (str(client.put(f"{own}a", value).revision) for value in (1, 2))
+    kvorum("revert", first, code=Exit.CONFLICT)
+    kvorum("revert", second)
+    kvorum("revert", first)
+    assert values(client, own) == {}
+    assert kvorum("revert", first).out.startswith("nothing to change")
+
+
+def test_a_compacted_changeset_changes_nothing(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    number = client.put(f"{own}a", 1).revision
+    client.cluster.compact(client.put(f"{own}b", 1).revision)
+    assert "Nothing was changed" in kvorum("revert", str(number), code=Exit.FAILED).err
+
+
+def test_the_client_reverts_in_one_changeset(client: Client, own: str) -> None:
+    deploy = client.changeset()
+    for first in (0, 500):
+        client.batch((put(f"{own}{first + at}", 1) for at in range(500)), changeset=deploy)
+    client.put(f"{own}7", 2)
+    done = client.revert(deploy.number, message="no")
+    assert (done.reverted, done.kept) == (999, (KeptKey(f"{own}7", "anonymous", None),))
+    assert [change.message for change in client.history(changeset=done.changeset)] == ["no"] * 999
+    with pytest.raises(Conflict):
+        client.revert(deploy.number)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("put @a 2", "cas @a 1 2", "increment @a", "txn", "del @a", "del @a @b", "del --prefix @"),
+        *("lease revoke LEASE", "import - --batch 1", "import - --only @ --replace"),
+        *("rollback --prefix @ --to BEFORE", "revert LAST"),
+    ],
+)
+def test_every_writing_command_is_one_changeset_with_its_message(
+    kvorum: CommandLine, client: Client, own: str, line: str
+) -> None:
+    lease = kvorum("lease", "grant", "1h", "-o", "raw").out.strip()
+    client.put(f"{own}b", 1, lease=lease)
+    last = client.put(f"{own}a", 1).revision
+    for word, value in {"@": own, "LEASE": lease, "BEFORE": last - 1, "LAST": last}.items():
+        line = line.replace(word, str(value))
+    entries = "\n".join(json.dumps({"key": own + name, "value": 2}) for name in "ac")
+    stdin = f"put {own}a 2" if line == "txn" else entries
+    kvorum(*line.split(), "-m", "why", stdin=stdin.encode())
+    changes = [change for change in client.history(prefix=own) if change.revision > last]
+    assert {(change.changeset, change.message) for change in changes} == {(last + 1, "why")}
+
+
+@pytest.mark.parametrize("options", [(), ("--replace",)])
+def test_the_exit_code_of_a_dry_run_shows_drift(
+    kvorum: CommandLine, nobody: CommandLine, own: str, options: tuple[str, ...]
+) -> None:
+    words, file = ("import", "-", "--format", "env", "--prefix", own, *options), b"A=1"
+    kvorum(*words, "--exit-code", stdin=file, code=Exit.USAGE)
+    check = (*words, "--dry-run", "--exit-code")
+    kvorum(*check, stdin=file, code=Exit.CONFLICT)
+    kvorum(*words, stdin=file)
+    kvorum(*check, stdin=file)
+    nobody(*check, "--timeout", "1s", stdin=file, code=Exit.UNAVAILABLE)
+
+
+def test_previews_name_other_authors_first(tmp_path: Path) -> None:
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start()
+        users = {name: CommandLine(node.url) for name in ("ann", "ci")}
+        with Client(node.url, timeout_s=TIMEOUT_S) as root:
+            root.users.add("root", "the password of root", roles=["root"])
+            root.users.roles.add("app")
+            root.users.roles.grant("app", "both", prefix="app/")
+            for name, command_line in users.items():
+                root.users.add(name, None, roles=["app"])
+                (tmp_path / name).write_text(root.users.tokens.create("t", user=name).text)
+                command_line.environ["KVORUM_TOKEN_FILE"] = str(tmp_path / name)
+            root.users.set_mode("on", root_password="the password of root")
+        ann, ci = users.values()
+        words = ("import", "-", "--format", "env", "--prefix", "app/")
+        first = pasted(ci(*words, "-o", "json", stdin=b"A=1\nB=1").json["undo"])[1]
+        second = pasted(ci(*words, "-o", "json", stdin=b"A=2\nB=2").json["undo"])[1]
+        ann("put", "app/B", "3")
+        expected = ["~ app/B  (changed by ann)", "~ app/A"]
+        for options in ((), ("--replace",)):
+            assert ci(*words, *options, "--dry-run", stdin=b"A=4\nB=4").lines[:2] == expected
+        assert ci("rollback", "--prefix", "app/", "--to", first, "--dry-run").lines[:2] == expected
+        assert "! app/B: kept, because it was changed since by ann" in ci("revert", second).lines
+
+
+def test_a_replacement_from_etcd_shows_and_counts_its_deletes(
+    kvorum: CommandLine, client: Client, own: str, tmp_path: Path
+) -> None:
+    with closing(NodeProcess(tmp_path)) as etcd:
+        address = etcd.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+        etcd.start()
+        CommandLine(etcd.url)("put", f"{own}new", "1")
+        client.put(f"{own}ours", 1)
+        words = ("import", "--from-etcd", address, "--once")
+        assert "--only PREFIX" in kvorum(*words, code=Exit.FAILED).err
+        words += ("--only", own, "--replace")
+        preview = [f"- {own}ours", "would write 1 key, and delete 1 that etcd lacks"]
+        assert kvorum(*words, "--dry-run").lines == preview
+        assert preview[0] in kvorum(*words, typed="n\n", code=Exit.FAILED).err
+        assert values(client, own) == {"ours": 1}
+        ran = kvorum(*words)
+    assert "deleted 1 key that etcd does not have" in ran.out
+    kvorum(*pasted(ran.err.partition("To undo it: ")[2].splitlines()[0]))
+    assert values(client, own) == {"ours": 1}

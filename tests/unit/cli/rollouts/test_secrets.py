@@ -1,0 +1,103 @@
+"""`kvorum rollout secrets` creates only what is missing, and says why it could not."""
+
+import json
+from base64 import b64decode
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import httpx
+import pytest
+
+from kvorum.cli.rollouts import credentials
+from tests.support.cli.command_line import CommandLine
+from tests.support.net.certificates import Authority
+
+COMMAND = ("rollout", "secrets", "--users=kv-users", "--peers=kv-peers")
+
+
+class Kubernetes:
+    """The Secrets of a namespace. ``failure`` replaces the next responses."""
+
+    def __init__(self) -> None:
+        self.secrets: dict[str, Any] = {}
+        self.failure: Callable[[], httpx.Response] | None = None
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        assert request.url == "https://[fd00::1]:6443/api/v1/namespaces/db/secrets"
+        assert (request.method, request.headers["authorization"]) == ("POST", "Bearer a-token")
+        if self.failure is not None:
+            return self.failure()
+        secret = json.loads(request.content)
+        stored = self.secrets.setdefault(secret["metadata"]["name"], secret)
+        return httpx.Response(201 if stored is secret else 409, json={})
+
+
+@pytest.fixture
+def kubernetes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Kubernetes:
+    Authority(tmp_path)
+    (tmp_path / "token").write_text("a-token")
+    (tmp_path / "namespace").write_text("db")
+    monkeypatch.setattr(credentials, "ACCOUNT", tmp_path)
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "fd00::1")
+    monkeypatch.setenv("KUBERNETES_SERVICE_PORT", "6443")
+    api = Kubernetes()
+    monkeypatch.setattr(httpx.HTTPTransport, "handle_request", api.handle_request)
+    return api
+
+
+def test_only_missing_secrets_are_created_and_none_is_printed(kubernetes: Kubernetes) -> None:
+    kubernetes.secrets["kv-users"] = "the existing passwords"
+
+    ran = CommandLine("")(*COMMAND, "--tls=kv-tls", "--host=kv.db.svc", "--label=team=a")
+
+    assert (ran.out + ran.err).splitlines() == [
+        "the Secret kv-users exists, and is unchanged",
+        "the Secret kv-peers was created",
+        "the Secret kv-tls was created",
+    ]
+    certificate = kubernetes.secrets["kv-tls"]
+    assert certificate["data"].keys() == {"ca.crt", "tls.crt", "tls.key"}
+    assert certificate["metadata"]["labels"] == {"team": "a"}
+
+
+def test_each_release_gets_its_own_credentials(kubernetes: Kubernetes) -> None:
+    CommandLine("")(*COMMAND)
+    CommandLine("")("rollout", "secrets", "--users=other-users", "--peers=other-peers")
+
+    values = [b64decode(x) for each in kubernetes.secrets.values() for x in each["data"].values()]
+    assert len(set(values)) == len(values) == 10
+    assert min(map(len, values)) >= 32
+
+
+def unreachable() -> httpx.Response:
+    raise httpx.ConnectTimeout("timed out")
+
+
+@pytest.mark.parametrize(
+    ("failure", "reason"),
+    [
+        (lambda: httpx.Response(403, json={"message": "exceeded quota"}), "exceeded quota"),
+        (lambda: httpx.Response(502, text="<html>"), "502 Bad Gateway"),
+        (unreachable, "did not respond, so the Secret kv-users may be missing"),
+    ],
+)
+def test_a_failure_is_explained(
+    kubernetes: Kubernetes, failure: Callable[[], httpx.Response], reason: str
+) -> None:
+    kubernetes.failure = failure
+
+    assert reason in CommandLine("")(*COMMAND, code=1).err
+
+
+def test_the_command_says_where_it_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
+
+    assert "a hook of the Helm chart" in CommandLine("")(*COMMAND, code=1).err
+
+
+@pytest.mark.parametrize("options", [(), ("--tls=kv-tls",), ("--users=a", "--host=kv")])
+def test_incomplete_options_are_rejected(kubernetes: Kubernetes, options: tuple[str, ...]) -> None:
+    CommandLine("")("rollout", "secrets", *options, code=2)
+
+    assert not kubernetes.secrets

@@ -1,0 +1,106 @@
+"""The parser rejects an option with two values, an empty argument and an empty variable."""
+
+import json
+import shlex
+
+import pytest
+
+from kvorum.cli.arguments import parse
+
+
+def rejection(line: str, capsys: pytest.CaptureFixture[str], **environ: str) -> str:
+    with pytest.raises(SystemExit) as exited:
+        parse(shlex.split(line), environ)
+    assert exited.value.code == 2
+    return capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        ("put a --ttl 1s 1 --ttl=2s", "--ttl"),
+        ("del --prefix a/ --prefix b/ --prefix a/", "--prefix"),
+        ("get a -o raw --output table", "--output"),
+        ("--endpoint a:1 --endpoint b:1 get a", "--endpoint"),
+        ("--endpoint a:1 member list --endpoint b:1", "--endpoint"),
+        ("serve --env-file a --env-file b", "--env-file"),
+        ("lock a --ttl 5s --ttl 6s -- true", "--ttl"),
+        ("snapshot status a --verify --no-verify", "--verify/--no-verify"),
+    ],
+)
+def test_two_values_are_rejected(line: str, name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert f"{name} is given more than once" in rejection(line, capsys)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "--timeout 60s get a --timeout 1m",
+        "rollback a --to '1h ago' --yes --to '1h ago' --yes",
+        "snapshot status a --no-verify --no-verify",
+        "import a --type a:A --type b:B",
+        "lock a --ttl 5s -- sleep --ttl 6s ''",
+    ],
+)
+def test_equal_values_and_repeatable_options_are_accepted(line: str) -> None:
+    assert parse(shlex.split(line), {}).run
+
+
+def test_the_error_shows_no_value_and_can_be_json(capsys: pytest.CaptureFixture[str]) -> None:
+    error = rejection("--user ann:secret get a --user bob -o json", capsys)
+    assert json.loads(error)["kind"] == "usage"
+    assert "secret" not in error
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "--user '' get a",
+        "member --cluster-uid '' list",
+        "member list --token-file=",
+        "put a 1 --request-id '' --request-id other",
+        "del a '' b",
+        "del --prefix ''",
+        "role grant jobs read --prefix ''",
+        "import a.env --prefix ''",
+    ],
+)
+def test_an_empty_argument_is_rejected(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert "must not be empty" in rejection(line, capsys)
+
+
+def test_a_lock_with_an_empty_command_is_rejected(capsys: pytest.CaptureFixture[str]) -> None:
+    assert "no COMMAND follows --" in rejection("lock a --", capsys)
+
+
+@pytest.mark.parametrize("value", ["", " "])
+@pytest.mark.parametrize(
+    ("variable", "option"),
+    [
+        ("KVORUM_ENDPOINT", "--endpoint"),
+        ("KVORUM_ENDPOINTS", "--endpoint"),
+        ("KVORUM_CLUSTER_UID", "--cluster-uid"),
+        ("KVORUM_USER", "--user"),
+        ("KVORUM_USER", "--token-file"),
+        ("KVORUM_TOKEN_FILE", "--token-file"),
+        ("KVORUM_CERT", "--cert"),
+    ],
+)
+def test_an_empty_variable_is_rejected_unless_an_option_replaces_it(
+    variable: str, option: str, value: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert f"{variable} is empty" in rejection("get a", capsys, **{variable: value})
+    assert parse(["get", "a", option, "a:1"], {variable: value}).connection
+
+
+@pytest.mark.parametrize("password", ["hunter2", "a,hunter2", "hunter2/a", "hunter2@a", "#hunter2"])
+def test_a_password_in_a_url_is_masked(password: str, capsys: pytest.CaptureFixture[str]) -> None:
+    for url in (f"http://ann:{password}@db:8081", f":{password}@db:8081"):
+        for error in (
+            rejection(f"ls --endpoint '{url}'", capsys),
+            rejection("ls", capsys, KVORUM_ENDPOINT=url),
+        ):
+            assert "***@db:8081" in error
+            assert "KVORUM_PASSWORD_FILE" in error
+            assert "hunter2" not in error
+        assert "hunter2" not in rejection(f"import --from-etcd '{url}'", capsys)
