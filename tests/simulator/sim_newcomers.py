@@ -11,8 +11,9 @@ from contextlib import suppress
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown
-from kvorum.node.kv.locks import QueueEntry, lease_id_for
+from kvorum.node.kv.locks import QueueEntry
 from kvorum.node.service import KvService
+from kvorum.schemas.leases import lease_id_for
 from tests.simulator.sim_clients import Actor, Line, Machine
 from tests.simulator.told import Absent, Claimed, Told
 

@@ -24,7 +24,6 @@ from kvorum.node.kv.locks import (
     LockService,
     QueueEntry,
     WaitQueues,
-    lease_id_for,
     retry_in_background,
     revoke,
     wait_for_delete,

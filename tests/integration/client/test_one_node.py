@@ -1,6 +1,7 @@
 """Every operation of both clients against a real node."""
 
 from collections.abc import AsyncIterator, Callable
+from contextlib import nullcontext
 from typing import Any
 from uuid import uuid4
 
@@ -17,6 +18,7 @@ from kvorum.client.errors import (
     LeaseNotFound,
     NotFound,
     PreconditionFailed,
+    Refused,
     Taken,
     TooLarge,
     ValueMismatch,
@@ -231,6 +233,25 @@ async def test_an_acquire_that_arrives_after_its_withdrawal_holds_nothing(
         with pytest.raises(Taken):
             await settled(client._executor.run(late.call))
         assert (await settled(client.locks.show(name))).holder is None
+
+
+@pytest.mark.parametrize("was_applied", [False, True])
+async def test_an_acquire_with_a_new_lease_and_no_response_is_withdrawn_for_good(
+    client: Any, area: str, was_applied: bool
+) -> None:
+    name = area + "late"
+    plan = ClaimPlan(Kind.LOCK, name, ttl_s=60, lease="", clock=lease_clock)
+    late = next(plan.acquire(None, None))
+    assert isinstance(late, CallStep)
+    if was_applied:
+        assert (await settled(client._executor.run(late.call))).lease == plan.lease
+    with nullcontext() if was_applied else pytest.raises(LeaseNotFound):
+        await settled(client._executor.run_flow(plan.withdrawal()))
+    with pytest.raises(Refused):
+        await settled(client._executor.run(late.call))
+    assert (await settled(client.locks.show(name))).holder is None
+    with pytest.raises(LeaseNotFound):
+        await settled(client.leases.show(plan.lease))
 
 
 async def test_elections(client: Any, area: str) -> None:

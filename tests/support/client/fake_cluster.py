@@ -7,6 +7,7 @@ from typing import Any
 
 import httpx
 
+from kvorum.schemas.leases import lease_id_for
 from tests.support.client.scripted import (
     ok,
     problem_response,
@@ -83,9 +84,11 @@ class FakeCluster:
     def _acquire(
         self, queue: list[tuple[str, int, Any]], body: dict[str, Any], request_id: str
     ) -> httpx.Response:
-        lease = body["lease"]
+        lease = body.get("lease") or lease_id_for(request_id)
         if request_id in self._releases:
             return problem_response(409, "conflict", detail="this request was carried out before")
+        if "ttlSeconds" in body:
+            self.leases.setdefault(lease, 0)
         if lease not in self.leases:
             return problem_response(404, "lease-not-found")
         if lease not in [entry[0] for entry in queue]:

@@ -1,7 +1,7 @@
 """A lease that is kept alive by a background task, and the checks of the locks that use it."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Self
@@ -32,18 +32,19 @@ _log = logging.getLogger("kvorum.client")
 class LateRevocation:
     """A revocation that continues in the background, until it succeeds or the client is closed."""
 
-    def __init__(self, executor: Executor, call: Call[int], timeout_s: float) -> None:
+    def __init__(self, executor: Executor, undo: Sequence[Call[int]], timeout_s: float) -> None:
         self._executor = executor
         self._background = Background()
         timeout_s = min(timeout_s, executor.limits.timeout_s)
         executor.adopt(self)
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
-            self._background.start(partial(self._run, call, timeout_s), "kvorum-revoke")
+            self._background.start(partial(self._run, undo, timeout_s), "kvorum-revoke")
 
-    async def _run(self, call: Call[int], timeout_s: float) -> None:
+    async def _run(self, undo: Sequence[Call[int]], timeout_s: float) -> None:
         try:
             with contained(), suppress(ClientError):  # The caller was warned of the expiry.
-                await self._executor.run(call, timeout_s, stop=self._background.stopped)
+                for call in undo:
+                    await self._executor.run(call, timeout_s, stop=self._background.stopped)
         except Exception:  # noqa: BLE001 - no caller is waiting for it
             _log.exception("stopped revoking a lease after an unexpected error")
 
@@ -59,7 +60,7 @@ async def revoke_on_exit(executor: Executor, lease_id: str, *, retry_s: float) -
             await executor.run_on_exit(call)
     except DeadlineExceeded:
         if retry_s:
-            LateRevocation(executor, call, retry_s)
+            LateRevocation(executor, (call,), retry_s)
         raise
 
 

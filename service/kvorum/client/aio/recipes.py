@@ -218,6 +218,7 @@ class _Candidacy(Leadership):
             ttl_s=self._ttl_s,
             lease="",
             clock=lease_clock,
+            grants_first=True,  # leave() only revokes the lease.
             is_abandoned=lambda: campaign.is_stopped,
             on_queued=None if campaign.settled.is_set() else campaign.settled.set,
         )

@@ -36,6 +36,7 @@ from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Kind
 from kvorum.client.wire.feeds import WatchFeed
 from kvorum.client.wire.retry import Pause, seconds_text
+from kvorum.schemas.leases import lease_id_for
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 
@@ -150,6 +151,13 @@ def new_lease_id() -> str:
     return uuid4().hex
 
 
+def _ignore_rejection(error: ClientError) -> int:
+    """Accept that a revocation found no lease, or that another request had used its ID."""
+    if is_transient(error):
+        raise error
+    return 0
+
+
 class QueueEntry(NamedTuple):
     """The identity of a lease's entry in the queue of a lock, semaphore or election."""
 
@@ -165,6 +173,9 @@ class ClaimPlan:
     Otherwise the caller keeps the lease alive. The plan gives up once ``is_abandoned()`` is true,
     which means that another thread or task is revoking the lease. With ``on_queued``, the first
     poll does not wait, and that is called once the cluster has accepted it.
+
+    One request grants the lease and joins the queue, unless ``grants_first`` is set. A revocation
+    can overtake that request, so only :meth:`undo_calls` is certain to remove its entry.
     """
 
     def __init__(
@@ -175,6 +186,7 @@ class ClaimPlan:
         ttl_s: float,
         lease: str,
         clock: Callable[[], float],
+        grants_first: bool = False,
         is_abandoned: Callable[[], bool] = lambda: False,
         on_queued: Callable[[], None] | None = None,
     ) -> None:
@@ -189,6 +201,7 @@ class ClaimPlan:
         self.is_granting = False
         """Whether the last grant has had no response, so that its lease may exist."""
         self.started_s = clock()
+        self._grants_first = grants_first
         self._is_abandoned = is_abandoned
         self._on_queued = on_queued
         self._pid = os.getpid()
@@ -198,6 +211,7 @@ class ClaimPlan:
         # Since when errors other than timeouts have occurred; inf after a successful poll.
         self._failing_s = -math.inf
         self._unsettled: list[str] = []  # IDs of acquire requests that may still be applied.
+        self._joining = ""  # The ID of a request that may still grant the lease and queue with it.
 
     @property
     def key(self) -> str:
@@ -238,8 +252,6 @@ class ClaimPlan:
             tried_s = self._clock()
             try:
                 self._check_wanted()
-                yield from self._ready_lease()
-                self._check_wanted()
                 claim = yield from self._claim(value, give_up_s, queue=wait_s != 0)
             except (LeaseNotFound, Taken) as error:
                 if not (self.owns_lease and (isinstance(error, LeaseNotFound) or self._is_late())):
@@ -272,15 +284,19 @@ class ClaimPlan:
     def undo_calls(self) -> Iterator[Call[Any]]:
         """Yield the calls that remove the queue entry, in order. They are safe to repeat."""
         if self.owns_lease:
+            if request_id := self._joining:  # Using up the ID makes a late acquire a no-op.
+                revoke = calls.revoke_lease(self.lease)
+                yield replace(revoke, request_id=request_id, on_error=_ignore_rejection)
             yield calls.revoke_lease(self.lease)
             return
-        for request_id in self._unsettled:  # Using up the ID makes a late acquire a no-op.
+        for request_id in self._unsettled:  # The same holds for these IDs.
             yield replace(self.release, request_id=request_id)
         yield self.release
 
     def created_nothing(self, error: BaseException) -> bool:
         """Return whether acquiring the lock failed before any lease or queue entry was created."""
-        return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
+        has_no_lease = self.owns_lease and self.keeper is None and not self._joining
+        return has_no_lease and isinstance(error, Unavailable)
 
     def _pause_or_raise(self, error: ClientError, tried_s: float, give_up_s: float) -> Flow[None]:
         """Pause before a retry, or raise ``error`` if it is permanent or time is up."""
@@ -320,14 +336,13 @@ class ClaimPlan:
             yield CallStep(calls.revoke_lease(self.lease), _WITHDRAW_S)
 
     def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
-        wait_s, timeout_s = 0.0 if self._on_queued else _WAIT_S, math.inf
-        if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
-            wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
-            timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
-        if give_up_s is not None:
-            wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
         try:
-            claim = yield from self._poll(value, wait_s, timeout_s, queue)
+            if self.owns_lease and self.keeper is None and not self._grants_first:
+                claim = yield from self._join(value, queue)
+            else:
+                yield from self._ready_lease()
+                self._check_wanted()
+                claim = yield from self._poll(value, *self._poll_times(give_up_s), queue)
         except Taken:
             if queue and self.owns_lease:
                 # Either the lease expired, and the keep-alive raises, or the entry was released.
@@ -342,6 +357,39 @@ class ClaimPlan:
             yield CallStep(calls.revoke_lease(self.lease), self._timeout_s())
             raise LeaseNotFound(f"the lease {self.lease} has expired")
         return claim
+
+    def _join(self, value: Json, queue: bool) -> Flow[Claim]:
+        """Get a new lease and its queue entry with one request."""
+        if self._joining:  # Otherwise this client could wait behind its own lost entry.
+            with suppress(LeaseNotFound):
+                for undo in self.undo_calls():
+                    yield CallStep(undo, self._timeout_s())
+        call = calls.acquire_with_new_lease(
+            self.kind, self.name, self.ttl_s, value=value, queue=queue
+        )
+        self.lease, self._joining = lease_id_for(call.request_id), call.request_id
+        sent_s = self._clock()
+        try:
+            claim: Claim = yield CallStep(call, self._timeout_s())
+        except ClientError as error:
+            if isinstance(error, Unavailable) or not is_transient(error):
+                self._joining = ""
+            if isinstance(error, Taken):  # The reason may be that this lease has expired.
+                self.keeper = Keeper(self.lease, self.ttl_s, sent_s)
+            raise
+        self.keeper, self._joining = Keeper(self.lease, self.ttl_s, sent_s), ""
+        self._write_s = self._clock() - sent_s
+        return claim
+
+    def _poll_times(self, give_up_s: float | None) -> tuple[float, float]:
+        """Return how long the next poll waits for the holder, and its timeout beyond that."""
+        wait_s, timeout_s = 0.0 if self._on_queued else _WAIT_S, math.inf
+        if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
+            wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
+            timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
+        if give_up_s is not None:
+            wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
+        return wait_s, timeout_s
 
     def _poll(self, value: Json, wait_s: float, timeout_s: float, queue: bool, /) -> Flow[Claim]:
         """Join the queue, wait up to ``wait_s`` to be the holder, and return the entry."""

@@ -75,7 +75,9 @@ class SemaphorePlan(ClaimPlan):
     """The steps for acquiring a permit, with a lease of its own."""
 
     def __init__(self, name: str, limit: int, *, ttl_s: float, clock: Callable[[], float]) -> None:
-        super().__init__(Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock)
+        super().__init__(
+            Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock, grants_first=True
+        )
         self._limit = limit
         self._prefix = self.key.removesuffix(self.lease)
         self._queued_lease = ""

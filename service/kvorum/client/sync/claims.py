@@ -320,7 +320,7 @@ class _Held:
         except BaseException as error:  # A signal handler can raise anything.
             self._retry_later(plan, holder, error)
             if plan.owns_lease and isinstance(error, DeadlineExceeded):
-                LateRevocation(self._executor, calls.revoke_lease(plan.lease), plan.ttl_s)
+                LateRevocation(self._executor, tuple(plan.undo_calls()), plan.ttl_s)
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
         finally:

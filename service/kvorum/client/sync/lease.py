@@ -2,7 +2,7 @@
 """A lease that is kept alive by a background thread, and the checks of the locks that use it."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Self
@@ -33,18 +33,19 @@ _log = logging.getLogger("kvorum.client")
 class LateRevocation:
     """A revocation that continues in the background, until it succeeds or the client is closed."""
 
-    def __init__(self, executor: Executor, call: Call[int], timeout_s: float) -> None:
+    def __init__(self, executor: Executor, undo: Sequence[Call[int]], timeout_s: float) -> None:
         self._executor = executor
         self._background = Background()
         timeout_s = min(timeout_s, executor.limits.timeout_s)
         executor.adopt(self)
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
-            self._background.start(partial(self._run, call, timeout_s), "kvorum-revoke")
+            self._background.start(partial(self._run, undo, timeout_s), "kvorum-revoke")
 
-    def _run(self, call: Call[int], timeout_s: float) -> None:
+    def _run(self, undo: Sequence[Call[int]], timeout_s: float) -> None:
         try:
             with contained(), suppress(ClientError):  # The caller was warned of the expiry.
-                self._executor.run(call, timeout_s, stop=self._background.stopped)
+                for call in undo:
+                    self._executor.run(call, timeout_s, stop=self._background.stopped)
         except Exception:  # noqa: BLE001 - no caller is waiting for it
             _log.exception("stopped revoking a lease after an unexpected error")
 
@@ -60,7 +61,7 @@ def revoke_on_exit(executor: Executor, lease_id: str, *, retry_s: float) -> None
             executor.run_on_exit(call)
     except DeadlineExceeded:
         if retry_s:
-            LateRevocation(executor, call, retry_s)
+            LateRevocation(executor, (call,), retry_s)
         raise
 
 

@@ -542,7 +542,20 @@ def acquire(
     Repeating it with the same lease keeps the position. If ``queue`` is false, the call acquires
     immediately or raises ``Taken``.
     """
-    body = {"lease": lease, "value": Raw(json_text(value)), "waitSeconds": wait_s, "queue": queue}
+    return _acquire(kind, name, {"lease": lease}, value, wait_s, queue=queue)
+
+
+def acquire_with_new_lease(
+    kind: Kind, name: str, ttl_s: float, *, value: Json, queue: bool
+) -> Call[Claim]:
+    """Build a request that grants a lease and acquires with it, without waiting for the holder."""
+    return _acquire(kind, name, {"ttlSeconds": ttl_s}, value, 0.0, queue=queue)
+
+
+def _acquire(
+    kind: Kind, name: str, lease: dict[str, object], value: Json, wait_s: float, *, queue: bool
+) -> Call[Claim]:
+    body = {**lease, "value": Raw(json_text(value)), "waitSeconds": wait_s, "queue": queue}
     operation, path, read = f"{kind.noun}_acquire", claim_path(kind, name), reader(Claim)
     return write_call(operation, "POST", path, read, body, long_poll_s=wait_s, on_error=_taken)
 

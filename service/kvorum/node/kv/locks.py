@@ -18,6 +18,7 @@ from asyncio import Future
 from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from hashlib import sha256
 from math import inf
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -55,6 +56,7 @@ from kvorum.mvcc.types import (
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import WriteService, check_lease_id
 from kvorum.node.options import QUEUE_LENGTH_MAX
+from kvorum.schemas.leases import lease_id_for
 
 _log = logging.getLogger("kvorum.node")
 
@@ -454,17 +456,51 @@ _RETRY_S_MAX = 1800.0
 """The delay between cleanup attempts doubles until it exceeds this."""
 
 
-def lease_id_for(request_id: str) -> str:
-    """Derive a lease ID from a request ID, so that a retry refers to the same lease."""
-    return sha256(request_id.encode()).hexdigest()[:16]
+async def _grant_lease(
+    store: WriteService,
+    request_id: str,
+    ttl_ms: int,
+    key: bytes,
+    enqueue: Callable[[], "Future[Outcome]"],
+) -> "tuple[Outcome, Future[Outcome] | None]":
+    """Grant a request's lease. If that seems new, propose its entry ``key`` in the same round.
 
-
-async def _grant_lease(store: WriteService, request_id: str, lease: str, ttl_ms: int) -> bool:
-    """Grant the lease, and return False if an earlier attempt of this request already did.
-
-    Raises ``Full`` or ``Conflict`` if it cannot be granted.
+    Return the outcome of the grant, and the entry's completed write if it was proposed. The two
+    usually share a log entry, but each can fail alone.
     """
-    outcome = await store.grant_lease(request_id, lease, ttl_ms)
+    lease = lease_id_for(request_id)
+    granting, writing = store.grant_lease(request_id, lease, ttl_ms), None
+    if not (granting.done() or store.has_lease(lease)):
+        with suppress(KvorumError):  # the caller tries again after the grant
+            writing = enqueue()
+    if writing is None:
+        return await granting, None
+    granted, written = await asyncio.gather(granting, writing, return_exceptions=True)
+    if isinstance(written, Outcome) and written.status is Status.SUCCESS:
+        if isinstance(granted, Rejected):  # an earlier attempt has granted the lease
+            raise _still_queued(request_id) from granted
+        if isinstance(granted, Outcome) and granted.status is Status.CONFLICT:
+            withdraw_in_background(store, key, written.revision)  # the lease is another user's
+    elif isinstance(written, OutcomeUnknown) and isinstance(granted, Rejected):
+        raise written
+    return granting.result(), writing
+
+
+async def _enqueue_after_grant(
+    enqueue: Callable[[str], "Future[Outcome]"], enqueue_id: str, writing: "Future[Outcome] | None"
+) -> Outcome:
+    """Return the outcome of an entry's write, which is repeated if it overtook the grant."""
+    outcome = await (writing or enqueue(enqueue_id))
+    if outcome.status is Status.LEASE_NOT_FOUND:
+        return await enqueue(f"{enqueue_id}-2")  # the first id would only replay that outcome
+    return outcome
+
+
+def _is_new_grant(request_id: str, outcome: Outcome) -> bool:
+    """Return False if an earlier attempt of this request granted the lease.
+
+    Raises ``Full`` or ``Conflict`` if it was not granted.
+    """
     if outcome.status is Status.FULL:
         raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
     if outcome.changed:  # a grant never changes keys
@@ -635,9 +671,10 @@ class LockService:
         request_id = request_id or self._store.new_request_id()
         await self._check_capacity(name, lease)
         try:
-            outcome = await self._enqueue(request_id, name, lease, value, queue=queue)
+            outcome = await self._enqueue(name, lease, value, request_id, queue=queue)
         except OutcomeUnknown as error:
             raise OutcomeUnknown(str(error), request_id=request_id, is_told=False) from error
+        _check_outcome(outcome, lease)
         try:
             return await self._wait(name, lease, outcome, wait_s=wait_s, queue=queue)
         except Rejected as error:
@@ -703,25 +740,33 @@ class LockService:
         """
         lease = lease_id_for(request_id)
         await self._check_capacity(name, lease)  # first, so that a rejection leaves no lease
+        key, enqueue = (
+            self._key(name, lease),
+            partial(self._enqueue, name, lease, value, queue=queue),
+        )
+        # The id is derived from the request's, so a retry does not enqueue again.
+        enqueue_id = "claim-" + sha256(request_id.encode()).hexdigest()[:32]
         try:
             started_s = asyncio.get_running_loop().time()
-            is_new = await _grant_lease(self._store, request_id, lease, ttl_ms)
+            granted, writing = await _grant_lease(
+                self._store, request_id, ttl_ms, key, partial(enqueue, enqueue_id)
+            )
+            is_new = _is_new_grant(request_id, granted)
             renewal = LeaseRenewal(self._store, lease, ttl_ms, started_s if is_new else -inf)
             enqueued: Outcome | None = None
             try:
-                # The id is derived from the request's, so a retry does not enqueue again.
-                enqueue_id = "claim-" + sha256(request_id.encode()).hexdigest()[:32]
-                enqueued = await self._enqueue(enqueue_id, name, lease, value, queue=queue)
+                enqueued = await _enqueue_after_grant(enqueue, enqueue_id, writing)
+                _check_outcome(enqueued, lease)
                 if not is_new:
-                    await _cancel_withdrawal(self._store, self._key(name, lease), lease)
+                    await _cancel_withdrawal(self._store, key, lease)
                 return await self._wait(
                     name, lease, enqueued, wait_s=wait_s, queue=queue, renewal=renewal
                 )
             except Rejected as error:
-                if enqueued is not None:
-                    key = self._key(name, lease)
-                    if is_repeatable or not await _withdraw(self._store, key, enqueued.revision):
-                        raise _still_queued(request_id) from error
+                if enqueued is not None and (
+                    is_repeatable or not await _withdraw(self._store, key, enqueued.revision)
+                ):
+                    raise _still_queued(request_id) from error
                 if not is_repeatable:  # otherwise a retry needs this lease
                     revoke(self._store, lease)
                 raise
@@ -837,9 +882,9 @@ class LockService:
         if not await self._queues.has_room(self._store, self._range(name), self._key(name, lease)):
             raise Overloaded(f"{QUEUE_LENGTH_MAX} waiters are queued for {name!r}; retry later")
 
-    async def _enqueue(
-        self, request_id: str, name: str, lease: str, value: bytes, *, queue: bool
-    ) -> Outcome:
+    def _enqueue(
+        self, name: str, lease: str, value: bytes, request_id: str, *, queue: bool
+    ) -> "Future[Outcome]":
         """Write the key that queues ``lease`` for the lock, unless it exists.
 
         If ``queue`` is false (a try-lock), the key is written only if the queue is empty.
@@ -849,10 +894,7 @@ class LockService:
         if not queue:  # keys without a lease are not entries
             free.append(Compare(keys.start, Field.LEASE, Relation.EQUAL, b"", keys.end))
         # Only the key is compared with an earlier request, which may be this one's withdrawal.
-        put = PutOp(key, value, lease)
-        outcome = await self._store.write(request_id, free, (put,), is_derived=True)
-        _check_outcome(outcome, lease)
-        return outcome
+        return self._store.write(request_id, free, (PutOp(key, value, lease),), is_derived=True)
 
     async def _find(self, name: str, lease: str) -> tuple[QueueEntry | None, bytes | None]:
         """Return a lease's entry in a lock's queue and its predecessor's key. Each may be None."""

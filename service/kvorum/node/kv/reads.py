@@ -514,6 +514,10 @@ class ReadService:
             self._permissions.check_lease(_READ, lease)
         return _lease_view(lease, self._log_time.now_ms(), keys_max)
 
+    def has_lease(self, lease_id: str) -> bool:
+        """Return whether a lease exists in local state."""
+        return self._machine.lease(lease_id) is not None
+
     def leases(self, after: str = "", *, limit: int) -> tuple[LeaseView, ...]:
         """Return the leases whose ids are greater than ``after``, in order, from local state."""
         self._permissions.check_keys(_READ, EVERYTHING)

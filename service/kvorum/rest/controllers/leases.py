@@ -8,7 +8,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
 from kvorum.mvcc.types import Status
-from kvorum.node.api import KvService, LeaseView, lease_id_for
+from kvorum.node.api import KvService, LeaseView
 from kvorum.rest import schemas
 from kvorum.rest.errors import (
     CONFLICT,
@@ -31,6 +31,7 @@ from kvorum.rest.openapi import (
     write_route,
 )
 from kvorum.rest.schemas import LEASE_PATTERN, IdentifiedResponse, Revision, common_fields, doc
+from kvorum.schemas.leases import lease_id_for
 
 LEASE_KEYS_MAX = 10_000
 

@@ -5,12 +5,14 @@ Time is virtual, so sleeps only order events.
 
 import asyncio
 from asyncio import Task
+from typing import Any
 
 import pytest
 
-from kvorum.errors import Conflict, OutcomeUnknown
+from kvorum.errors import Conflict, NoLeader, OutcomeUnknown
 from kvorum.node.kv.locks import QueueEntry
 from kvorum.raft.types import NodeId
+from kvorum.schemas.leases import lease_id_for
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -82,6 +84,77 @@ async def test_a_repeated_request_renews_the_lease() -> None:
         again = await ask(cluster, leader, ttl_s=10, is_repeatable=True)
         assert (again.lease, again.token) == (first.lease, first.token)
         assert await left_s(cluster, leader, again) > 9
+
+
+@in_virtual_time
+async def test_the_grant_and_the_entry_share_a_log_entry() -> None:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
+        leader, _ = await taken_lock(cluster)
+        before = cluster[leader].service.staleness().applied_index
+        assert (await ask(cluster, leader, ttl_s=10, wait_s=0)).position == 1
+        assert cluster[leader].service.staleness().applied_index == before + 1
+
+
+def reject_next_grant(cluster: NodeCluster, node: NodeId, patch: pytest.MonkeyPatch) -> None:
+    """Let a grant time out in the queue, while the write that was proposed with it is sent."""
+
+    def rejected(*_: Any) -> "asyncio.Future[Any]":
+        patch.undo()
+        loop = asyncio.get_running_loop()
+        future = loop.create_future()
+        loop.call_soon(future.set_exception, NoLeader("nothing was applied"))
+        return future
+
+    patch.setattr(cluster[node].service.locks._store, "grant_lease", rejected)
+
+
+@in_virtual_time
+async def test_an_entry_that_overtook_its_grant_is_written_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
+        leader = await cluster.leader()
+        reject_next_grant(cluster, leader, monkeypatch)
+        with pytest.raises(NoLeader):
+            await ask(cluster, leader, ttl_s=10, is_repeatable=True)
+        first = await ask(cluster, leader, ttl_s=10, is_repeatable=True)
+        again = await ask(cluster, leader, ttl_s=10, is_repeatable=True)
+        assert first.is_held
+        assert again.token == first.token
+
+
+@in_virtual_time
+async def test_a_rejected_grant_is_not_reported_as_such_if_the_entry_was_written(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
+        leader = await cluster.leader()
+        earlier = cluster[leader].service.grant_lease("mine", lease_id_for("mine"), 10_000)
+        reject_next_grant(cluster, leader, monkeypatch)
+        with pytest.raises(OutcomeUnknown):
+            await cluster[leader].service.locks.acquire_with_new_lease(
+                "n", 10_000, wait_s=0, request_id="mine", is_repeatable=True
+            )
+        await earlier
+
+
+@pytest.mark.parametrize("is_applied", [False, True])
+@in_virtual_time
+async def test_no_entry_stays_on_a_lease_that_another_request_granted(is_applied: bool) -> None:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
+        service = cluster[await cluster.leader()].service
+        other = service.grant_lease("other", lease_id_for("mine"), 3_600_000)
+        if is_applied:
+            await other
+        revision = service.revision
+        with pytest.raises(Conflict, match="cannot grant"):
+            await service.locks.acquire_with_new_lease(
+                "n", 10_000, wait_s=0, request_id="mine", is_repeatable=True
+            )
+        await asyncio.sleep(1)
+        assert await service.locks.holder("n") is None
+        assert service.revision == revision + (0 if is_applied else 2)
+        assert service.has_lease(lease_id_for("mine"))
 
 
 @in_virtual_time

@@ -22,6 +22,7 @@ from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.request import Call
 from kvorum.client.wire.calls import Kind
 from kvorum.client.wire.retry import Pause
+from kvorum.schemas.leases import lease_id_for
 
 
 def test_a_keepalive_is_due_after_a_third_of_the_time() -> None:
@@ -61,6 +62,7 @@ class ScriptedCluster:
         self.waits: list[float] = []
         self.pauses: list[float] = []
         self.granted: list[str] = []
+        self.revoked: list[Call[Any]] = []
         self.ended: set[str] = set()
         self.lost_grants = 0
         """The number of grants that are applied but get no response."""
@@ -99,6 +101,10 @@ class ScriptedCluster:
         self.asked.append(ask.call.operation)
         if ask.call.operation == "lease_grant":
             return self._grant(json.loads(ask.call.content or b"")["id"])
+        if ask.call.operation == "lease_revoke":
+            self.revoked.append(ask.call)
+        if b"ttlSeconds" in (ask.call.content or b""):
+            self._grant(lease_id_for(ask.call.request_id))
         if not ask.call.operation.endswith("acquire"):
             lease = ask.call.path.split("/")[-2] if "keepalive" in ask.call.path else "new"
             if lease in self.ended:
@@ -126,8 +132,8 @@ HELD = Claim("l", 7, held=True)
 WAITS = Claim("l", 7, position=1)
 
 
-def plan(cluster: ScriptedCluster, lease: str = "") -> ClaimPlan:
-    return ClaimPlan(Kind.LOCK, "name", ttl_s=9.0, lease=lease, clock=cluster.clock)
+def plan(cluster: ScriptedCluster, lease: str = "", **options: Any) -> ClaimPlan:
+    return ClaimPlan(Kind.LOCK, "name", ttl_s=9.0, lease=lease, clock=cluster.clock, **options)
 
 
 def calls_of(flow: Flow[None]) -> list[Call[Any]]:
@@ -138,19 +144,22 @@ def withdrawn(wanted: ClaimPlan) -> list[str]:
     return [call.operation for call in calls_of(wanted.withdrawal())]
 
 
-def test_a_free_lock_takes_one_grant_and_one_acquire() -> None:
+@pytest.mark.parametrize("grants_first", [False, True])
+def test_a_free_lock_takes_one_acquire(grants_first: bool) -> None:
     cluster = ScriptedCluster(HELD)
-    wanted = plan(cluster)
+    wanted = plan(cluster, grants_first=grants_first)
     assert cluster.run(wanted, None) == HELD
-    assert cluster.asked == ["lease_grant", "lock_acquire"]
+    assert cluster.asked == ["lease_grant"] * grants_first + ["lock_acquire"]
     assert wanted.keeper is not None
-    assert wanted.keeper.lease == wanted.lease
+    assert [wanted.keeper.lease] == [wanted.lease] == cluster.granted
+    assert wanted.keeper.ends_s == 9.0  # The TTL counts from when the request was sent.
+    assert withdrawn(wanted) == ["lease_revoke"]
 
 
 def test_while_it_waits_its_lease_is_kept_alive_in_time() -> None:
     cluster = ScriptedCluster(WAITS, WAITS, WAITS, WAITS, HELD)
     cluster.run(plan(cluster), None)
-    assert cluster.asked.count("lease_grant") == 1
+    assert len(cluster.granted) == 1
     assert cluster.asked.count("lease_keepalive") >= 3
     assert max(cluster.waits) < 3.01  # a third of the lease's time
     assert cluster.asked[-1] == "lock_acquire"
@@ -187,7 +196,6 @@ def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
     cluster = ScriptedCluster(WAITS, LeaseNotFound("gone"), HELD)
     wanted = plan(cluster)
     cluster.run(wanted, None)
-    assert cluster.asked.count("lease_grant") == 2
     first, second = cluster.granted
     assert first != second  # An expired ID may not be reusable yet.
     assert wanted.lease == second
@@ -196,9 +204,41 @@ def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
 def test_a_lost_grant_response_is_retried_with_a_new_lease() -> None:
     cluster = ScriptedCluster(HELD)
     cluster.lost_grants = 2
-    wanted = plan(cluster)
+    wanted = plan(cluster, grants_first=True)
     assert cluster.run(wanted, None) == HELD
     assert wanted.lease == cluster.granted[-1]
+
+
+def test_an_entry_whose_response_was_lost_is_removed_before_the_next_one_is_made() -> None:
+    cluster = ScriptedCluster(HELD)
+    cluster.lost_grants = 1
+    wanted = plan(cluster)
+    assert cluster.run(wanted, None) == HELD
+    assert cluster.asked == ["lock_acquire", "lease_revoke", "lease_revoke", "lock_acquire"]
+    lost, held = cluster.granted
+    assert wanted.lease == held
+    assert {call.path for call in cluster.revoked} == {f"/leases/{lost}"}
+    assert [lease_id_for(call.request_id) == lost for call in cluster.revoked] == [True, False]
+
+
+def test_an_entry_whose_response_was_lost_is_withdrawn_even_if_no_later_call_arrives() -> None:
+    wanted, error = plan(ScriptedCluster()), Unavailable("nobody")
+    flow = wanted.acquire(None, None)
+    next(flow)
+    flow.throw(error)
+    assert wanted.created_nothing(error)
+    next(flow)
+    flow.throw(WriteUnconfirmed("silence"))
+    assert asked_by(next(flow)).operation == "lease_revoke"
+    flow.throw(error)
+    assert not wanted.created_nothing(error)
+    assert withdrawn(wanted) == ["lease_revoke"] * 2
+
+
+def test_a_try_lock_whose_lease_expired_before_the_response_is_retried() -> None:
+    cluster = ScriptedCluster(Taken("the claim is gone"), HELD)
+    cluster.delays = [10.0]
+    assert cluster.run(plan(cluster), 0) == HELD
 
 
 @pytest.mark.parametrize("response", [HELD, Taken("the claim is gone")])
@@ -227,7 +267,7 @@ def test_a_waiter_lost_with_its_lease_retries_under_a_new_one() -> None:
     flow = wanted.acquire("me", None)
     next(flow)
     cluster.ended.add(wanted.lease)
-    assert cluster.go_on(flow, LeaseInfo(wanted.lease, 9.0, 9.0)) == HELD
+    assert cluster.go_on(flow, WAITS) == HELD
     assert cluster.granted == [wanted.lease]
     assert wanted.lease not in cluster.ended
 
@@ -253,7 +293,7 @@ def test_a_rejected_token_or_a_fault_costs_no_place_in_the_queue(
 ) -> None:
     cluster = ScriptedCluster(WAITS, error, error, HELD)
     assert cluster.run(plan(cluster, lease), None) == HELD
-    assert cluster.asked.count("lease_grant") == (not lease)
+    assert len(cluster.granted) == (not lease)
     assert cluster.pauses == pytest.approx([0.45, 0.45])
 
 
@@ -320,7 +360,9 @@ def test_an_outage_extends_the_wait_by_less_than_a_second(
 ) -> None:
     """After ``responses`` responses, the nodes hang for the whole timeout of each call."""
     cluster = ScriptedCluster(WAITS)
-    wanted = ClaimPlan(Kind.LOCK, "name", ttl_s=60.0, lease=lease, clock=cluster.clock)
+    wanted = ClaimPlan(
+        Kind.LOCK, "name", ttl_s=60.0, lease=lease, clock=cluster.clock, grants_first=responses > 0
+    )
     flow = wanted.acquire(None, wait_s)
     step = next(flow)
     if responses and not lease:
