@@ -1,7 +1,8 @@
 """The fast path: the most frequent requests, from the bytes received to the bytes sent.
 
 It serves ``/key/{key}``, ``GET /keys``, ``/txn`` and ``/batch`` without an HTTP parser or an ASGI
-scope, and nearly always without a task:
+scope, and nearly always without a task. Writes to leases and locks run their controller's handler
+in a task.
 
 1. :class:`RequestParser` matches the request line with a regular expression. Clients repeat their
    headers, so a header block is validated once and then looked up as a whole.
@@ -17,8 +18,9 @@ import asyncio
 import re
 from abc import ABC, abstractmethod
 from asyncio import Future
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from http import HTTPStatus
+from operator import attrgetter
 from time import perf_counter
 from typing import Any, Final, Protocol
 
@@ -53,6 +55,7 @@ from kvorum.node.api import (
     Transaction,
     is_cheap_branch,
 )
+from kvorum.rest.controllers import leases, locks
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
     AFTER_INDEX,
@@ -80,7 +83,7 @@ from kvorum.rest.keys import (
     with_lifetime,
     write_response,
 )
-from kvorum.rest.load import error_of, txn_operation
+from kvorum.rest.load import WAITING, error_of, keys_in_url, path_of, txn_operation
 from kvorum.rest.middleware import RequestAddress, RestObserver, set_status, start_span
 from kvorum.rest.ranges import (
     PREVIEW_MAX,
@@ -121,6 +124,10 @@ _KEY_LINE: Final = re.compile(
 )
 _OTHER_LINE: Final = re.compile(
     rb"(?:POST (/txn|/batch)|GET /keys(?:\?([\w.~!$&'()*+,;=:@/?%-]*))?) HTTP/1\.1\r\n"
+)
+_COORDINATION_LINE: Final = re.compile(
+    rb"(POST|DELETE) (?:/leases(?:/([\w.-]+)(/keepalive)?)?"
+    rb"|(/locks|/elections)/([\w.~:%-]+)(?:\?(lease=[\w.-]+))?) HTTP/1\.1\r\n"
 )
 _METHODS: Final = {name.encode(): name for name in ("GET", "PUT", "POST", "PATCH", "DELETE")}
 _HEADER: Final = re.compile(rb"([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)")
@@ -200,7 +207,7 @@ class RequestParser:
     def parse(self, data: bytes) -> ParsedRequest | None:
         """Return the request if ``data`` is exactly one complete, supported request."""
         self.missing_bytes = 0
-        line = _KEY_LINE.match(data) or _OTHER_LINE.match(data)
+        line = _KEY_LINE.match(data) or _OTHER_LINE.match(data) or _COORDINATION_LINE.match(data)
         if line is None:
             return None
         head_start = line.end() - 1  # The block starts with a line feed, as each header does.
@@ -215,10 +222,7 @@ class RequestParser:
         if line.re is _KEY_LINE:
             method, key, query = line.groups(b"")
             return ParsedRequest(_METHODS[method], KEY_ROUTE, head, data[body_start:], key, query)
-        path, query = line.groups(b"")
-        if path:
-            return ParsedRequest("POST", path.decode(), head, data[body_start:])
-        return ParsedRequest("GET", "/keys", head, data[body_start:], b"", query)
+        return _other_request(line, head, data[body_start:])
 
     def _parse_head(self, block: bytes) -> ParsedHead:
         parts = _VARIABLE_HEADER.split(block)
@@ -288,6 +292,20 @@ class RequestParser:
             cluster=values.get(EXPECTED_CLUSTER, b""),
             unknown_host=b"" if self._knows_host(values[b"host"]) else values[b"host"],
         )
+
+
+def _other_request(line: re.Match[bytes], head: ParsedHead, body: bytes) -> ParsedRequest:
+    if line.re is _OTHER_LINE:
+        path, query = line.groups(b"")
+        if path:
+            return ParsedRequest("POST", path.decode(), head, body)
+        return ParsedRequest("GET", "/keys", head, body, b"", query)
+    method, lease, renewal, queues, name, query = line.groups(b"")
+    if queues:
+        route = queues.decode() + "/{name}"
+    else:
+        route = "/leases/{id}" + renewal.decode() if lease else "/leases"
+    return ParsedRequest(_METHODS[method], route, head, body, b"", query, name or lease)
 
 
 # --- Formatting ------------------------------------------------------------------------
@@ -407,6 +425,7 @@ class FastRequest(ABC):
         "error",
         "expires_in_s",
         "kv",
+        "may_wait",
         "method",
         "raw_key",
         "received_bytes",
@@ -423,6 +442,7 @@ class FastRequest(ABC):
         self.request_id = parse_idempotency_key(key) if key else ""
         after_index = parsed.head.after_index
         self._after_index = parse_after_index(after_index) if after_index else None
+        self.may_wait = False  # If so, its duration is not accounted as server time.
         self.result: Any = None
         self.error: Exception | None = None
         self._future: Future[Any] | None = None
@@ -499,8 +519,11 @@ class FastRequest(ABC):
     def operation(self) -> Operation:
         """Describe this request for load accounting."""
 
+    def path(self) -> bytes:
+        return b"/key/" + self.raw_key if self.raw_key else self.route.encode("ascii")
+
     def problem(self, error: Exception) -> EncodedResponse:
-        path = b"/key/" + self.raw_key if self.raw_key else self.route.encode("ascii")
+        path = self.path()
         context = ErrorContext(self.method, self.route, path, self.kv.leadership(), self.request_id)
         response = problem_response(error, context)
         drop_traceback(error)
@@ -626,6 +649,34 @@ class _Txn(FastRequest):
         return txn_operation(self.route, self._txn)
 
 
+Handler = Callable[[KvService, str], Coroutine[Any, Any, EncodedResponse]]
+"""A controller's function, which takes the caller's service and the request ID."""
+
+
+class _Handled(FastRequest):
+    __slots__ = ("_handler", "_name")
+
+    def __init__(self, parsed: ParsedRequest, handler: Handler) -> None:
+        super().__init__(parsed)
+        self._handler, self._name = handler, parsed.name
+        self.may_wait = parsed.route.startswith(WAITING)
+
+    def path(self) -> bytes:
+        return super().path().replace(b"{id}", self._name).replace(b"{name}", self._name)
+
+    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
+        self._wait_for(asyncio.ensure_future(self._handler(kv, self.request_id)))
+
+    def response(self) -> EncodedResponse:
+        response: EncodedResponse = self.result
+        return response
+
+    def operation(self) -> Operation:
+        method, route = self.method, self.route
+        keys = keys_in_url(route, self.path(), b"")
+        return Operation(f"{method} {route}", path_of(method, route, b""), keys, None)
+
+
 def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
     """Validate a parsed HTTP request, and return the fast path request that serves it.
 
@@ -644,7 +695,16 @@ def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest 
         return _Read(parsed, key) if is_supported else None
     if parsed.method == "GET":
         return None if parsed.body else _prepare_page(parsed, options.key_bytes_max)
-    return _prepare_txn(parsed, options)
+    is_conditional = parsed.head.if_match or parsed.head.if_none_match
+    return None if is_conditional else _prepare_other_write(parsed, options)
+
+
+def _prepare_other_write(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
+    if parsed.route in ("/txn", "/batch"):
+        return _prepare_txn(parsed, options)
+    find_handler = _lease_handler if parsed.route.startswith("/leases") else _queue_handler
+    handler = find_handler(parsed, options.value_bytes_max)
+    return None if handler is None else _Handled(parsed, handler)
 
 
 def _prepare_write(parsed: ParsedRequest, key: bytes, value_bytes_max: int) -> FastRequest | None:
@@ -717,13 +777,52 @@ def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | No
 
 def _prepare_txn(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
     body = parsed.body
-    is_too_large = len(body) > TxnBody.bytes_max(options.value_bytes_max)
-    if is_too_large or parsed.head.if_match or parsed.head.if_none_match:
+    if len(body) > TxnBody.bytes_max(options.value_bytes_max):
         return None
     if parsed.route == "/batch":
         return _Txn(parsed, TxnRequest((), parse_batch(decode_body(body, BatchBody), options), ()))
     txn = parse_txn(decode_body(body, TxnBody), options)
     return _Txn(parsed, txn) if is_cheap_branch(txn.then) and is_cheap_branch(txn.orelse) else None
+
+
+def _lease_handler(parsed: ParsedRequest, value_bytes_max: int) -> Handler | None:
+    if len(parsed.body) > leases.GrantBody.bytes_max(value_bytes_max):
+        return None
+    lease, operation = parsed.name.decode(), (parsed.method, parsed.route)
+    if operation == ("POST", "/leases"):
+        body = decode_body(parsed.body, leases.GrantBody)
+        return lambda kv, request_id: leases.grant_lease(kv, request_id, body)
+    if operation == ("POST", "/leases/{id}/keepalive"):
+        return lambda kv, request_id: leases.renew_lease(kv, request_id, lease)
+    if operation == ("DELETE", "/leases/{id}"):
+        label = parse_label(parsed.head.changeset, parsed.head.message)
+        return lambda kv, request_id: leases.revoke_lease(kv, request_id, lease, label)
+    return None
+
+
+def _queue_handler(parsed: ParsedRequest, value_bytes_max: int) -> Handler | None:
+    name, lease = percent_decode(parsed.name, "name").decode(), Query(parsed.query).take("lease")
+    queues = attrgetter("locks" if parsed.route == "/locks/{name}" else "elections")
+    if parsed.method == "DELETE":
+        if lease is None or parsed.body:
+            return None
+        lease_id = lease.decode()
+        return lambda kv, request_id: locks.leave(kv, queues(kv), request_id, name, lease_id)
+    if parsed.query or len(parsed.body) > locks.LockBody.bytes_max(value_bytes_max):
+        return None
+    body, is_repeatable = (
+        decode_body(parsed.body, locks.LockBody),
+        bool(parsed.head.idempotency_key),
+    )
+    return lambda kv, request_id: locks.join(
+        kv,
+        queues(kv),
+        request_id,
+        name,
+        body,
+        value_bytes_max=value_bytes_max,
+        is_repeatable=is_repeatable,
+    )
 
 
 # --- Dispatch --------------------------------------------------------------------------
@@ -805,6 +904,7 @@ class FastPath:
             self._end_span(request, CLIENT_CLOSED_REQUEST)
             seconds = perf_counter() - request.start_s
             self._observer.request(request.route, request.method, CLIENT_CLOSED_REQUEST, seconds)
+            seconds = 0.0 if request.may_wait else seconds
             if weight := self._sampler.request(request.received_bytes, seconds, perf_counter()):
                 self._account(request, CLIENT_CLOSED_REQUEST, 0, seconds, weight)
 
@@ -840,6 +940,7 @@ class FastPath:
             now_s = perf_counter()
             seconds = now_s - request.start_s
             observe(request.route, request.method, status, seconds)
+            seconds = 0.0 if request.may_wait else seconds
             if weight := self._sampler.request(request.received_bytes + len(raw), seconds, now_s):
                 sent_bytes = len(raw) - raw.index(b"\r\n\r\n") - 4
                 self._account(request, status, sent_bytes, seconds, weight)

@@ -44,7 +44,10 @@ class ParsedHead(Struct, frozen=True, gc=False):
 
 
 class ParsedRequest(Struct, frozen=True, gc=False):
-    """A request that the fast path has parsed. ``key`` and ``query`` are still percent-encoded."""
+    """A request that the fast path has parsed. Its URL's parts are still percent-encoded.
+
+    ``name`` is the lease ID, or the name of the lock or election, in the path.
+    """
 
     method: str
     route: str
@@ -52,6 +55,7 @@ class ParsedRequest(Struct, frozen=True, gc=False):
     body: bytes
     key: bytes = b""
     query: bytes = b""
+    name: bytes = b""
 
 
 class NewValue(Struct, frozen=True, gc=False):

@@ -11,7 +11,7 @@ import pytest
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.web import WebServer
 from kvorum.errors import Rejected
-from kvorum.mvcc.commands import Compact, Put
+from kvorum.mvcc.commands import Compact, LeaseGrant, Put
 from kvorum.net.listen import bind
 from tests.support.net.http1_wire import connected
 from tests.support.net.memory_network import on_memory_network
@@ -19,6 +19,7 @@ from tests.support.rest.connections import GET, Counting, Requests, fast_path, f
 from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
+from tests.unit.rest import coordination_requests
 from tests.unit.rest.key_requests import CASES, Case
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
 
@@ -118,6 +119,8 @@ async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) 
         *((case, None) for case in CASES if isinstance(case.body, bytes)),
         *((case, 2) for case in PLAIN),
         *((case, 1) for case in SPECIAL),
+        *((case, 2) for case in coordination_requests.PLAIN),
+        *((case, 1) for case in coordination_requests.SPECIAL),
     ],
     ids=lambda value: getattr(value, "name", ""),
 )
@@ -125,6 +128,8 @@ async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) 
 async def test_fast_path_responses_match_the_framework(case: Case, taken: int | None) -> None:
     regular = await response_to(case, is_direct=False)
     assert await response_to(case, is_direct=True, taken=taken) == regular
+    if case.target.startswith((b"/leases", b"/locks", b"/elections")):
+        assert regular.split(b"HTTP/1.1 ")[2].startswith(b"%d " % case.status)
 
 
 @in_virtual_time
@@ -154,6 +159,8 @@ async def test_fast_path_requests_are_recorded_in_metrics() -> None:
             (GET.replace(b"/key/colour", b"/keys"), "/keys", "GET", 200),
             (posted(b"/txn", b'{"then":[{"delete":{"key":"a"}}]}'), "/txn", "POST", 200),
             (posted(b"/batch", PUT_LEASED), "/batch", "POST", 404),
+            (posted(b"/locks/a", b'{"ttlSeconds":9}'), "/locks/{name}", "POST", 200),
+            (posted(b"/leases/a/keepalive", b""), "/leases/{id}/keepalive", "POST", 404),
         ):
             writer.write(request)
             assert (await read_response(reader)).startswith(b"HTTP/1.1 %d " % status)
@@ -350,6 +357,19 @@ async def test_a_disconnect_during_a_write_does_not_affect_other_clients() -> No
         async with node.client() as (reader, writer):
             writer.write(GET)
             assert b'"value":1' in await read_response(reader)
+
+
+@pytest.mark.parametrize("is_direct", [False, True])
+@on_memory_network
+async def test_a_lock_waiter_that_disconnects_loses_its_new_lease(is_direct: bool) -> None:
+    async with served(is_direct=is_direct) as node:
+        node.service.append(LeaseGrant("grant", "holder", 60_000))
+        await node.service.locks.acquire("n", "holder", wait_s=0)
+        async with node.client() as (_, writer):
+            writer.write(posted(b"/locks/n", b'{"ttlSeconds":60,"waitSeconds":60}'))
+            await soon(lambda: node.service.machine.lease_count == 2)
+        await soon(lambda: node.service.machine.lease_count == 1)
+        assert node.direct.taken == is_direct
 
 
 class ShortKeepAlive(HttpProtocol):

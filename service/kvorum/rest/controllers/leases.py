@@ -7,7 +7,9 @@ from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.types import Status
+from kvorum.net.asgi import EncodedResponse, encode_json
 from kvorum.node.api import KvService, LeaseView
 from kvorum.rest import schemas
 from kvorum.rest.errors import (
@@ -154,23 +156,7 @@ class LeaseController(Controller):
         it was granted or last renewed. Returns 409 if the id is in use, and 404 if this is a retry
         and the lease has expired since.
         """
-        ttl_ms = valid_ttl_ms(data.ttl_seconds, "ttlSeconds")
-        lease = lease_id_for(request_id) if data.id is UNSET else valid_lease(data.id, "id")
-        outcome = await kv.grant_lease(request_id, lease, ttl_ms)
-        if outcome.changed:  # A grant changes no keys, so another request used this id.
-            raise command_error(outcome, expected=())
-        if outcome.status is not Status.SUCCESS:
-            detail = quota_detail(outcome, kv.store_info())
-            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
-        body = GrantResponse(
-            **common_fields(kv, request_id),
-            id=lease,
-            ttl_seconds=to_seconds(kv.lease(lease).ttl_ms),
-            revision=outcome.revision,
-        )
-        return Response(
-            body, ((b"location", b"/leases/" + lease.encode()), *replay_headers(outcome))
-        )
+        return Response(await grant_lease(kv, request_id, data))
 
     @get("/{id:str}", operation_id="findLease", responses=errors(LEASE_NOT_FOUND, *READ_ERRORS))
     async def find(
@@ -194,14 +180,7 @@ class LeaseController(Controller):
 
         Its keys are deleted at one revision.
         """
-        await _prepare_change(kv, lease_id)
-        outcome = await kv.revoke_lease(request_id, lease_id, label)
-        if outcome.status is not Status.SUCCESS:
-            raise command_error(outcome, expected=_FAILURES)
-        body = RevokeResponse(
-            **common_fields(kv, request_id), revision=outcome.revision, deleted=outcome.changed
-        )
-        return Response(body, replay_headers(outcome))
+        return Response(await revoke_lease(kv, request_id, lease_id, label))
 
     @post(
         "/{id:str}/keepalive",
@@ -210,22 +189,62 @@ class LeaseController(Controller):
     )
     async def keep_alive(
         self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath
-    ) -> KeepAliveResponse:
+    ) -> Response[KeepAliveResponse]:
         """Renew a lease.
 
         Restarts its time to live. An expired lease cannot be renewed.
         """
-        await _prepare_change(kv, lease_id)
-        outcome = await kv.keep_alive(request_id, lease_id)
-        if outcome.status is not Status.SUCCESS:
-            raise command_error(outcome, expected=_FAILURES)
-        lease = kv.lease(lease_id)
-        return KeepAliveResponse(
-            **common_fields(kv, request_id),
-            id=lease_id,
-            ttl_seconds=to_seconds(lease.ttl_ms),
-            remaining_seconds=to_seconds(lease.remaining_ms),
-        )
+        return Response(await renew_lease(kv, request_id, lease_id))
+
+
+# The fast path calls the next three functions too.
+
+
+async def grant_lease(kv: KvService, request_id: str, data: GrantBody) -> EncodedResponse:
+    ttl_ms = valid_ttl_ms(data.ttl_seconds, "ttlSeconds")
+    lease = lease_id_for(request_id) if data.id is UNSET else valid_lease(data.id, "id")
+    outcome = await kv.grant_lease(request_id, lease, ttl_ms)
+    if outcome.changed:  # A grant changes no keys, so another request used this id.
+        raise command_error(outcome, expected=())
+    if outcome.status is not Status.SUCCESS:
+        detail = quota_detail(outcome, kv.store_info())
+        raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
+    body = GrantResponse(
+        **common_fields(kv, request_id),
+        id=lease,
+        ttl_seconds=to_seconds(kv.lease(lease).ttl_ms),
+        revision=outcome.revision,
+    )
+    headers = ((b"location", b"/leases/" + lease.encode()), *replay_headers(outcome))
+    return EncodedResponse(201, encode_json(body), headers=headers)
+
+
+async def revoke_lease(
+    kv: KvService, request_id: str, lease_id: str, label: Label | None
+) -> EncodedResponse:
+    await _prepare_change(kv, lease_id)
+    outcome = await kv.revoke_lease(request_id, lease_id, label)
+    if outcome.status is not Status.SUCCESS:
+        raise command_error(outcome, expected=_FAILURES)
+    body = RevokeResponse(
+        **common_fields(kv, request_id), revision=outcome.revision, deleted=outcome.changed
+    )
+    return EncodedResponse(200, encode_json(body), headers=replay_headers(outcome))
+
+
+async def renew_lease(kv: KvService, request_id: str, lease_id: str) -> EncodedResponse:
+    await _prepare_change(kv, lease_id)
+    outcome = await kv.keep_alive(request_id, lease_id)
+    if outcome.status is not Status.SUCCESS:
+        raise command_error(outcome, expected=_FAILURES)
+    lease = kv.lease(lease_id)
+    body = KeepAliveResponse(
+        **common_fields(kv, request_id),
+        id=lease_id,
+        ttl_seconds=to_seconds(lease.ttl_ms),
+        remaining_seconds=to_seconds(lease.remaining_ms),
+    )
+    return EncodedResponse(200, encode_json(body))
 
 
 def _item(lease: LeaseView) -> LeaseItem:

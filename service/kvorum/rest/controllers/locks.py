@@ -15,13 +15,13 @@ from msgspec.structs import asdict
 from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
-from kvorum.net.asgi import cancel_on_disconnect
+from kvorum.net.asgi import EncodedResponse, cancel_on_disconnect, encode_json
 from kvorum.node.api import KvService, LeaderWatch, LockService, QueueEntry
 from kvorum.rest import schemas
 from kvorum.rest.controllers import watch
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds
 from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, TOO_LARGE, describe_quota
-from kvorum.rest.framework import Kv, Limit, Request, RequestId, Stream, in_path, in_query
+from kvorum.rest.framework import Kv, Limit, Request, RequestId, Response, Stream, in_path, in_query
 from kvorum.rest.json_body import json_value
 from kvorum.rest.keys import NULL, as_json, lifetime, valid_lease
 from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, WRITE_ERRORS, errors
@@ -194,7 +194,7 @@ class LockController(Controller):
         request_id: RequestId,
         name: LockName,
         data: JSONBody[LockBody],
-    ) -> ClaimResponse:
+    ) -> Response[ClaimResponse]:
         """Acquire a lock.
 
         Waiters are served in order of arrival. The lock is released when the lease expires, so
@@ -206,12 +206,12 @@ class LockController(Controller):
     @delete("/{name:str}", operation_id="releaseLock", status_code=200, responses=_RELEASE_ERRORS)
     async def release(
         self, kv: Kv, request_id: RequestId, name: LockName, lease: ClaimLease
-    ) -> ReleaseResponse:
+    ) -> Response[ReleaseResponse]:
         """Release a lock.
 
         Gives up the lock, or removes the lock waiter from the queue. The lease is kept.
         """
-        return await _release(kv, kv.locks, request_id, name, lease)
+        return Response(await leave(kv, kv.locks, request_id, name, lease))
 
 
 class ElectionController(Controller):
@@ -249,7 +249,7 @@ class ElectionController(Controller):
         request_id: RequestId,
         name: ElectionName,
         data: JSONBody[LockBody],
-    ) -> ClaimResponse:
+    ) -> Response[ClaimResponse]:
         """Campaign in an election.
 
         The first candidate leads until it resigns or its lease expires. Observers see the leader's
@@ -280,12 +280,12 @@ class ElectionController(Controller):
     @delete("/{name:str}", operation_id="resign", status_code=200, responses=_RELEASE_ERRORS)
     async def resign(
         self, kv: Kv, request_id: RequestId, name: ElectionName, lease: ClaimLease
-    ) -> ReleaseResponse:
+    ) -> Response[ReleaseResponse]:
         """Resign from an election.
 
         Withdraws the lease's candidacy, whether it leads or not. The lease is kept.
         """
-        return await _release(kv, kv.elections, request_id, name, lease)
+        return Response(await leave(kv, kv.elections, request_id, name, lease))
 
     @get(
         "/{name:str}/observe",
@@ -333,7 +333,33 @@ async def _queue(
 
 async def _acquire(
     request: Request, kv: KvService, claims: LockService, request_id: str, name: str, body: LockBody
-) -> ClaimResponse:
+) -> Response[ClaimResponse]:
+    async with cancel_on_disconnect(request.receive) if body.wait_seconds else nullcontext():
+        return Response(
+            await join(
+                kv,
+                claims,
+                request_id,
+                name,
+                body,
+                value_bytes_max=request.options.value_bytes_max,
+                is_repeatable=b"idempotency-key" in request.raw_headers,
+            )
+        )
+    raise InvalidRequest("the client disconnected while it was waiting")
+
+
+async def join(
+    kv: KvService,
+    claims: LockService,
+    request_id: str,
+    name: str,
+    body: LockBody,
+    *,
+    value_bytes_max: int,
+    is_repeatable: bool,
+) -> EncodedResponse:
+    """Acquire a lock or campaign in an election, for a controller or the fast path."""
     _check_name(name)
     if (body.lease is UNSET) == (body.ttl_seconds is UNSET):
         raise InvalidRequest(
@@ -347,29 +373,25 @@ async def _acquire(
             "request with the same lease, which keeps its position"
         )
     if body.value is not UNSET:
-        value = json_value(body.value, "value", request.options.value_bytes_max)
-    claim = None
+        value = json_value(body.value, "value", value_bytes_max)
     with _writing(kv, claims, name):
-        async with cancel_on_disconnect(request.receive) if wait_s else nullcontext():
-            if lease:
-                claim = await claims.acquire(
-                    name, lease, value, wait_s=wait_s, queue=queue, request_id=request_id
-                )
-            else:
-                claim = await claims.acquire_with_new_lease(
-                    name,
-                    ttl_ms,
-                    value,
-                    wait_s=wait_s,
-                    queue=queue,
-                    request_id=request_id,
-                    is_repeatable=b"idempotency-key" in request.raw_headers,
-                )
-    if claim is None:
-        raise InvalidRequest("the client disconnected while it was waiting")
+        if lease:
+            claim = await claims.acquire(
+                name, lease, value, wait_s=wait_s, queue=queue, request_id=request_id
+            )
+        else:
+            claim = await claims.acquire_with_new_lease(
+                name,
+                ttl_ms,
+                value,
+                wait_s=wait_s,
+                queue=queue,
+                request_id=request_id,
+                is_repeatable=is_repeatable,
+            )
     if not (claim.is_held or queue):
         raise Conflict(f"{name!r} is taken; lease {claim.lease} is queued from an earlier request")
-    return _claim_response(kv, request_id, claim)
+    return EncodedResponse(200, encode_json(_claim_response(kv, request_id, claim)))
 
 
 @contextmanager
@@ -388,11 +410,13 @@ def _writing(kv: KvService, claims: LockService, name: str) -> Iterator[None]:
         raise Full(describe_quota(kv.store_info()) or str(error)) from error
 
 
-async def _release(
+async def leave(
     kv: KvService, claims: LockService, request_id: str, name: str, lease: str
-) -> ReleaseResponse:
+) -> EncodedResponse:
+    """Release a lock or resign from an election, for a controller or the fast path."""
     released = await claims.release(_check_name(name), valid_lease(lease, "lease"), request_id)
-    return ReleaseResponse(**common_fields(kv, request_id), released=released)
+    body = ReleaseResponse(**common_fields(kv, request_id), released=released)
+    return EncodedResponse(200, encode_json(body))
 
 
 async def _leader_events(
