@@ -6,10 +6,13 @@ from datetime import datetime, timedelta
 from typing import Any, ClassVar, Generic, Literal, Protocol, TypeVar
 
 from msgspec import Struct, field
+from msgspec.json import Decoder
 
 T = TypeVar("T")
 
 JSON_TYPE = "application/json"
+
+_decode = Decoder().decode
 
 
 class TypedDictionary(Protocol):
@@ -71,11 +74,14 @@ class KeyValue(Struct, frozen=True):
 
         Raises ``ValueError`` after a ``keys_only`` read.
         """
-        if not self.is_json:
+        if self.content_type != JSON_TYPE:
             return self.raw
         if not self.raw:
             raise ValueError(f"the value of {self.key!r} was not fetched (keys_only=True)")
-        return json.loads(self.raw)
+        try:
+            return _decode(self.raw)
+        except (ValueError, RecursionError):  # msgspec rejects 1e999 and lone surrogates.
+            return json.loads(self.raw)
 
 
 class Written(Struct, frozen=True):
@@ -127,12 +133,14 @@ class RangeDeleted(Struct, frozen=True):
 class Page(Struct, Generic[T], frozen=True):
     """One page of a listing. ``cursor`` is empty on the last page.
 
-    ``revision`` is set for key ranges, and is the revision at which the keys were read.
+    Key ranges also set ``revision``, at which the keys were read, and ``size_bytes``, the size of
+    the response.
     """
 
     items: tuple[T, ...]
     cursor: str = ""
     revision: int = 0
+    size_bytes: int = 0
 
 
 class OpResult(Struct, frozen=True):

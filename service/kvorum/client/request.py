@@ -241,21 +241,20 @@ class WireKeyValue(Struct, rename="camel", kw_only=True):
 
     def item(self, key: str = "") -> KeyValue:
         """Convert to a ``KeyValue``, using ``key`` if the response omits the key."""
+        if self.value_base64 is not UNSET:
+            raw = b64decode(self.value_base64)
+        else:
+            raw = b"" if self.value is UNSET else bytes(self.value)
         return KeyValue(
             self.key or key,
-            self._raw(),
+            raw,
             self.create_revision,
             self.mod_revision,
             self.version,
             self.lease,
             self.content_type,
-            b64decode(self.key_base64) if isinstance(self.key_base64, str) else None,
+            None if self.key_base64 is UNSET else b64decode(self.key_base64),
         )
-
-    def _raw(self) -> bytes:
-        if isinstance(self.value_base64, str):
-            return b64decode(self.value_base64)
-        return bytes(self.value) if isinstance(self.value, Raw) else b""
 
 
 def decoded(response: Response, shape: type[T]) -> T:

@@ -236,10 +236,10 @@ def staleness_fields(staleness: Staleness | None) -> dict[str, Any]:
 
 def key_value(key: bytes, record: Record, preview: int = 0, *, keys_only: bool = False) -> KeyValue:
     """Convert a key and its record to JSON, with the whole value, a preview or no value."""
-    if key.isascii() and not (preview or keys_only or record.content_type or record.lease):
+    if key.isascii() and not (preview or record.content_type or record.lease):
         return KeyValue(  # The usual case avoids building a dictionary.
             key=key.decode("ascii"),
-            value=Raw(record.value),
+            value=UNSET if keys_only else Raw(record.value),
             create_revision=record.create_revision,
             mod_revision=record.mod_revision,
             version=record.version,

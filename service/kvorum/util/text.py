@@ -27,6 +27,8 @@ def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
 
 def printable_key(key: str) -> str:
     r"""Escape what :func:`printable` does, and the spaces that hide in a key, as in ``a\x20``."""
+    if key.isprintable() and " " not in key:  # No other whitespace counts as printable.
+        return key
     return printable(_HIDDEN_SPACES.sub(lambda found: "".join(map(_escaped, found[0])), key))
 
 

@@ -268,6 +268,21 @@ async def test_a_range_is_read_page_by_page_at_one_revision(kind: str) -> None:
     assert dict(log.requests[1].url.params) == {"cursor": "next", "limit": "2"}
 
 
+@pytest.mark.parametrize(
+    ("value_bytes", "page_size", "later"),
+    [(1, None, 5000), (900, None, 1000), (9000, None, 500), (1, 700, 700)],
+)
+async def test_pages_of_small_keys_grow_to_about_a_mebibyte(
+    kind: str, value_bytes: int, page_size: int | None, later: int
+) -> None:
+    items = [kv("k", "x" * value_bytes)] * 50
+    log = Log(lambda _: ok(items=items, more=len(log.requests) < 2, cursor="next", revision=9))
+    async with entered(make_client(kind, log)) as client:
+        await listed(client.range(page_size=page_size))
+    sizes = [int(request.url.params["limit"]) for request in log.requests]
+    assert sizes == [page_size or 500, pytest.approx(later, rel=0.1)]
+
+
 async def test_a_limit_ends_a_range(kind: str) -> None:
     log = Log(lambda _: ok(items=[kv("a", 1), kv("b", 2)], more=True, cursor="next", revision=9))
     async with entered(make_client(kind, log)) as client:

@@ -294,8 +294,9 @@ class Range(Struct, frozen=True):
 
         def read(response: Response) -> Page[KeyValue]:
             parsed = decoded(response, _Page)
-            items = tuple(item.item() for item in parsed.items)
-            return Page(items, parsed.cursor if parsed.more else "", parsed.revision)
+            items = tuple(map(WireKeyValue.item, parsed.items))
+            rest = parsed.cursor if parsed.more else ""
+            return Page(items, rest, parsed.revision, len(response.body))
 
         revision = 0 if cursor else self.revision
         return read_call("range", "/keys", read, query, revision=revision, stale=self.stale)

@@ -237,20 +237,27 @@ def _parsed(data: str, shape: type[S]) -> S:
 T = TypeVar("T")
 
 PAGE_SIZE = 500
+_GROWN_PAGE_SIZE = 5000
+"""The most items in a page that has grown. It bounds the pauses of event loops."""
+_GROWN_PAGE_BYTES = 1 << 20
 
 PageCall = Callable[[str, int], Call[Page[T]]]
 """A function that builds the call for a page from a cursor ("" for the first) and a page size."""
 
 
 class Pager(Generic[T]):
-    """The state of a listing of up to ``limit`` items (None for all), ``page_size`` at a time."""
+    """The state of a listing of up to ``limit`` items (None for all), ``page_size`` at a time.
+
+    Without ``page_size``, pages that report their size grow if their items are small.
+    """
 
     def __init__(
-        self, page_call: PageCall[T], *, limit: int | None = None, page_size: int = PAGE_SIZE
+        self, page_call: PageCall[T], *, limit: int | None = None, page_size: int | None = None
     ) -> None:
         self._page_call = page_call
         self._left = limit
-        self._page_size = page_size
+        self._grows = page_size is None
+        self._page_size = PAGE_SIZE if page_size is None else page_size
         self._cursor = ""
         self._is_over = limit is not None and limit <= 0
         self.items: deque[T] = deque()
@@ -267,6 +274,9 @@ class Pager(Generic[T]):
         self.items.extend(page.items)
         self.revision = page.revision
         self._cursor = page.cursor
+        if self._grows and page.size_bytes:
+            fitting = len(page.items) * _GROWN_PAGE_BYTES // page.size_bytes
+            self._page_size = min(max(fitting, PAGE_SIZE), _GROWN_PAGE_SIZE)
         if self._left is not None:
             self._left -= len(page.items)
         self._is_over = not page.cursor or self._left == 0
