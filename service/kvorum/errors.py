@@ -142,7 +142,10 @@ class UserChangeRefused(Conflict):
 
 
 class Rejected(KvorumError):
-    """The request was not applied, and is safe to retry after ``retry_after_s``."""
+    """The request was not applied, and is safe to retry after ``retry_after_s``.
+
+    The message gives only the reason, which stays true if an earlier attempt was applied.
+    """
 
     def __init__(self, message: str, *, retry_after_s: float = 1.0) -> None:
         super().__init__(message)

@@ -1,7 +1,5 @@
 """Command errors: their exit codes, hints, and rendering as text or JSON."""
 
-import re
-
 from kvorum.cli.output import json_line
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import errors
@@ -9,7 +7,6 @@ from kvorum.client.errors import (
     ClientError,
     Compacted,
     DeadlineExceeded,
-    InvalidRequest,
     NotFound,
     NotSignedIn,
     OutcomeUnknown,
@@ -133,25 +130,6 @@ _HINTS: tuple[tuple[type[ClientError], str], ...] = (
     (DeadlineExceeded, "Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."),
 )
 
-_FIELDS = (
-    ("valueBase64", "the value"),
-    ("value", "the value"),
-    ("ttlSeconds", "the time to live"),
-    ("id", "the ID"),
-    ("the body", "the request"),
-)
-
-_HEADER_ADVICE = (
-    (r"\. (Check with GET \S+, or retry|Retry) with the header Idempotency-Key: .*? once", ""),
-    (r": retry it only with the same Idempotency-Key", ""),
-    (r": send a token, or a user name and password, in the Authorization header", ""),
-    (r"send a valid token in the Authorization header", "a valid token is required"),
-    (r"the Authorization header is neither Basic .* Base64", "the token is not a kvorum token"),
-    (r"(Idempotency-Key .*(use|retry with) a new) key", r"\1 request ID"),
-    (r"Idempotency-Key", "request ID"),
-)
-"""What nodes say to HTTP clients, and what a user of a command reads instead."""
-
 
 def classify(error: ClientError) -> tuple[str, Exit]:
     """Return the JSON ``kind`` and the exit code of a client error."""
@@ -195,9 +173,9 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
         same_id = option_text("--request-id", error.request_id)
         hint = f"Retry with {same_id}, so that the write is applied only once."
     kind, code = classify(error)
-    return CommandFailed(
-        code, _without_headers(_text(error)), hint=hint, kind=kind, **_fields(error)
-    )
+    # This keeps "Nothing was applied". For other errors, the hint replaces the library's advice.
+    text = error.detail if isinstance(error, errors.Unavailable) else _summary(error)
+    return CommandFailed(code, text, hint=hint, kind=kind, **_fields(error))
 
 
 def hint_of(error: ClientError) -> str:
@@ -229,16 +207,12 @@ def is_unreachable(error: ClientError) -> bool:
 
 def endpoint_failure(where: str, reason: str, cause: Cause) -> str:
     """Describe one of a ``ClientError``'s reasons as a sentence about the endpoint ``where``."""
-    if cause is Cause.BUSY:  # The reason starts with the status code.
-        return f"{where} is temporarily unavailable: {reason.partition(' ')[2]}"
+    if cause is Cause.BUSY:
+        return f"{where} is temporarily unavailable: {reason}"
     return f"request to {where} failed: {reason}" if cause is Cause.OTHER else f"{where} {reason}"
 
 
-def _text(error: ClientError) -> str:
-    if isinstance(error, InvalidRequest):  # replace a leading JSON field name with a description
-        for field, name in _FIELDS:
-            if str(error).startswith(f"{field} "):
-                return name + str(error).removeprefix(field)
+def _summary(error: ClientError) -> str:
     if isinstance(error, PreconditionFailed):
         if not _is_revision_known(error):
             return "condition not met: the key had changed"
@@ -248,16 +222,7 @@ def _text(error: ClientError) -> str:
             "condition not met: the key exists and was last modified at revision "
             f"{error.mod_revision}"
         )
-    if isinstance(error, OutcomeUnknown):  # the hint replaces the client library's advice
-        advice = f": repeat it only with request_id={error.request_id!r}"
-        return str(error).removesuffix(advice) or type(error).__name__
-    return str(error) or type(error).__name__
-
-
-def _without_headers(text: str) -> str:
-    for pattern, replacement in _HEADER_ADVICE:
-        text = re.sub(pattern, replacement, text)
-    return text
+    return error.summary or type(error).__name__
 
 
 def _fields(error: ClientError) -> dict[str, object]:

@@ -13,7 +13,6 @@ report, so a run of several transactions prints it after the first one. With ``-
 announcement and the report are parts of one object.
 """
 
-import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
@@ -23,15 +22,9 @@ from kvorum.cli.output import json_line
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit, Unprintable
-from kvorum.client.errors import ClientError, OutcomeUnknown
+from kvorum.client.errors import ClientError, OutcomeUnknown, Unavailable
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import counted
-
-_NOT_APPLIED = re.compile(r"[.;] [Nn]othing was (applied|changed)")
-"""The claim of a node or the client about one request. Neither sends it as a field.
-
-An error of a command that can follow a write is a ``StepRejected``, which has one.
-"""
 
 
 class MultiWrite:
@@ -159,10 +152,8 @@ class MultiWrite:
         if cause.code == Exit.UNAVAILABLE and self.journal.may_have_changed:
             cause.code = Exit.UNKNOWN if self.journal.unconfirmed else Exit.FAILED
             cause.fields.pop("kind", None)
-        if isinstance(error, StepRejected):
-            return self._report(cause, error.reason)
-        if _comes_from_client(error):
-            return self._report(cause, _NOT_APPLIED.sub("", str(cause)))
+        if isinstance(error, StepRejected | Unavailable):
+            return self._report(cause, error.summary)
         return self._report(cause, str(cause))
 
     def _report(self, cause: CommandFailed, reason: str) -> CommandFailed:
@@ -193,13 +184,6 @@ class MultiWrite:
             return "The outcome of its last request is unknown."
         changes = counted(count, f"more {self.noun}" if self.journal.writes else self.noun)
         return f"It may have {self.verb} {'up to ' if count > 1 else ''}{changes}."
-
-
-def _comes_from_client(error: BaseException | None) -> bool:
-    """Return whether an error is the client's, or translates one and may repeat its text."""
-    while error is not None and not isinstance(error, ClientError):
-        error = error.__cause__
-    return error is not None
 
 
 def lease_preview(count: int | None) -> list[str]:

@@ -111,9 +111,12 @@ def endpoints_with_ports(text: str) -> tuple[str, ...]:
     return urls
 
 
-def read_secret(file: str | Path) -> str:
-    """Read a password from the first line of a file, or raise ``InvalidRequest``."""
-    return _first_line(_read_text(file), file)
+def read_secret(file: str | Path, shown: str = "") -> str:
+    """Read a password from the first line of a file, or raise ``InvalidRequest``.
+
+    Errors call the file ``shown``, and by default give its path.
+    """
+    return _first_line(_read_text(file, shown), shown or file)
 
 
 def read_token(file: str | Path) -> str:
@@ -121,13 +124,13 @@ def read_token(file: str | Path) -> str:
     return _first_line(_read_text(file).lstrip(), file).rstrip()
 
 
-def _read_text(file: str | Path) -> str:
+def _read_text(file: str | Path, shown: str = "") -> str:
     try:
         with Path(file).open("rb") as stream:
             return decoded(read_at_most(stream, SECRET_FILE_BYTES_MAX))
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
-        raise InvalidRequest(f"{file} cannot be read: {reason}") from error
+        raise InvalidRequest(f"{shown or file} cannot be read: {reason}") from error
 
 
 def _first_line(text: str, file: str | Path) -> str:

@@ -68,6 +68,11 @@ class Problem(Struct, frozen=True):
         head = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
         return type(self), (*head, dict(self.fields), self.is_replay)
 
+    @property
+    def summary(self) -> str:
+        """The error message without the node's advice on sending the request again."""
+        return str(self.fields.get("summary") or self.detail)
+
     def number(self, name: str) -> int:
         """Return the integer field ``name``, or 0 if it is missing."""
         value = self.fields.get(name)
@@ -78,11 +83,14 @@ class ClientError(KvorumError):
     """Base class of all client errors.
 
     ``detail`` is the message. ``problem`` is the node's error response, or None if there was none.
+    ``summary`` is the message without advice on retrying, and without the claim that nothing was
+    applied. Use it to report a call that other writes have preceded.
     """
 
     def __init__(self, detail: str, *, problem: Problem | None = None) -> None:
         super().__init__(detail)
         self.detail = detail
+        self.summary = detail
         self.problem = problem
         self.reasons: Mapping[str, str] = {}
         """After a timeout, the last failure at each endpoint, keyed by endpoint URL."""

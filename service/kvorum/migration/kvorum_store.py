@@ -194,7 +194,7 @@ def _translated() -> Iterator[None]:
     except errors.Refused as error:
         raise WriteRejected(str(error)) from error
     except errors.DeadlineExceeded as error:
-        raise Unreachable(f"kvorum: {error}") from error
+        raise Unreachable(f"kvorum: {error.summary}") from error
     except errors.ClientError as error:
         raise StoreFailed(f"kvorum: {error}") from error
 

@@ -227,7 +227,7 @@ class BodyReader:
                 if self._incomplete_bytes > self._incomplete_bytes_max:
                     raise Overloaded(
                         f"incomplete requests use {self._incomplete_bytes} bytes on this node; "
-                        "nothing was applied, retry shortly"
+                        "retry shortly"
                     )
                 if holder is not None and len(collected) > LARGE_BYTES:
                     self.limit.check(holder, 0)

@@ -101,7 +101,7 @@ class SharedLimit:
                 self.last_rejected = group._replace(prefix=holder.prefix), held
                 raise Overloaded(
                     f"this client holds {held} of this node's {limit} {self.unit}, and the rest "
-                    "is reserved for others; nothing was applied, release some or retry later"
+                    "is reserved for others; release some or retry later"
                 )
 
     def add(self, holder: Holder, amount: int = 1) -> None:

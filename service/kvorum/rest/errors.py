@@ -183,6 +183,11 @@ _NOT_FOUND: Final = frozenset(
 )
 RETRY_SOON: Final[Headers] = ((b"retry-after", b"1"),)
 _REPLAYED: Final[Headers] = ((b"idempotent-replayed", b"true"),)
+_UNEXPECTED: Final = (
+    "an unexpected error occurred; see this node's log. A write may or may not have been applied"
+)
+_SAFE_TO_RETRY: Final = "; nothing was applied by this request, it is safe to send again"
+"""Clients of release 0.14 remove exactly this text when an earlier attempt is in doubt."""
 
 
 class RequestFailed(KvorumError):
@@ -241,11 +246,8 @@ def _translate(error: Exception) -> RequestFailed:
     found = (_BY_EXCEPTION[base] for base in type(error).__mro__ if base in _BY_EXCEPTION)
     problem_type, headers = next(found, INTERNAL), list[tuple[bytes, bytes]]()
     if problem_type is INTERNAL:
-        return RequestFailed(
-            INTERNAL,
-            "an unexpected error occurred; see this node's log. A write may or may not have been "
-            "applied: retry it only with the same Idempotency-Key",
-        )
+        detail = f"{_UNEXPECTED}: retry it only with the same Idempotency-Key"
+        return RequestFailed(INTERNAL, detail, summary=_UNEXPECTED)
     if isinstance(error, OutcomeUnknown):
         return _outcome_unknown(error)
     if isinstance(error, errors.Compacted):
@@ -257,7 +259,10 @@ def _translate(error: Exception) -> RequestFailed:
         headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
         if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.
             headers.append(CLOSE)
-    elif isinstance(error, errors.AttemptTooOld):
+        return RequestFailed(
+            problem_type, f"{error}{_SAFE_TO_RETRY}", tuple(headers), summary=str(error)
+        )
+    if isinstance(error, errors.AttemptTooOld):
         headers.append((b"kvorum-index", b"%d" % error.index))
     elif isinstance(error, errors.UsersCountNow):
         headers += RETRY_SOON
@@ -269,11 +274,13 @@ def _translate(error: Exception) -> RequestFailed:
 def _outcome_unknown(error: OutcomeUnknown) -> RequestFailed:
     location = command_location(error.request_id)
     advice = f"Check with GET {location}, or retry" if error.is_told else "Retry"
+    summary = f"{error}. The write may or may not be applied"
     return RequestFailed(
         OUTCOME_UNKNOWN,
-        f"{error}. The write may or may not be applied. {advice} with the header "
-        f"Idempotency-Key: {error.request_id} - it is applied at most once",
+        f"{summary}. {advice} with the header Idempotency-Key: {error.request_id} - it is applied "
+        "at most once",
         ((b"location", location.encode("ascii")),) if error.is_told else (),
+        summary=summary,
         **({"request_id": error.request_id} if error.request_id else {}),
     )
 
@@ -313,8 +320,8 @@ def command_error(
     if outcome.status not in expected:
         problem_type = CONFLICT
         detail = (
-            f"a different kind of request already used the Idempotency-Key {outcome.request_id}, "
-            f"with the result: {outcome.message}. Nothing was applied; use a new key"
+            f"a different kind of request already used the request ID {outcome.request_id}, "
+            f"with the result: {outcome.message}; give each write its own ID"
         )
     return RequestFailed(
         problem_type or BY_STATUS[outcome.status],

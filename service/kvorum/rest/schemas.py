@@ -165,6 +165,10 @@ class Problem(Model, frozen=True, kw_only=True):
     error: Annotated[str, doc("Same as `detail`.")]
     is_leader: IsLeader
     leader_id: LeaderId
+    summary: Annotated[
+        str | UnsetType,
+        doc("`detail` without its advice on sending the request again, if it has any."),
+    ] = UNSET
     request_id: RequestId | UnsetType = UNSET
     success: Success | UnsetType = UNSET
     message: Message | UnsetType = UNSET

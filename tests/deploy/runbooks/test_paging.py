@@ -103,9 +103,7 @@ def test_a_majority_of_the_disks_is_lost(site: Site) -> None:
         machine.kill()
         shutil.rmtree(machine.data)
     check(survivor, "no-leader", "no leader")
-    assert "503 no leader" in survivor(
-        runbook("failing-requests").command("kvorum get"), codes=(5,)
-    )
+    assert ": no leader" in survivor(runbook("failing-requests").command("kvorum get"), codes=(5,))
     rescue(survivor)
 
     assert "a node would start" in survivor("kvorum wal-dump /var/lib/kvorum")

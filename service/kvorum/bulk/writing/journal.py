@@ -47,11 +47,11 @@ class Recorded(Protocol):
 
 
 class StepRejected(ToolError):
-    """A step was rejected before it wrote. ``reason`` stays true if earlier steps have written."""
+    """A step was rejected before it wrote. ``summary`` stays true after earlier writes."""
 
-    def __init__(self, reason: str, *, hint: str = "") -> None:
-        super().__init__(f"{reason}; nothing was changed", hint=hint)
-        self.reason = reason
+    def __init__(self, summary: str, *, hint: str = "") -> None:
+        super().__init__(f"{summary}; nothing was changed", hint=hint)
+        self.summary = summary
 
 
 class Journal:

@@ -365,11 +365,10 @@ def _read_password(name: str, directory: Path, file: str) -> str:
     """Read an application's password. Errors omit ``file``, which may be the password itself."""
     path, shown = directory / file, f"the passwordFile of application {name}"
     try:
-        password = read_secret(path)
+        password = read_secret(path, shown)
     except InvalidRequest as error:
-        reason = str(error).removeprefix(str(path))
         hint = f"A relative path starts at {directory.absolute()}."
-        raise InvalidOption(shown + reason, hint=hint) from None
+        raise InvalidOption(str(error), hint=hint) from None
     if len(password) < _PASSWORD_CHARACTERS_MIN:
         raise InvalidOption(f"{shown} has fewer than {_PASSWORD_CHARACTERS_MIN} characters")
     return password

@@ -327,9 +327,6 @@ and be applied.
 _REJECTED_BEFORE_LOOKUP = (400, 401, 403, 413)
 """Statuses that a node returns without checking whether the request ID was already applied."""
 
-_NOT_APPLIED_SUFFIX = "; nothing was applied by this request, it is safe to send again"
-"""Ends a node's no-leader error. It is stripped, because it does not hold for earlier attempts."""
-
 PROBE = Call("probe", "GET", "/livez", lambda _: None)
 """A request without any effect, whose response shows which cluster an endpoint belongs to."""
 _KEYS_PROBE = Call("probe", "GET", "/keys", lambda _: None)
@@ -496,9 +493,11 @@ class _RetryState(Struct, Generic[T]):
 
     def rejected(self, endpoint: str, response: Response, *, is_unknown: bool) -> None:
         """Record an error response after which the call is retried."""
-        detail = parse_problem(response).detail.removesuffix(_NOT_APPLIED_SUFFIX)
+        problem = parse_problem(response)
         cause = Cause.BUSY if response.status in (429, 503) else Cause.OTHER
-        reason, wait_s = f"{response.status} {detail}", retry_after_s(response)
+        is_clear = cause is Cause.BUSY and problem.kind  # A proxy's text needs its status code.
+        reason = problem.summary if is_clear else f"{response.status} {problem.summary}"
+        wait_s = retry_after_s(response)
         self.failed(endpoint, reason, cause, is_unknown=is_unknown, retry_after_s=wait_s)
 
     def timed_out(self) -> ClientError:
@@ -512,19 +511,18 @@ class _RetryState(Struct, Generic[T]):
         """Return the error for a call that was interrupted by closing the client."""
         if not (self.is_unknown and self.call.is_write):
             return closed
-        return errors.WriteCutOff(
-            f"{closed.detail}, and its write may or may not be applied{self._advice()}",
-            request_id=self.call.request_id,
+        summary = f"{closed.detail}, and its write may or may not be applied"
+        return self._in_doubt(errors.WriteCutOff, summary)
+
+    def _in_doubt(self, kind: type[OutcomeUnknown], summary: str) -> OutcomeUnknown:
+        """Return an error that says to retry with the request ID, if the method accepts one."""
+        request_id = self.call.request_id
+        advice = f": repeat it only with request_id={request_id!r}"
+        error = kind(
+            summary + (advice if self.call.takes_request_id else ""), request_id=request_id
         )
-
-    def _advice(self) -> str:
-        """Return an error message suffix that says to retry with the same request ID.
-
-        Return "" if the public method does not accept a request ID.
-        """
-        if not self.call.takes_request_id:
-            return ""
-        return f": repeat it only with request_id={self.call.request_id!r}"
+        error.summary = summary
+        return error
 
     def _summary(self) -> str:
         """Describe the failures, grouping endpoints that failed for the same reason."""
@@ -535,14 +533,13 @@ class _RetryState(Struct, Generic[T]):
 
     def _error(self, what: str) -> ClientError:
         if self.is_unknown and self.call.is_write:
-            return errors.WriteUnconfirmed(
-                f"{what}. It may or may not be applied{self._advice()}",
-                request_id=self.call.request_id,
-            )
+            return self._in_doubt(errors.WriteUnconfirmed, f"{what}. It may or may not be applied")
         if self.is_unknown:
             return errors.DeadlineExceeded(what)
         kind = errors.WrongCluster if self.is_all_foreign(1) else errors.Unavailable
-        return kind(f"{what}. Nothing was applied" if self.call.is_write else what)
+        error = kind(f"{what}. Nothing was applied" if self.call.is_write else what)
+        error.summary = what
+        return error
 
 
 def attempts(
@@ -694,13 +691,15 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
     is_unknown = decision is RetryDecision.UNSURE
     state.rejected(endpoint, response, is_unknown=is_unknown)
     if is_unknown and state.call.is_write and not state.call.is_repeatable:
-        raise _unconfirmed(f"{endpoint} returned HTTP {response.status}: {problem.detail}", problem)
+        raise _unconfirmed(
+            f"{endpoint} returned HTTP {response.status}: {problem.summary}", problem
+        )
     if response.status == 500:
         state.faults += 1
         if state.faults >= FAULTS_MAX and state.call.is_write:
-            raise OutcomeUnknown(problem.detail, request_id=state.call.request_id, problem=problem)
+            raise OutcomeUnknown(problem.summary, request_id=state.call.request_id, problem=problem)
         if state.faults >= FAULTS_MAX:
-            raise errors.ServerFault(problem.detail, problem=problem)
+            raise errors.ServerFault(problem.summary, problem=problem)
     return False
 
 

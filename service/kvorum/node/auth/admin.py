@@ -197,12 +197,12 @@ _OPEN_PEERS: Final = (
 )
 
 _TOKEN_ALREADY_CREATED: Final = (
-    "already carried out: the token was created, and its secret is returned only once. Nothing "
-    "was changed. If the response was lost, rotate the token to get a new secret"
+    "already carried out: the token was created, and its secret is returned only once. "
+    "If the response was lost, rotate the token to get a new secret"
 )
 _TOKEN_ALREADY_ROTATED: Final = (
     "already carried out: the token was rotated, and its new secret is returned only once. "
-    "Nothing was changed. If the response was lost, create another token and then revoke this "
+    "If the response was lost, create another token and then revoke this "
     "one: rotating it again would invalidate its previous secret at once"
 )
 _TOKEN_REVOKED: Final = (
@@ -304,9 +304,7 @@ class AuthAdmin:
             )
             raise UserChangeRefused(str(text), reason=reason)
         if not outcome.success or outcome.changed:
-            raise Conflict(
-                f"request id {outcome.request_id} was used by another request; nothing was changed"
-            )
+            raise Conflict(f"request id {outcome.request_id} was used by another request")
 
     async def add_user(
         self,

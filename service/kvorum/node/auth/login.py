@@ -240,8 +240,7 @@ class CredentialVerifier:
                 user = await self.check_password(name, password, caller.address)
                 return Identity(user.number, user.generation)
         raise Unauthenticated(
-            "the Authorization header is neither Basic credentials nor a kvorum token; Basic "
-            "credentials must be UTF-8, encoded in Base64"
+            "the credentials are neither a kvorum token nor Basic credentials (UTF-8, in Base64)"
         )
 
     async def check_password(self, name: str, password: str, address: str) -> User:

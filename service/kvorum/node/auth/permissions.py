@@ -448,8 +448,7 @@ class CheckedPermissions(Permissions):
 
 
 CREDENTIALS_REQUIRED: Final = (
-    "authentication is required: send a token, or a user name and password, in the Authorization "
-    "header"
+    "authentication is required: send a token, or a user name and password"
 )
 
 

@@ -262,14 +262,9 @@ class KnownLeader:
         return self.stalemate or self.rejection
 
     def no_leader_message(self) -> str:
-        """Return the error message for a request that no leader accepted.
-
-        Clients match the text after the semicolon, so it must not change.
-        """
+        """Return the error message for a request that no leader accepted."""
         if self.leader is None and self.why_leaderless:
-            why = f"no leader: {self.why_leaderless}"
-        elif self.leader is None:
-            why = "no leader: fewer than a majority of the nodes can reach each other"
-        else:
-            why = f"the leader ({self.leader}) did not respond in time"
-        return f"{why}; nothing was applied by this request, it is safe to send again"
+            return f"no leader: {self.why_leaderless}"
+        if self.leader is None:
+            return "no leader: fewer than a majority of the nodes can reach each other"
+        return f"the leader ({self.leader}) did not respond in time"

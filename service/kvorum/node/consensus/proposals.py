@@ -243,7 +243,7 @@ class PendingWrites:
     def _check_capacity(self, size_bytes: int) -> None:
         options = self._options
         if self.is_closed:
-            raise Stopped("this node is stopping; nothing was applied, use another node")
+            raise Stopped("this node is stopping; use another node")
         if self._leadership.is_leaderless():
             self._metrics.proposals_failed.inc("no_leader")
             raise NoLeader(self._leadership.no_leader_message())
@@ -254,7 +254,7 @@ class PendingWrites:
             full = f"{self.size_bytes} bytes of writes are waiting on this node (PENDING_BYTES_MAX)"
         if full:
             self._metrics.proposals_failed.inc("overloaded")
-            raise Overloaded(f"{full}; nothing was applied, try again shortly")
+            raise Overloaded(f"{full}; try again shortly")
 
     def _check_client(self, write: Write) -> None:
         """Apply the reserves and the memory limit to a client's write, if they are in reach."""
@@ -378,7 +378,7 @@ class PendingWrites:
             write.fail(
                 Overloaded(
                     "too many writes that compare or delete many keys are waiting on this node; "
-                    "nothing was applied, try again shortly"
+                    "try again shortly"
                 )
             )
         elif self._leadership.leader is not None and self.rejected_s >= submitted_s:
@@ -386,7 +386,7 @@ class PendingWrites:
             write.fail(
                 Overloaded(
                     f"the leader ({self._leadership.leader}) is overloaded: too many writes are "
-                    "waiting for its disk or for a quorum; nothing was applied, try again shortly"
+                    "waiting for its disk or for a quorum; try again shortly"
                 )
             )
         else:

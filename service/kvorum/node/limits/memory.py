@@ -83,7 +83,7 @@ class MemoryGuard:
         else:
             is_allowed = not self.is_short or growth_bytes <= 0 or self._has_shrunk()
         if not is_allowed:
-            raise self._error("nothing was applied; delete keys")
+            raise self._error("delete keys")
 
     def _has_shrunk(self) -> bool:
         return self._machine.data_bytes < _SHRUNK * self._short_store_bytes

@@ -246,7 +246,7 @@ class SessionController(Controller):
         """
         sent = _BEARER.fullmatch(caller_of(request.scope).authorization)
         if sent is None or await kv.users.current_user() is None:
-            raise Unauthenticated("send a valid token in the Authorization header")
+            raise Unauthenticated("a valid token is required")
         cookie = login_cookie(request.scope, request.backend.auth.cluster_id, sent[1].decode())
         return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
 

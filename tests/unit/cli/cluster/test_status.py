@@ -143,7 +143,7 @@ class TestEndpoints:
         assert code(dead(1), dead(2)) is Exit.UNAVAILABLE
 
     def test_a_node_that_rejects_the_request_is_running_and_says_why(self) -> None:
-        waiting = replace(dead(1), error="503 start h:3", cause=Cause.BUSY)
+        waiting = replace(dead(1), error="start h:3", cause=Cause.BUSY)
         assert states(waiting) == [("?", Health.NOT_SERVING)]
         assert shown(waiting).startswith("the cluster is not serving")
         assert shown(waiting).endswith("h:8081 is temporarily unavailable: start h:3")

@@ -104,7 +104,7 @@ def test_an_error_has_no_advice_about_headers(
     monkeypatch: pytest.MonkeyPatch, error: Exception, selection: str
 ) -> None:
     failed = _translate(error)
-    response = problem_response(failed.problem_type.status, "any", str(failed))
+    response = problem_response(failed.problem_type.status, "any", str(failed), **failed.fields)
     run = run_of(monkeypatch, answers(last=response))
     err = run("del", *selection.split(), code=Exit.UNKNOWN).err
     assert "may or may not" in err

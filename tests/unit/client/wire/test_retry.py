@@ -193,15 +193,14 @@ def test_a_write_that_no_node_accepted_is_reported_as_not_applied(course: Course
         course.run(calls.put("k", 1), by_endpoint(a=REFUSED, b=NO_LEADER, c=NO_LEADER))
     assert not isinstance(caught.value, OutcomeUnknown)
     assert "a: cannot be reached" in str(caught.value)
-    assert "b, c: 503 why" in str(caught.value)
+    assert "b, c: why" in str(caught.value)
 
 
 def test_an_unknown_outcome_omits_the_nothing_applied_text_of_a_later_attempt() -> None:
-    detail = "no leader: why; nothing was applied by this request, it is safe to send again"
-    refused = problem(503, "no-leader", detail=detail)
+    refused = problem(503, "no-leader", detail="nothing was applied", summary="no leader: why")
     with pytest.raises(WriteUnconfirmed) as caught:
         Course("a").run(calls.put("k", 1), in_turn(BROKEN, refused))
-    assert "(a: 503 no leader: why). It may or may not be applied" in str(caught.value)
+    assert "(a: no leader: why). It may or may not be applied" in str(caught.value)
 
 
 @pytest.mark.parametrize(

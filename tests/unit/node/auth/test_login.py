@@ -168,7 +168,7 @@ async def test_a_latin_1_password_gets_an_encoding_error() -> None:
 async def test_a_certificate_identifies_the_user_in_its_common_name(bench: LoginBench) -> None:
     ann = PeerCertificate("ann")
     assert await bench.verifier.identify(Caller(certificate=ann)) == Identity(1, certificate=ann)
-    with pytest.raises(Unauthenticated, match="neither Basic"):
+    with pytest.raises(Unauthenticated, match="nor Basic"):
         await bench.verifier.identify(Caller(b"Digest x", ann))
     bench.do(DeleteUser("ann"))
     for caller in (Caller(certificate=ann), Caller()):

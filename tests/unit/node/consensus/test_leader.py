@@ -125,7 +125,7 @@ def test_a_leader_can_be_known_but_unreachable() -> None:
 def test_a_recent_rejection_explains_a_missing_leader(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     watch.on_rejected("nobody added this node")
-    assert watch.no_leader_message().startswith("no leader: nobody added this node; nothing was")
+    assert watch.no_leader_message() == "no leader: nobody added this node"
     clock.advance(10)
     assert watch.rejection == ""
     assert "fewer than a majority" in watch.no_leader_message()

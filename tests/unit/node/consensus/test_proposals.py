@@ -186,7 +186,7 @@ async def test_too_many_writes_are_rejected_until_one_completes() -> None:
     bench = Bench(options(pending_writes_max=2))
     _ = bench.submit("a", put_command("a"))
     _ = bench.submit("b", put_command("b"))
-    with pytest.raises(Overloaded, match=r"PENDING_WRITES_MAX.*nothing was applied"):
+    with pytest.raises(Overloaded, match="PENDING_WRITES_MAX"):
         _ = bench.submit("c", put_command("c"))
     assert bench.failed("overloaded") == 1
     _ = bench.submit("a", put_command("a"))  # Not a new write, so it may join.
@@ -231,7 +231,7 @@ async def test_completed_writes_free_their_memory_while_an_older_one_waits(bench
 
 async def test_without_a_leader_a_write_is_rejected_at_once(bench: Bench) -> None:
     bench.pass_grace()
-    with pytest.raises(NoLeader, match="nothing was applied"):
+    with pytest.raises(NoLeader, match="leader"):
         _ = bench.submit("a", put_command("a"))
     assert bench.failed("no_leader") == 1
     assert_empty(bench)
