@@ -9717,6 +9717,9 @@ components:
           examples:
           - Node-1
           type: string
+        summary:
+          description: '`detail` without its advice on sending the request again, if it has any.'
+          type: string
         requestId:
           description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
             of a retry.

@@ -160,14 +160,12 @@ class FileImport:
         if not folder:
             raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
         self._source.keep()  # The entries that are written must be those that were validated.
-        entries = {entry.key: entry for entry in self._complete_entries()}
-        kept = []
+        entries, deleted = self._final_entries()
         self._skipped = Skipped()  # The import counts them again.
-        written = list(_written(entries).values())
         with self._connect() as client:
-            if not self._options.replace:
-                kept = [item for item in client.range(prefix=folder) if item.key not in entries]
-            warnings = validate_each(settings_types, folder, kept, written, client)
+            stored = () if self._options.replace else client.range(prefix=folder)
+            kept = (item for item in stored if item.key not in entries and item.key not in deleted)
+            warnings = validate_each(settings_types, folder, kept, entries.values(), client)
         for warning in warnings:
             self._reporter.warn(warning)
 
@@ -240,14 +238,21 @@ class FileImport:
         )
         raise ToolError(f"{text}. Nothing was imported", hint=hint)
 
-    def _replace(self) -> ImportResult:
+    def _final_entries(self) -> tuple[dict[str, Spooled], set[str]]:
+        """Return the last entry of each key that the file leaves, and the keys that it deletes."""
         spool = Spool()
         entries: dict[str, Spooled] = {}
+        deleted = set()
         for entry in self._complete_entries():
             if entry.is_delete:
                 entries.pop(entry.key, None)
+                deleted.add(entry.key)
             else:
                 entries[entry.key] = spool.keep(entry)
+        return entries, deleted
+
+    def _replace(self) -> ImportResult:
+        entries, _ = self._final_entries()
         if not entries:
             source = self._source
             selected = "" if source.folder == source.prefix else " that --only selects"

@@ -80,13 +80,25 @@ class MultiWrite:
         warning = self._undo_warning()
         return {"undo": self._undo_command()} | ({"undoWarning": warning} if warning else {})
 
-    def _undo_command(self) -> str | None:
+    @property
+    def revertible(self) -> int:
+        """The number of the changeset whose revert undoes the run, or 0 if there is none."""
         changeset = self.journal.changeset
-        if changeset is None or not (changeset.number and changeset.is_whole):
+        if changeset is None or not changeset.is_whole or self.journal.is_compacted:
+            return 0
+        return changeset.number
+
+    def _undo_command(self) -> str | None:
+        if not self.revertible:
             return None
-        return self.invocation.pinned(self.journal.cluster_uid()).revert(changeset.number)
+        return self.invocation.pinned(self.journal.cluster_uid()).revert(self.revertible)
 
     def _undo_warning(self) -> str:
+        if self.journal.is_compacted:
+            return (
+                "This can no longer be reverted, because the history is too short for all of its "
+                "writes. For the earlier values, use `kvorum rollback --from BACKUP`."
+            )
         changeset = self.journal.changeset
         if changeset is None or changeset.is_whole:
             return ""

@@ -9,9 +9,10 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from kvorum.bulk.writing.journal import Journal
+from kvorum.bulk.writing.journal import HISTORY_CHECK_S, Journal
 from kvorum.client import AsyncClient
 from kvorum.client.aio.changesets import Changeset
+from kvorum.client.errors import ClientError
 from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth
 from kvorum.migration.handover import Handover, revision_advice, users_left_in
@@ -72,6 +73,9 @@ class Migration:
             if options.is_import:
                 ours = KvorumStore(client, options.prefix, self._begin(client))
                 await self._migrate(etcd, ours, partial(self._list_users, auth))
+                if call := self._journal.history_check():
+                    with suppress(ClientError):
+                        await client._executor.run(call, HISTORY_CHECK_S)  # noqa: SLF001  # as below
             else:
                 ours = KvorumStore(client, options.prefix)
                 self.handover = Handover(client, auth, options.prefix)

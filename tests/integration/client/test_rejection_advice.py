@@ -121,6 +121,21 @@ def test_a_single_put_is_undone(shop: Shop) -> None:
     assert shop.follow(warning) == BEFORE
 
 
+def test_an_import_of_several_transactions_has_one_undo(shop: Shop) -> None:
+    words = ("import", "-", "--format", "env", "--prefix", shop.folder, "--batch", "1")
+    warning = shop.cli(*words, "--parallel", "1", stdin=b"password=new\nrate=x\nhost=b").err
+    assert "rejects this change" in warning
+    assert "rollback" not in warning
+    assert shop.follow(warning) == BEFORE
+
+
+def test_a_rejected_increment_is_reverted(shop: Shop) -> None:
+    shop.client.delete(f"{shop.folder}maintenance")
+    warning = shop.cli("increment", f"{shop.folder}maintenance", "--by", "7").err
+    assert "To undo it: kvorum revert " in warning
+    assert shop.follow(warning) == replace(BEFORE, maintenance=False)
+
+
 def test_several_accidents_are_undone_together(shop: Shop) -> None:
     shop.delete_all()
     assert shop.follow(shop.put("rate", "x")) == BEFORE

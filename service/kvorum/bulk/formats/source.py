@@ -27,6 +27,7 @@ from kvorum.bulk.formats.entries import (
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
 from kvorum.bulk.formats.settings_files import read_env, read_toml
 from kvorum.bulk.formats.yaml_files import read_yaml
+from kvorum.bulk.planning.spool import Spool, Spooled
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -107,7 +108,7 @@ class Source:
         self.is_settings = False
         """Whether it is a mapping of names to values. This is known once it was read."""
         self._options = options
-        self._kept: list[Entry | InvalidEntry] | None = None
+        self._kept: list[tuple[Entry, Spooled] | InvalidEntry] | None = None
         self.path = Path(name)
         self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
         """True for standard input and for process substitution, `<(command)`."""
@@ -131,11 +132,22 @@ class Source:
 
         A document has been checked whole before its first entry is returned.
         """
-        return self._parse() if self._kept is None else iter(self._kept)
+        if self._kept is None:
+            return self._parse()
+        return (
+            kept if isinstance(kept, InvalidEntry) else kept[0]._replace(raw=kept[1].raw)
+            for kept in self._kept
+        )
 
     def keep(self) -> None:
-        """Read all entries into memory, so that those of a stream can be read again."""
-        self._kept = list(self.entries())
+        """Read all entries now, so that later reads return the same ones, even of a stream."""
+        spool = Spool()
+        self._kept = [
+            entry
+            if isinstance(entry, InvalidEntry)
+            else (entry._replace(raw=b""), spool.keep(entry))
+            for entry in self.entries()
+        ]
 
     @property
     def conversion(self) -> str:

@@ -10,6 +10,7 @@ from itertools import chain, groupby, islice, takewhile
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange
+from kvorum.bulk.planning.spool import Spool, Spooled
 from kvorum.bulk.selection import Scope, Selection, Span
 from kvorum.client.errors import Compacted, InvalidRequest, PermissionDenied
 from kvorum.client.model import Author, KeyValue
@@ -230,32 +231,27 @@ def revision_at(histories: Sequence[ChangeHistory], time_ms: int) -> int:
     return undone - 1 if undone else min(history.first_revision for history in histories)
 
 
-def past_keys(client: ToolClient, names: Iterable[str], revision: int) -> dict[str, KeyValue]:
-    """Return those of the keys that existed at a revision. Raises ``BeyondHistory``."""
-    return {item.key: item for item in _past_keys(client, sorted(names), revision)}
+def past_keys(
+    client: ToolClient, names: Sequence[str], revision: int, spool: Spool
+) -> list[Spooled]:
+    """Return those of the sorted keys that existed at a revision. Raises ``BeyondHistory``.
 
-
-def _past_keys(client: ToolClient, names: Sequence[str], revision: int) -> list[KeyValue]:
-    """Read sorted keys as one range. Bisect them if other keys between them prevent that.
-
-    Those may be many, or not permitted, or have a shorter history.
+    They are read as one range, and bisected if other keys between them prevent that. Those may be
+    many, or not permitted, or have a shorter history.
     """
-    if not names:
-        return []
     if len(names) == 1:
         history = ChangeHistory(client, Scope(names[0], is_prefix=False), time.time)
-        return list(history.keys_at(revision))
+        return list(map(spool.keep, history.keys_at(revision)))
     with suppress(BeyondHistory, InvalidRequest, PermissionDenied):
         history = ChangeHistory(client, Span(names[0], f"{names[-1]}\0"), time.time)
         limit = 2 * len(names)
-        items = list(history.keys_at(revision, limit))
+        items = list(map(spool.keep, history.keys_at(revision, limit)))
         if len(items) < limit:
             wanted = set(names)
             return [item for item in items if item.key in wanted and item.key_bytes is None]
     middle = len(names) // 2
-    return _past_keys(client, names[:middle], revision) + _past_keys(
-        client, names[middle:], revision
-    )
+    lower = past_keys(client, names[:middle], revision, spool)
+    return lower + past_keys(client, names[middle:], revision, spool)
 
 
 def _dated(item: WireChange, sent_ms: int, received_ms: int) -> DatedChange:

@@ -1,6 +1,6 @@
 """Reading the current state of many named keys, with permission for only those keys."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from kvorum.bulk.planning.spool import Spooled
@@ -12,16 +12,13 @@ from kvorum.client.model import KeyValue
 from kvorum.client.txn import get
 
 
-def stored_keys(client: Client, names: Sequence[str]) -> dict[str, KeyValue]:
-    """Return those of the keys that exist."""
-    found: dict[str, KeyValue] = {}
+def stored_keys(client: Client, names: Sequence[str]) -> Iterator[KeyValue]:
+    """Yield those of the keys that exist."""
     for first in range(0, len(names), OPERATIONS_MAX):
-        items = _read(client, names[first : first + OPERATIONS_MAX])
-        found.update((item.key, item) for item in items)
-    return found
+        yield from _read(client, names[first : first + OPERATIONS_MAX])
 
 
-def _read(client: Client, names: Sequence[str]) -> list[KeyValue]:
+def _read(client: Client, names: Sequence[str]) -> Iterable[KeyValue]:
     """Read keys in one transaction. If that fails, bisect them."""
     if len(names) == 1:
         try:
@@ -34,7 +31,7 @@ def _read(client: Client, names: Sequence[str]) -> list[KeyValue]:
         with suppress(ClientError):  # The values exceed one response.
             return [item for result in done.results for item in result.items]
     middle = len(names) // 2
-    return _read(client, names[:middle]) + _read(client, names[middle:])
+    return (item for half in (names[:middle], names[middle:]) for item in _read(client, half))
 
 
 def leased_count(items: Iterable[object]) -> int:

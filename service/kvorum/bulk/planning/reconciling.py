@@ -171,7 +171,7 @@ class Reconciler:
 
     def _stored(self) -> Iterable[KeyValue]:
         if self.scope.names:
-            return stored_keys(self._client, self.scope.names).values()
+            return stored_keys(self._client, self.scope.names)
         return self._client.range(**self.scope.bounds)
 
     def _differs(self, item: KeyValue, wanted: Spooled | None) -> bool:

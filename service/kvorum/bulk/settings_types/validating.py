@@ -2,11 +2,12 @@
 
 import sys
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pkgutil import resolve_name
 from typing import Any, get_origin
 
 from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.planning.spool import Spooled
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import Checked, Cluster, Fields, summary
 from kvorum.schemas.verdicts import Remark
@@ -37,8 +38,8 @@ def load_type(name: str) -> Any:
 def validate_each(
     kinds: Mapping[str, Any],
     prefix: str,
-    stored: Sequence[KeyValue],
-    entries: Sequence[Entry],
+    stored: Iterable[KeyValue],
+    entries: Collection[Entry | Spooled],
     cluster: Cluster | None = None,
 ) -> list[str]:
     """Return the warnings for ``entries`` on top of ``stored``, or raise ``ToolError``.
@@ -86,7 +87,10 @@ def _unknown_to_all(results: Sequence[Checked]) -> list[Remark]:
 
 
 def _fields(
-    prefix: str, stored: Iterable[KeyValue], entries: Iterable[Entry], cluster: Cluster | None
+    prefix: str,
+    stored: Iterable[KeyValue],
+    entries: Iterable[Entry | Spooled],
+    cluster: Cluster | None,
 ) -> Fields:
     fields = Fields(prefix, stored, cluster)
     if fields.prefix != prefix:

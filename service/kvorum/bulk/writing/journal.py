@@ -26,11 +26,14 @@ from kvorum.client.errors import (
     PermissionDenied,
     Unavailable,
 )
+from kvorum.client.request import Call, Response
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete
-from kvorum.client.wire import calls
+from kvorum.client.wire import calls, history_calls
 from kvorum.util.reporting import ToolError
+
+HISTORY_CHECK_S = 5.0
 
 
 class Recorded(Protocol):
@@ -64,6 +67,7 @@ class Journal:
         self.message = message
         self.changeset: Recorded | None = None  # None if the run writes no keys of kvorum
         self.cluster_uid: Callable[[], str] = str
+        self.is_compacted = False  # The history lacks the start of the finished changeset.
         self.is_announced = False
         self.is_started = False  # A write has been sent.
         self.unconfirmed = 0  # writes that may or may not have been applied
@@ -73,6 +77,7 @@ class Journal:
         self.first_revision = 0
         self.last_revision = 0
         self._is_complete = False
+        self._client: ToolClient | None = None
         self._on_announce = on_announce
         self._lock = Lock()
 
@@ -89,11 +94,28 @@ class Journal:
         """Return the changeset for the run's writes, which continues ``number`` if that is set."""
         changeset = client.changeset(self.message, number=number)
         self.changeset = changeset
+        self._client = client
         self.cluster_uid = lambda: client.executor.router.cluster.uid
         return changeset
 
     def mark_complete(self) -> None:
+        """Note that no write remains, and check whether the history still has all of them."""
         self._is_complete = True
+        if self._client is not None and (call := self.history_check()):
+            with suppress(ClientError):  # The undo is then shown, and reports its own errors.
+                self._client.executor.run(call, HISTORY_CHECK_S)
+
+    def history_check(self) -> Call[None] | None:
+        """Return a read that sets ``is_compacted``, unless the run is too small for that."""
+        if self.changeset is None or not self.changeset.is_recorded or self.changes < 2:
+            return None
+        query = (("changeset", str(self.changeset.number)),)
+        call = history_calls.changes(query, "", 1, values=False)
+
+        def read(response: Response) -> None:
+            self.is_compacted = call.read(response).complete is False
+
+        return calls.read_call(call.operation, call.path, read, call.query)
 
     def rule_out_unconfirmed(self) -> None:
         """Note that no unconfirmed write can still be applied."""

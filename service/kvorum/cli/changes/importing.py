@@ -116,8 +116,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             _print_result(file, result, arguments, console)
             _print_undo(run, is_replacement=options.replace)
         if result.written and result.written.keys:
-            revision = result.replaced.revision if result.replaced else 0
-            _show_verdicts(result.written, revision, arguments, run)
+            _show_verdicts(result.written, arguments, run)
     if result.failed:
         return Exit.FAILED
     return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
@@ -135,9 +134,7 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
             console.warn(line)
 
 
-def _show_verdicts(
-    sent: SentKeys, revision: int, arguments: ImportArguments, run: MultiWrite
-) -> None:
+def _show_verdicts(sent: SentKeys, arguments: ImportArguments, run: MultiWrite) -> None:
     with _connect(arguments) as client:
         show_verdicts(
             client,
@@ -145,8 +142,7 @@ def _show_verdicts(
             run.console,
             keys=sent.keys,
             prefix=sent.rest_prefix,
-            revision=revision,
-            undo=run.undo_lines(),
+            run=run,
         )
 
 

@@ -185,11 +185,5 @@ def _revert(
         for line in lines:
             console.say(line)
         show_verdicts(
-            client,
-            arguments.invocation,
-            console,
-            keys=sent.keys,
-            prefix=sent.rest_prefix,
-            revision=revision,
-            undo=run.undo_lines(),
+            client, arguments.invocation, console, keys=sent.keys, prefix=sent.rest_prefix, run=run
         )

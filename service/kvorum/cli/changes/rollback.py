@@ -124,14 +124,7 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         rollback.print_result(revision)
         if revision is not None:
             written = [change.key for change in plan.changes]
-            show_verdicts(
-                client,
-                arguments.invocation,
-                console,
-                keys=written,
-                revision=revision,
-                undo=run.undo_lines(),
-            )
+            show_verdicts(client, arguments.invocation, console, keys=written, run=run)
 
 
 def _selection_of(arguments: RollbackArguments) -> Selection:
@@ -183,7 +176,7 @@ def _from_history(client: ToolClient, scope: Selection, arguments: RollbackArgum
             assert time_ms is not None
             revision = revision_at(histories, time_ms)
         if isinstance(scope, NamedKeys):
-            return _State(revision, _spooled(past_keys(client, scope.names, revision).values()))
+            return _State(revision, past_keys(client, sorted(scope.names), revision, Spool()))
         return _State(revision, _spooled(histories[0].keys_at(revision)))
     except BeyondHistory as error:
         advice = retention_advice(client, error.history, arguments)

@@ -5,9 +5,11 @@ from collections.abc import Iterator
 from heapq import merge
 from itertools import chain, groupby, islice
 from operator import itemgetter
+from typing import cast
 
 import msgspec
 from msgspec import Raw, Struct
+from msgspec.structs import replace
 
 from kvorum.cli.declarations import (
     ClientArguments,
@@ -49,7 +51,7 @@ from kvorum.client.errors import (
     ValueMismatch,
 )
 from kvorum.client.model import Event, KeyValue, Written
-from kvorum.client.request import WireKeyValue
+from kvorum.client.request import Call, WireKeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import compact, increment, read_call, reader
 from kvorum.util.reporting import InvalidOption
@@ -144,15 +146,23 @@ class IncrementArguments(WriteArguments, MessageArguments):
     ttl: float | None
 
 
+class _Counter(Struct):
+    value: int
+    revision: int
+
+
 @with_client
 def run_increment(client: ToolClient, arguments: IncrementArguments, console: Console) -> None:
     call = increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
-    value, replayed = send(client, call, arguments, console, message=arguments.message)
-    fields = {"key": arguments.key, "value": value, "replayed": replayed}
-    console.say(json_block(fields) if arguments.output == "json" else str(value))
-    show_verdicts(client, arguments.invocation, console, keys=[arguments.key])
+    with_revision = cast("Call[_Counter]", replace(call, read=reader(_Counter)))
+    done, replayed = send(client, with_revision, arguments, console, message=arguments.message)
+    fields = {"key": arguments.key, "value": done.value, "replayed": replayed}
+    console.say(json_block(fields) if arguments.output == "json" else str(done.value))
+    show_verdicts(
+        client, arguments.invocation, console, keys=[arguments.key], revision=done.revision
+    )
 
 
 def show_written(

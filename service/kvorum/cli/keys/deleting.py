@@ -108,15 +108,7 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
             code = each.delete(client, show, previous=arguments.previous)
             if arguments.output not in ("json", "raw"):
                 each.print_undo()
-            revision = each.journal.last_revision
-            show_verdicts(
-                client,
-                arguments.invocation,
-                console,
-                keys=each.deleted,
-                revision=revision,
-                undo=each.undo_lines(),
-            )
+            show_verdicts(client, arguments.invocation, console, keys=each.deleted, run=each)
         return code
     deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
@@ -126,15 +118,7 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         deletion.print_result(arguments.output, replayed=replayed)
         if deletion.journal.changes:
             prefix = selected.prefix or ""
-            revision = deletion.journal.last_revision
-            show_verdicts(
-                client,
-                arguments.invocation,
-                console,
-                prefix=prefix,
-                revision=revision,
-                undo=deletion.undo_lines(),
-            )
+            show_verdicts(client, arguments.invocation, console, prefix=prefix, run=deletion)
     return Exit.DONE
 
 

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -15,6 +16,9 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import read_call, reader
 from kvorum.schemas.verdicts import Remark, Remedy, Verdict
 from kvorum.util.text import ELLIPSIS, common_prefix, printable
+
+if TYPE_CHECKING:  # It would slow `put`.
+    from kvorum.cli.multi_write import MultiWrite
 
 WAIT_S = 2.0
 _POLL_S = 0.05
@@ -29,6 +33,7 @@ class _Write(Struct):
     keys: Collection[str]
     prefix: str | None
     revision: int
+    changeset: int  # whose revert undoes the write, or 0
     undo: Iterator[str]
 
     @property
@@ -59,19 +64,21 @@ def show_verdicts(
     keys: Collection[str] = (),
     prefix: str | None = None,
     revision: int = 0,
-    undo: Iterator[str] | None = None,
+    run: "MultiWrite | None" = None,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
-    ``revision`` is that of the last write, or 0 if it is unknown. ``undo`` yields the undo of a
-    command of several writes, unless that has been shown. Any other write is a changeset itself.
+    Give the ``revision`` of a single write, or the ``run`` of a command that can have several.
     """
     if not keys and prefix is None:
         return
     with suppress(BrokenPipeError):  # It must not replace the command's exit code.
         console.flush()
-    own_undo = iter([f"To undo it: {_pinned(invocation, client).revert(revision)}"])
-    write = _Write(keys, prefix, revision, undo or own_undo)
+    if run is None:
+        undo = f"To undo it: {_pinned(invocation, client).revert(revision)}"
+        write = _Write(keys, prefix, revision, revision, iter([undo]))
+    else:
+        write = _Write(keys, prefix, run.journal.last_revision, run.revertible, run.undo_lines())
     verdicts = _wait(client, write, console)
     invocation = _pinned(invocation, client)
     for release in _by_release(verdicts):
@@ -190,15 +197,21 @@ def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:
 def _describe_rejection(
     verdict: Verdict, name: str, write: _Write, invocation: Invocation
 ) -> Iterator[str]:
-    """Yield the lines of a rejection. The write is blamed only if the keys were valid before it."""
+    """Yield the lines of a rejection. The write is blamed only if the keys were valid before it.
+
+    The fix is then its revert. A rollback is advised only for a fault that precedes the write.
+    """
     valid = verdict.valid_revision
-    is_cause = valid == (write.revision or verdict.revision) - 1
+    is_cause = (write.changeset or write.revision) - 1 <= valid < write.revision
     what = "this change" if is_cause else f"the settings below {verdict.prefix}"
     ignored = "later changes" if is_cause else "all changes"
     yield (
         f"warning: {name} rejects {what}: {_problems(verdict)}. "
         f"It ignores {ignored} until this is fixed."
     )
+    if is_cause and write.changeset:
+        yield from write.undo
+        return
     remedy = verdict.remedy
     command = _command(remedy, valid, invocation)
     if command is None:
@@ -207,15 +220,7 @@ def _describe_rejection(
     if remedy.kept:
         yield f"warning: {_kept_changes(remedy, name)}"
         yield _mistakes_first(verdict)
-    if remedy.kept or not (write.revision and is_cause and _is_last_change(verdict)):
-        yield f"{_purpose(remedy)}: {command}"
-    else:
-        yield from write.undo
-
-
-def _is_last_change(verdict: Verdict) -> bool:
-    """Return whether the stored keys are those of the write that followed the valid revision."""
-    return verdict.is_current and 0 < verdict.valid_revision == verdict.revision - 1
+    yield f"{_purpose(remedy)}: {command}"
 
 
 def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | None:

@@ -164,3 +164,20 @@ def test_a_replacement_from_etcd_shows_and_counts_its_deletes(
     assert "deleted 1 key that etcd does not have" in ran.out
     kvorum(*pasted(ran.err.partition("To undo it: ")[2].splitlines()[0]))
     assert values(client, own) == {"ours": 1}
+
+
+@pytest.mark.parametrize("output", ["text", "json"])
+def test_a_command_that_outgrows_the_history_withdraws_its_undo(
+    tmp_path: Path, output: str
+) -> None:
+    with closing(NodeProcess(tmp_path)) as node:
+        node.environ |= {"HISTORY_BYTES_MAX": str(1 << 20), "HISTORY_AGE_S_MIN": "0"}
+        node.start()
+        entries = "\n".join(json.dumps({"key": "a", "value": f"{n}" * 200_000}) for n in range(10))
+        options = ("-o", "json") if output == "json" else ()
+        ran = CommandLine(node.url)("import", "-", "--batch", "1", *options, stdin=entries.encode())
+    if output == "json":
+        assert ran.json["undo"] is None
+        assert "can no longer be reverted" in ran.json["undoWarning"]
+    else:
+        assert "can no longer be reverted" in ran.err.partition("To undo it: ")[2]

@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import tracemalloc
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -462,3 +463,18 @@ def test_a_file_whose_keys_all_have_the_prefix_is_rejected(
         error = kvorum("import", "a.json", "--prefix", own, *options, code=1).err
         assert "already start with" in error
     assert state(client, own) == {}
+
+
+def test_the_values_of_named_keys_are_not_held_in_memory(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    names = [f"{own}{number}" for number in range(200)]
+    revision = max(client.put(name, "x" * 300_000).revision for name in names)
+    tracemalloc.start()
+    try:
+        kvorum("rollback", *names, "--to", str(revision), "--dry-run")
+        peak_bytes = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+        client.delete_range(prefix=own)
+    assert peak_bytes < 40 << 20
