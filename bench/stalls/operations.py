@@ -19,6 +19,8 @@ FEW = 3
 """The burst of an operation that takes seconds, or that hashes a password."""
 SOME = 100
 """The burst of an operation that has a large response, or that uses up a small limit."""
+LAST_REVISION = "LAST_REVISION"
+"""Stands in a request's target for the store's revision."""
 REJECTED = ("400", "404", "409", "NOT_FOUND", "FAILED_PRECONDITION", "INVALID_ARGUMENT")
 
 
@@ -110,10 +112,6 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listChanges", "/history/changes?prefix=keys/&limit=1000", SOME)
     # The revisions of this cluster are not known here. ``bench.scale.retention`` reads full pages.
     yield _get("listPastKeys (compacted)", "/history/keys?revision=1", errors=("410",))
-    yield _get("previewRevert (compacted)", "/changesets/1/revert", errors=("410",))
-    yield _fixed(
-        "revertChangeset (compacted)", Rest("POST", "/changesets/1/revert"), errors=("410",)
-    )
     yield _fixed("setRetention", Rest("PUT", "/retention?prefix=batch/", {"bytesMax": 16 << 20}))
     yield _get("listRetention", "/retention")
     yield _get("listVerdicts", "/verdicts?prefix=keys/")
@@ -386,12 +384,21 @@ def _cluster(peer: str) -> Iterator[Operation]:
     yield change("Downgrade", {"version": "3.5"}, "UNIMPLEMENTED")
 
 
+def _reverts(remark: str) -> Iterator[Operation]:
+    """Yield the first page of the last write's revert, which reads and checks all of its keys."""
+    target = f"/changesets/{LAST_REVISION}/revert"
+    yield _get(f"previewRevert ({remark})", target, FEW)
+    yield _fixed(f"revertChangeset ({remark})", Rest("POST", target), 0)
+
+
 def _destructive(sizes: Sizes) -> Iterator[Operation]:
     queue = {"key": b"crowded/", "range_end": b"crowded0"}
     yield _fixed("DeleteRange (awaited)", queue, 0, waiting=_etcd_waiters(sizes))
     yield _fixed("revokeLease (large)", Rest("DELETE", f"/leases/{lease_id(LARGE_LEASE)}"), 0)
+    yield from _reverts("of a large lease")
     yield _fixed("LeaseRevoke (large)", {"ID": LARGE_LEASE + 1}, 0)
     yield _fixed("deleteKeys (large)", Rest("DELETE", "/keys?prefix=keys/&limit=10000"), 0)
+    yield from _reverts("of a large delete")
     yield _fixed("DeleteRange (all)", {"key": b"keys/", "range_end": b"keys0"}, 0)
     yield _fixed("deleteRole (of all users)", Rest("DELETE", "/auth/roles/role0"), 0)
     yield Operation("revokeTokens", lambda n: Rest("DELETE", f"/auth/tokens?user=user{n}"))

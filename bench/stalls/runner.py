@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, TextIO
 import grpc
 
 from bench.clusters.processes import processor_s
-from bench.stalls.operations import Fields, Operation, Rest, operations
+from bench.stalls.operations import LAST_REVISION, Fields, Operation, Rest, operations
 from bench.stalls.probe import COLLECT_SIGNAL
 from bench.stalls.state import ROOT_TOKEN_ID, Sizes, key, token, write_backup
 from kvorum.etcd.api import METHODS
@@ -202,7 +202,7 @@ class _Sender:
     async def _send(self, operation: Operation, numbers: Sequence[int]) -> list[_Reply]:
         """Send requests while the leader is paused, and return their replies."""
         requests = [operation.request(number) for number in numbers]
-        rest = [request for request in requests if isinstance(request, Rest)]
+        rest = [self._resolved(request) for request in requests if isinstance(request, Rest)]
         calls = [request for request in requests if not isinstance(request, Rest)]
         addresses = [self._leader.environ[request.port].split(":") for request in rest]
         connections = [await asyncio.open_connection(host, port) for host, port in addresses]
@@ -217,6 +217,13 @@ class _Sender:
         await asyncio.sleep(_SEND_S * len(calls))
         self._leader.process.send_signal(signal.SIGCONT)
         return replies
+
+    def _resolved(self, request: Rest) -> Rest:
+        if LAST_REVISION not in request.target:
+            return request
+        headers = {"authorization": request.authorization}
+        revision = self._leader.request("GET", "/keys?limit=1", headers=headers).json()["revision"]
+        return request._replace(target=request.target.replace(LAST_REVISION, str(revision)))
 
     def _call(self, operation: Operation, fields: Fields) -> _Reply:
         """Start a gRPC call. On the wire, a unary call is a stream with one response."""

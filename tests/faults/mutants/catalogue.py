@@ -1,6 +1,7 @@
 """The catalogue of all mutants."""
 
 from tests.faults.mutants.backups import BACKUPS
+from tests.faults.mutants.changesets import CHANGESETS
 from tests.faults.mutants.connections import CONNECTIONS
 from tests.faults.mutants.consensus import CONSENSUS
 from tests.faults.mutants.coordination import COORDINATION
@@ -20,6 +21,7 @@ from tests.faults.mutants.workloads import WORKLOADS
 
 _ALL = (
     *BACKUPS,
+    *CHANGESETS,
     *CONSENSUS,
     *EARLY_COMMIT,
     *LATE_VOTERS,

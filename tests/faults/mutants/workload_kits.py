@@ -13,6 +13,7 @@ from tests.simulator.simulation import Focus, Report, run_seed
 from tests.simulator.workloads.administration import Administration
 from tests.simulator.workloads.base import Workload
 from tests.simulator.workloads.bulk import Bulk
+from tests.simulator.workloads.changesets import Changesets
 from tests.simulator.workloads.continuous_backup import ContinuousBackup
 from tests.simulator.workloads.etcd import Etcd
 from tests.simulator.workloads.etcd_locks import EtcdLocks
@@ -46,6 +47,7 @@ WORKLOAD_KITS: Mapping[str, Callable[[int], Report]] = {
     "etcd locks": partial(alone, EtcdLocks, ("stalled disk",)),
     "bulk": partial(alone, Bulk, ()),
     "retention": partial(alone, Retention, ()),
+    "changesets": partial(alone, Changesets, ("kill", "stalled disk")),
     "values": partial(alone, Values, ()),
     "administration": partial(alone, Administration, ()),
     "continuous backup": partial(alone, ContinuousBackup, ()),

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.faults.mutants.changesets import CHANGESET_VERDICTS
 from tests.faults.mutants.mutant import Mutant, planted
 from tests.faults.mutants.retention import RETENTION_VERDICTS
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
@@ -9,7 +10,7 @@ from tests.faults.mutants.workloads import VERDICTS
 from tests.simulator.simulation import Failed
 
 SEEDS = range(1, 40)
-CASES = (*VERDICTS, *RETENTION_VERDICTS)
+CASES = (*VERDICTS, *RETENTION_VERDICTS, *CHANGESET_VERDICTS)
 
 
 def cases():

@@ -136,6 +136,17 @@ def test_a_rejected_increment_is_reverted(shop: Shop) -> None:
     assert shop.follow(warning) == replace(BEFORE, maintenance=False)
 
 
+def test_a_revert_beside_a_conflicting_kept_key_is_reported(shop: Shop) -> None:
+    """Keys are flat, so a revert restores `extra/port` although `extra` stays."""
+    extra = f"{shop.folder}extra"
+    shop.client.put(f"{extra}/port", 1)
+    number = shop.client.batch([txn.delete(f"{extra}/port"), txn.put(extra, 1)]).revision
+    shop.client.put(extra, 2)
+    printed = shop.cli("revert", str(number))
+    assert "rejects this change" in printed.err
+    assert shop.follow(printed.out + printed.err) == BEFORE
+
+
 def test_several_accidents_are_undone_together(shop: Shop) -> None:
     shop.delete_all()
     assert shop.follow(shop.put("rate", "x")) == BEFORE

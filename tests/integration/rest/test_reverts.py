@@ -1,6 +1,7 @@
 """The revert of a changeset on the routes of a node, in virtual time."""
 
 import asyncio
+import itertools
 from random import Random
 from typing import Any
 
@@ -17,7 +18,10 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import EVERYTHING, prefix_range
 from kvorum.node.kv import reverts
+from tests.support.node.node_cluster import NodeCluster, cluster_of
+from tests.support.rest.asgi import Reply
 from tests.support.rest.secured_api import Api, api_of
+from tests.support.tasks import cancel_and_join
 from tests.support.virtual_time import in_virtual_time
 
 State = dict[bytes, tuple[bytes, str]]
@@ -168,6 +172,24 @@ async def test_a_bad_number_or_cursor_is_rejected(target: str) -> None:
         assert (await api.send(f"POST /changesets/{target}")).status == 400
 
 
+@in_virtual_time
+async def test_an_operator_sees_unfinished_and_impossible_reverts(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    caplog.set_level("INFO", "kvorum.node")
+    async with api_of() as api:
+        await api.secure()
+        number = await write_many(api, 600)
+        line = f"POST /changesets/{number}/revert"
+        await api(line, user="ann")
+        await pages(api, "POST", number)
+        await api.compact()
+        await api.send(line)
+        events = ("started", "finished", "compacted")
+        assert [api.node.sample("kvorum_reverts_total", event=each) for each in events] == [2, 1, 1]
+    assert f"'ann' has started the revert of changeset {number}, which has 600 keys" in caplog.text
+
+
 # --- Interleaved changesets against a model ---
 
 
@@ -197,7 +219,36 @@ class Model:
         return {key: old for key, (old, new) in changes if old != new == self.values.get(key)}
 
 
-async def revert_until_killed(api: Api, model: Model, number: int, user: str, steps: int) -> bool:
+class Killer:
+    """Sends requests to three nodes, and cuts their power in the middle of some."""
+
+    def __init__(self, cluster: NodeCluster, random: Random) -> None:
+        self.api = Api(cluster, cluster.ids[0], [])
+        self.kills = 0
+        self._cluster = cluster
+        self._random = random
+        self._ids = map(str, itertools.count())
+
+    async def send(self, line: str, body: object = None, **options: Any) -> Reply:
+        """Return the response to a request, or to its retry with the same ID after a kill."""
+        cluster, random, key = self._cluster, self._random, next(self._ids)
+        if random.random() < 0.07:
+            lost = asyncio.create_task(self.api.send(line, body, key=key, **options))
+            await asyncio.sleep(random.uniform(0, 0.008))
+            victims = {self.api.node.id, *random.sample(cluster.ids, random.choice((0, 1, 3)))}
+            await cancel_and_join(lost)
+            await cluster.restart(*sorted(victims))
+            await cluster.settled()
+            self.kills += 1
+            tokens = self.api.tokens
+            self.api = Api(cluster, random.choice(cluster.ids), [])
+            self.api.tokens = tokens
+        return await self.api.send(line, body, key=key, **options)
+
+
+async def revert_until_killed(
+    api: Killer, model: Model, number: int, user: str, steps: int
+) -> bool:
     """Send up to ``steps`` requests, and return whether the revert is complete."""
     undoing, own, cursor = model.undoing(number), 0, ""
     for _ in range(steps):
@@ -214,17 +265,20 @@ async def revert_until_killed(api: Api, model: Model, number: int, user: str, st
     return False
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(8))
 @in_virtual_time
 async def test_interleaved_changesets_revert_as_in_a_model(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two users write, are killed within commands and reverts, and lose history."""
+    """Two users write, lose history, and are killed within commands and reverts, as are nodes."""
     monkeypatch.setattr(reverts, "TXN_OPS_MAX", 2)
     random, model, compacted, completed = Random(seed), Model(), 0, 0
     running = {"root": 0, "ann": 0}
-    async with api_of() as api:
-        await api.secure()
+    async with cluster_of(3, seed=seed, snapshot_entries=25, snapshot_keep_entries=5) as cluster:
+        await cluster.settled()
+        await asyncio.sleep(1)  # The format level rises.
+        api = Killer(cluster, random)
+        await api.api.secure()
         for _ in range(120):
             user, chance = random.choice(list(running)), random.random()
             if chance < 0.6 or not model.changes:
@@ -242,14 +296,16 @@ async def test_interleaved_changesets_revert_as_in_a_model(
             elif chance < 0.75:
                 running[user] = 0
             elif chance < 0.78:
-                await api.compact()
-                compacted = api.node.member.auth.internal.revision
+                await api.api.compact()
+                compacted = api.api.node.member.auth.internal.revision
             elif (number := random.choice(list(model.changes)[-4:])) <= compacted:
                 reply = await api.send(f"POST /changesets/{number}/revert", user=user)
                 assert reply.status == 410
             else:
                 steps = random.choice((1, 2, 9, 9))
                 completed += await revert_until_killed(api, model, number, user, steps)
-            stored = {key.decode(): int(value) for key, (value, _) in state(api).items()}
+            await cluster.level()
+            stored = {key.decode(): int(value) for key, (value, _) in state(api.api).items()}
             assert stored == model.values
     assert completed
+    assert api.kills

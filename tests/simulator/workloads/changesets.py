@@ -26,7 +26,7 @@ from kvorum.errors import (
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DeleteOp, PutOp, WriteOp
 from kvorum.mvcc.types import Outcome, Record, Status
-from kvorum.node.kv.reverts import RevertPage
+from kvorum.node.kv.reverts import RevertPage, RevertPosition
 from kvorum.node.service import KvService
 from kvorum.node.types import ATTEMPT, ChangesetRead
 from tests.simulator.history import WrongAnswer
@@ -121,12 +121,19 @@ class Changesets(Workload):
             self._expect("reused request IDs", partial(_fail_as_reused, second))
 
     async def _revert(self) -> None:
-        number, request_id = self.random.choice(self._numbers[-_RECENT:]), self.new_id()
+        """Revert a changeset. A step that has lost a race is repeated, on any node."""
+        number = self.random.choice(self._numbers[-_RECENT:])
         if number == 1:  # It is another workload's.
             return
-        page = await self.attempt(lambda kv: kv.reverts.step(request_id, number, None, None))
-        if page is not None and page.outcome is not None and page.outcome.changed:
-            self._expect("reverts", partial(_check_revert, page))
+        await self.attempt(lambda service: service.reverts.preview(number, None))
+        start = None
+        while page := await self.attempt(partial(_step, self.new_id(), number, start)):
+            if page.outcome is not None and page.outcome.changed:
+                self._expect("reverts", partial(_check_revert, page))
+            if page.rest is None:
+                return
+            self.counts["reverts that lost a race"] += 1
+            start = page.rest
 
     # --- Reads ---
 
@@ -150,6 +157,12 @@ class Changesets(Workload):
     def _expect(self, name: str, check: Callable[[Oracle], None]) -> None:
         self._checks.append(check)
         self.counts[name] += 1
+
+
+async def _step(
+    request_id: str, number: int, start: RevertPosition | None, service: KvService
+) -> RevertPage:
+    return await service.reverts.step(request_id, number, start, None)
 
 
 def _check_refused(request_id: str, oracle: Oracle) -> None:

@@ -15,6 +15,7 @@ later requests, which keeps the cost linear. It also lets a revert finish if its
 changeset out of the history. Nothing depends on that cache: any node can continue from a position.
 """
 
+import logging
 from asyncio import sleep
 from bisect import bisect_left
 from collections.abc import Sequence
@@ -23,7 +24,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.errors import PermissionDenied
+from kvorum.errors import Compacted, PermissionDenied
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.types import Attribution, Outcome, Record, Status, single_key
@@ -34,6 +35,9 @@ from kvorum.node.kv.writes import WriteChecks, WriteService
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.ports import Clock
 from kvorum.node.types import ChangesetRead, NetChange
+from kvorum.util.text import counted
+
+_log = logging.getLogger("kvorum.node")
 
 PAGE_BYTES_MAX: Final = 512 << 10
 """The keys and values of a page that has more than one key."""
@@ -157,6 +161,7 @@ class Reverts:
         self, context: NodeContext, permissions: Permissions, kv: WriteService, held: HeldChangesets
     ) -> None:
         self._machine = context.machine
+        self._events = context.metrics.store.reverts
         self._checks = WriteChecks(context.options)
         self._permissions = permissions
         self._kv = kv
@@ -175,18 +180,42 @@ class Reverts:
         """Revert one page. The outcome is unsuccessful only if repeating the step cannot help."""
         changeset = await self._read(number, may_be_held=start is not None)
         earlier = self._machine.outcome(self._permissions.prefix + request_id)
+        if start is None and earlier is None:
+            self._report("started", number, changeset)
+        label = label or Label()
+        label = Label(label.changeset, label.message or f"revert {number}")
+        page = await self._write_page(request_id, changeset, start, label, earlier)
+        if page.rest is None and earlier is None and (page.outcome is None or page.outcome.success):
+            self._report("finished", number, changeset)
+        return page
+
+    def _report(self, event: str, number: int, changeset: ChangesetRead) -> None:
+        self._events.inc(event)
+        user = self._permissions.user
+        keys = counted(len(changeset.changes), "key")
+        who = f"user {user!r}" if user else "a client"
+        _log.info("%s has %s the revert of changeset %d, which has %s", who, event, number, keys)
+
+    async def _write_page(
+        self,
+        request_id: str,
+        changeset: ChangesetRead,
+        start: RevertPosition | None,
+        label: Label,
+        earlier: Outcome | None,
+    ) -> RevertPage:
+        """``earlier`` is the outcome of an earlier attempt of the request."""
         revision = self._machine.revision
         if earlier is not None and earlier.success:  # Plan what the first attempt has planned.
             revision = max(revision_before(earlier), self._machine.compacted_revision)
         page = self._plan(changeset, start, revision)
         written = [item for item in page.items if item.action.writes]
         if written:
-            label = label or Label()
             outcome = await self._kv.write(
                 request_id,
                 [_guard_of(item) for item in written],
                 [_write_of(item) for item in written],
-                label=Label(label.changeset, label.message or f"revert {number}"),
+                label=label,
                 is_derived=True,
             )
         elif earlier is not None:
@@ -202,7 +231,11 @@ class Reverts:
         user = self._permissions.prefix
         changeset = self._held.find(user, number) if may_be_held else None
         if changeset is None:
-            changeset = await self._kv.read_changeset(number)
+            try:
+                changeset = await self._kv.read_changeset(number)
+            except Compacted:
+                self._events.inc("compacted")
+                raise
             await self._check_all(number, changeset)
         else:
             await self._kv.catch_up()

@@ -91,6 +91,14 @@ class StoreMetrics(SampledTopic[StoreSample]):
 
     def _declare(self) -> None:
         self.gauges_of_fields(_STORE_GAUGES)
+        self.reverts = self.counters_by(
+            "kvorum_reverts_total",
+            "Reverts that this node has started, finished, or rejected because the history lacks "
+            "the changeset (compacted). A revert that starts but does not finish must be repeated. "
+            "After compacted, raise the HISTORY_ limits or retain the prefix's history.",
+            "event",
+            ("started", "finished", "compacted"),
+        )
         for name, (text, value_of) in _RETENTION_GAUGES.items():
             self._retention_gauge(f"kvorum_retention_{name}", text, value_of)
         self._backup_gauge(
