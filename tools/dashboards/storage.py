@@ -207,13 +207,6 @@ _STORE = (
         ],
     ),
     Panel(
-        "Reverts",
-        "Reverts that have started, finished, or found the history too short (compacted). One that "
-        "does not finish must be repeated. The node's log names its changeset and user.",
-        [Query(increase("kvorum_reverts_total", "event"), "{{event}}")],
-        Kind.BARS,
-    ),
-    Panel(
         "History size",
         "Size of the keys and values in the history. Limited by HISTORY_BYTES_MAX.",
         [Query("max(kvorum_history_bytes{@})", "bytes")],
@@ -227,6 +220,14 @@ _STORE = (
             Query("max(kvorum_leases{@})", "leases"),
             Query("max(kvorum_outcomes{@})", "outcomes"),
         ],
+    ),
+    Panel(
+        "Reverts",
+        "Reverts that have started, finished, or found the history too short (compacted). One that "
+        "does not finish must be repeated. The node's log names its changeset and user.",
+        [Query(increase("kvorum_reverts_total", "event"), "{{event}}")],
+        Kind.BARS,
+        width=24,
     ),
     Panel(
         "Format level",

@@ -52,7 +52,7 @@ from kvorum.mvcc.leases import Leases, attach_key
 from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.retention import Retention
-from kvorum.mvcc.store import LEASE_BYTES, Store, charge, charge_of, charge_of_put
+from kvorum.mvcc.store import LEASE_BYTES, Store, charge, charge_of, charge_of_puts
 from kvorum.mvcc.types import (
     FULL_MESSAGE,
     LEASE_RESERVED_MESSAGE,
@@ -458,13 +458,11 @@ class PlainPuts:
         a duplicate.
         """
         store, forgotten_index = self._store, self._outcomes.forgotten_index
-        added_bytes = 0
         for put in puts:
             if put.lease or put.ttl_ms or put.after_index < forgotten_index:
                 return None
-            added_bytes += charge_of_put(put)
         request_ids = [put.request_id for put in puts]
-        if not (self._quota.has_room(added_bytes) and self._outcomes.are_new(request_ids)):
+        if not (self._quota.has_room(charge_of_puts(puts)) and self._outcomes.are_new(request_ids)):
             return None
         first_revision = store.revision + 1
         checksums: list[int] = []  # These are the fingerprints of puts without a TTL.
@@ -490,7 +488,8 @@ class Branch:
         self, store: Store, leases: Leases, quota: Quota, ops: Iterable[WriteOp], now_ms: int
     ) -> None:
         self._store = store
-        self._changes: dict[bytes, PutOp | None] = {}  # in operation order; None deletes
+        changes: dict[bytes, PutOp | None] = {}  # in operation order; None deletes
+        self._changes = changes
         self._deletions_left = store.thresholds.delete_keys_max
         has_put = False  # An alarm also rejects a put that a later delete overrides.
         for op in ops:
@@ -499,9 +498,10 @@ class Branch:
                 continue
             if op.lease and leases.get(op.lease, now_ms) is None:
                 raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
-            self._change(op.key, op)
+            changes.pop(op.key, None)  # The last operation wins, and takes its own position.
+            changes[op.key] = op
             has_put = True
-        added_bytes = sum(charge_of_put(put) for put in self._changes.values() if put is not None)
+        added_bytes = charge_of_puts(filter(None, changes.values()))
         if has_put and quota.rejects(added_bytes, self._changes):
             raise BranchRejected(Status.FULL, FULL_MESSAGE)
 
@@ -542,11 +542,8 @@ class Branch:
         if self._deletions_left < 0:
             raise BranchRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
         for key in keys:
-            self._change(key, None)
-
-    def _change(self, key: bytes, put: PutOp | None) -> None:
-        self._changes.pop(key, None)  # The last operation wins, and takes its own position.
-        self._changes[key] = put
+            self._changes.pop(key, None)
+            self._changes[key] = None
 
 
 # --- Commands -----------------------------------------------------------------------------
@@ -622,7 +619,7 @@ class Execution:
         except BranchRejected as error:
             return self._outcome(command, error.status, error.message, time_ms)
         puts = [op for op in decision.writes if isinstance(op, PutOp)]
-        if puts and self._quota.rejects(sum(map(charge_of_put, puts)), [put.key for put in puts]):
+        if puts and self._quota.rejects(charge_of_puts(puts), [put.key for put in puts]):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         changed = yield from self._writes.write_all(decision.writes)
         return decision.outcome(command.request_id, store.revision, time_ms, changed)
@@ -698,7 +695,7 @@ class Execution:
             lease = self._leases.get(command.lease, time_ms)
             if lease is None:
                 return self._missing_lease(command, time_ms)
-        if self._quota.rejects(charge_of_put(command), (command.key,)):
+        if self._quota.rejects(charge_of_puts((command,)), (command.key,)):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:

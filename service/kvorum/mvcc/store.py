@@ -541,12 +541,14 @@ def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
     return size_bytes
 
 
-def charge_of_put(put: Put | PutOp) -> int:
-    """Return the bytes that the record created by ``put`` would count toward the quota."""
-    if not (put.lease or put.ttl_ms or put.content_type):
-        return KEY_BYTES + len(put.key) + len(put.value)
-    size_bytes = charge(put.key, put.value, put.lease, put.content_type)
-    return size_bytes + IMPLICIT_LEASE_BYTES if put.ttl_ms and not put.lease else size_bytes
+def charge_of_puts(puts: Iterable[Put | PutOp]) -> int:
+    """Return the bytes that the records created by ``puts`` would count toward the quota."""
+    size_bytes = 0
+    for put in puts:
+        size_bytes += KEY_BYTES + len(put.key) + len(put.value) + len(put.content_type)
+        if is_implicit(put.lease) if put.lease else put.ttl_ms:
+            size_bytes += IMPLICIT_LEASE_BYTES
+    return size_bytes
 
 
 # --- Writes -------------------------------------------------------------------------------

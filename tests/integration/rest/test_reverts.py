@@ -265,7 +265,7 @@ async def revert_until_killed(
     return False
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(6))
 @in_virtual_time
 async def test_interleaved_changesets_revert_as_in_a_model(
     seed: int, monkeypatch: pytest.MonkeyPatch

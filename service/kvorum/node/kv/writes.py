@@ -115,15 +115,14 @@ class WriteChecks:
         self._value_bytes_max = options.value_bytes_max
         self._pending_bytes_max = options.pending_bytes_max
 
-    def check_key(self, key: bytes, *values: bytes) -> None:
-        """Validate a key, and the values to be written to it or compared with it."""
+    def check_key(self, key: bytes, value: bytes = b"") -> None:
+        """Validate a key, and a value to be written to it or compared with it."""
         if key == self._internal_key:
             raise Forbidden("cannot write the internal key: it is reserved for the store")
         if len(key) > self._key_bytes_max:
             raise TooLarge(f"the key has {len(key)} bytes, which exceeds KEY_BYTES_MAX")
-        for value in values:
-            if len(value) > self._value_bytes_max:
-                raise TooLarge(f"the value has {len(value)} bytes, which exceeds VALUE_BYTES_MAX")
+        if len(value) > self._value_bytes_max:
+            raise TooLarge(f"the value has {len(value)} bytes, which exceeds VALUE_BYTES_MAX")
 
     def check_command_size(self, encoded: bytes) -> None:
         """Require that a command fits into a peer message and into the pending write limit."""
@@ -145,7 +144,8 @@ class WriteChecks:
                 self.check_key(command.key, command.value)
                 check_lease_of(command.lease, command.ttl_ms)
             case CompareAndSet():
-                self.check_key(command.key, command.value, command.expected)
+                self.check_key(command.key, command.value)
+                self.check_key(command.key, command.expected)
             case IncrementWithTtl():
                 self.check_key(command.key)
                 check_ttl(command.ttl_ms)
