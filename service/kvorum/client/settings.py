@@ -7,30 +7,26 @@ takes the keys under validation from there, and reads any others from the cluste
   keys from its other sources, with a warning. So it can validate the keys of another environment.
 - Until a started mirror has read its keys, it validates those of its cache file. The validated
   class then makes no request, which would delay the start during an outage: its other prefixes come
-  from that file. If the file lacks them, there is no value yet, unless its keys leave nothing to
-  default or to merge. Other classes try the cluster first, because the application may keep their
-  instances.
+  from that file. If the file lacks them, there is no value yet. Other classes try the cluster
+  first, because the application may keep their instances.
 - Under ``import --type``, a source without a client reads from the cluster of that command.
 """
 
 import logging
+import threading
 from contextlib import nullcontext
-from traceback import format_exception_only
 from typing import Any, NamedTuple
 
-from pydantic_core import InitErrorDetails, PydanticCustomError, ValidationError
 from pydantic_settings import BaseSettings, InitSettingsSource
 
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
-from kvorum.client.rejections import Rejection, rejections_in, without_quotations
 from kvorum.client.typed_settings.fields import Cluster, Fields, Validation, current_validation
-from kvorum.client.typed_settings.type_hints import fields_of, variants_of
-from kvorum.client.values import private_strings
 
 _log = logging.getLogger("kvorum.client")
+_configuring = threading.RLock()
 
 
 class KvorumSettingsSource(InitSettingsSource):
@@ -45,16 +41,16 @@ class KvorumSettingsSource(InitSettingsSource):
     validation, but is not watched. That read blocks an event loop. If it fails, the mirror keeps
     its value and retries, as in an outage. A ``cache_file`` also holds those keys.
 
-    Model validators run once, on the complete settings. A field's validators may also run
-    beforehand, to choose between a stored number and its text. A class that uses this source
-    raises pydantic's ``ValidationError`` without the values.
+    The class validates the complete settings once. The validators in a field's ``Annotated`` may
+    also run beforehand, to choose between a stored number and its text. The source turns on the
+    class's ``hide_input_in_errors``, so that pydantic's ``ValidationError`` prints no value.
     """
 
     def __init__(
         self, settings_cls: type[BaseSettings], prefix: str, client: Client | None = None
     ) -> None:
         source = _Source(settings_cls, Fields(prefix).prefix, client)
-        _hide_values(settings_cls)
+        _hide_input_in_errors(settings_cls)
         validation = current_validation()
         self._undecided: tuple[_Source, Validation] | None = None
         if validation is None:
@@ -75,60 +71,12 @@ class KvorumSettingsSource(InitSettingsSource):
         return super().__call__()
 
 
-class _ValueHider:
-    """Wraps the validator of a settings class, whose errors would quote the stored values.
-
-    pydantic-settings shows no error to a source, and ``hide_input_in_errors`` leaves the values in
-    ``errors()`` and in the messages of validators.
-    """
-
-    def __init__(self, kind: type[BaseSettings]) -> None:
-        self._validator = kind.__pydantic_validator__
-        self._kind = kind
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._validator, name)
-
-    def validate_python(self, values: Any, **options: Any) -> Any:
-        try:
-            return self._validator.validate_python(values, **options)
-        except Exception as error:
-            if current_validation() is not None:  # That needs the details, and hides them itself.
-                raise
-            if not (isinstance(error, ValidationError) or _quotes(error, values)):
-                raise
-            hidden = _without_values(error, values, self._kind)
-        raise hidden  # Outside the handler, so that the original is not its context.
-
-
-def _hide_values(kind: Any) -> None:
-    if not isinstance(kind.__pydantic_validator__, _ValueHider):
-        kind.__pydantic_validator__ = _ValueHider(kind)
-
-
-def _without_values(error: Exception, values: Any, kind: type) -> ValidationError:
-    """Return an error with the same locations and error types, and no input."""
-    codes = ["value_error"]
-    if isinstance(error, ValidationError):
-        codes = [details["type"] for details in error.errors()]
-    private = private_strings(values, kind)
-    rejections = without_quotations(rejections_in(error, values), [values, *private])
-    errors = []
-    for code, rejection in zip(codes, rejections, strict=True):
-        nested = ("<member>" if step in private else step for step in rejection.path[1:])
-        location = (*rejection.path[:1], *nested)
-        reason = PydanticCustomError(code, rejection.text)
-        errors.append(InitErrorDetails(type=reason, loc=location, input=None))
-    return ValidationError.from_exception_data(kind.__name__, errors, hide_input=True)
-
-
-def _quotes(error: BaseException, values: Any) -> bool:
-    """Return whether the traceback of an error would quote one of these nested values."""
-    printed = Rejection((), "", "".join(format_exception_only(error)))
-    if not without_quotations([printed], values)[0].message:
-        return True
-    earlier = error.__cause__ or error.__context__
-    return earlier is not None and _quotes(earlier, values)
+def _hide_input_in_errors(kind: type[BaseSettings]) -> None:
+    """Turn that option of pydantic on, unless the class sets it. A source never sees the errors."""
+    with _configuring:  # No other thread may validate while the class is rebuilt.
+        if "hide_input_in_errors" not in kind.model_config:
+            kind.model_config["hide_input_in_errors"] = True
+            kind.model_rebuild(force=True)
 
 
 class _Source(NamedTuple):
@@ -156,24 +104,8 @@ class _Source(NamedTuple):
         if self.is_undecided(validation):
             validation.unread_prefixes.add(self.prefix)
             return validation.arguments
-        if self._is_dispensable(validation):
-            return {}
         values, _conflicts = self._fields_in(validation).for_source(self.kind)
         return values
-
-    def _is_dispensable(self, validation: Validation) -> bool:
-        """Return whether a cache file lacks this prefix, but has the whole value of every field."""
-        if validation.cached is None or self.kind is not validation.kind:
-            return False
-        if self.prefix in validation.cached or self.prefix.startswith(validation.fields.prefix):
-            return False
-        fields = fields_of(*variants_of(self.kind))
-        missing = {field.attribute for field in fields}
-        for field in fields:
-            # Sources merge their objects, so one of those may be incomplete.
-            if not isinstance(validation.arguments.get(field.name, {}), dict):
-                missing.discard(field.attribute)
-        return not missing
 
     def _fields_in(self, validation: Validation) -> Fields:
         if self.prefix.startswith(validation.fields.prefix):

@@ -29,7 +29,7 @@ from kvorum.client.typed_settings.type_hints import (
     Undefined,
     Variant,
     annotated,
-    takes_its_fields,
+    is_data_class,
 )
 from kvorum.client.values import convert
 
@@ -145,7 +145,7 @@ def _object(node: Node, members: dict[str, Node], form: Form) -> Any:
             rejections += invalid.below(name)
     if rejections:
         raise Invalid(rejections)
-    if not takes_its_fields(kind):  # It also gets the unknown names, which it may forbid.
+    if not is_data_class(kind):  # It also gets the unknown names, which it may forbid.
         return _call(node, convert, dict.fromkeys(members) | values, form.classes[0].annotation)
     instance = _call(node, _instantiate, kind, form, values)
     if form.without_init and (rejections := list(_unset_or_replaced(instance, members, form))):

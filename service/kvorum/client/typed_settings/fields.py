@@ -16,6 +16,7 @@ from kvorum.client.typed_settings.construction import build
 from kvorum.client.typed_settings.matching import Matched
 from kvorum.client.typed_settings.readings import Invalid
 from kvorum.client.typed_settings.shapes import Context
+from kvorum.client.typed_settings.type_hints import has_own_constructor
 from kvorum.client.typed_settings.wording import Wording
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
@@ -212,8 +213,7 @@ class Fields:
     def _validate(self, validation: Validation) -> Checked:
         kind = validation.kind
         # pydantic would call such a constructor too, but then run "after" validators twice.
-        is_called = getattr(kind, "__pydantic_custom_init__", False)
-        is_called = is_called and not kind.__pydantic_root_model__
+        is_called = has_own_constructor(kind)
         matched = Matched(self._nested(is_exact=True), kind, Context(is_lax=not is_called))
         value = MISSING
         rejections: list[Rejection] = []

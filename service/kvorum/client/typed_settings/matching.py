@@ -19,7 +19,6 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
-from kvorum.client.model import MISSING
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.shapes import Context, Form, Shape
 from kvorum.client.typed_settings.type_hints import Field, Variant, config_of, is_settings
@@ -42,8 +41,14 @@ class Node(Struct, gc=False):
     value: Any
     place: Place
     members: "dict[str, Node] | list[Node] | None" = None
-    reading: Any = MISSING
-    """The reading that was chosen for a scalar, if any."""
+    reading: int = 0
+    """The position of a scalar's chosen reading."""
+
+    def member(self, step: Any) -> "Node | None":
+        """Return the member with this name or index, if there is one."""
+        if isinstance(self.members, list):
+            return self.members[step] if step in range(len(self.members)) else None
+        return (self.members or {}).get(step)
 
 
 class _Split(dict[str, Any]):

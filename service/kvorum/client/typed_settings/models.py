@@ -1,13 +1,8 @@
 """Give each field of a pydantic model the first reading that pydantic accepts. No I/O.
 
-The model gets the first reading of each value. Where it reports an error, the field's annotation
-and validators try the readings on their own, and the model runs again. A settings source never
-learns of an error, so it lets every field choose beforehand.
-
-A validator gets the text of a number after an ``AttributeError`` or a ``TypeError``, which mean
-that it was written for text. Any other error is final, unless the field takes only text. A
-validator cannot run on its own if it reads other fields, or follows one that may have changed
-its input. The field's type then chooses alone.
+The model gets the first reading of each value. If pydantic rejects one, the field's annotation
+tries its readings on its own, and the model runs again. A settings source never learns of an error,
+so it lets each annotation choose beforehand.
 
 Importing this module requires pydantic.
 """
@@ -15,7 +10,7 @@ Importing this module requires pydantic.
 from collections.abc import Callable, Iterator
 from functools import partial
 from inspect import Parameter
-from typing import Any
+from typing import Any, NamedTuple
 
 from pydantic import TypeAdapter, ValidationError, WrapValidator
 
@@ -24,6 +19,7 @@ from kvorum.client.typed_settings.matching import Node
 from kvorum.client.typed_settings.readings import (
     Invalid,
     current_reading,
+    member_shapes,
     members_of,
     readings_of,
 )
@@ -35,6 +31,17 @@ _Validator = Callable[[Any], Any]
 
 _BOUNDS = ("greater_than", "less_than", "multiple_of")
 
+_ON_ANOTHER_READING = (AttributeError, TypeError, KeyError)
+"""What a validator raises if it needs text, or reads a field whose reading was not accepted."""
+
+
+class _Part(NamedTuple):
+    """A value within the input of a model."""
+
+    path: FieldPath
+    node: Node
+    shape: Shape
+
 
 def build_model(node: Node, shape: Shape, validate: _Validator | None = None) -> Any:
     """Return what ``validate``, or else the annotation, makes of a value. Raise ``Invalid``."""
@@ -42,63 +49,81 @@ def build_model(node: Node, shape: Shape, validate: _Validator | None = None) ->
         if "whole" not in shape.validators:
             shape.validators["whole"] = _validator(TypeAdapter(shape.annotations[0]), shape)
         validate = shape.validators["whole"]
-    undecided: dict[FieldPath, tuple[Node, Shape]] | None = None
-    errors: dict[FieldPath, Exception | None] = {}
+    errors: dict[FieldPath, Exception | None] = {}  # For the scalars whose reading is chosen.
     while True:
         try:
             return validate(current_reading(node, shape))
         except Exception as caught:  # noqa: BLE001 - an application's validator can raise anything
             error = caught
-        if undecided is None:
-            undecided = dict(_scalars(node, shape))
-        values = current_reading(node, shape)
-        rejections = _located(error, values)
         # pydantic lets an exception such as KeyError through, without a location.
         is_located = isinstance(error, ValidationError)
-        paths = {each.path for each in rejections} if is_located else undecided.keys()
         is_changed = False
-        for path in [path for path in undecided if path in paths]:
-            scalar = undecided.pop(path)
-            if not is_located or len(readings_of(scalar[0].value, scalar[1])) > 1:
-                first = current_reading(*scalar)
-                errors[path] = _choose(*scalar)
-                is_changed |= repr(current_reading(*scalar)) != repr(first)
-        if is_changed:
+        for scalar in _to_try_again(error, node, shape) if is_located else _scalars(node, shape):
+            if scalar.path not in errors:
+                errors[scalar.path] = _choose(scalar.node, scalar.shape, is_rejected=is_located)
+                is_changed |= scalar.node.reading > 0
+        if is_changed and (is_located or isinstance(error, _ON_ANOTHER_READING)):
             continue
+        values = current_reading(node, shape)
         if not is_located and type(error) in map(type, errors.values()):
-            rejections = [_at(path, own, values) for path, own in errors.items() if own]
-        raise Invalid(rejections)
+            raise Invalid([_at(path, own, values) for path, own in errors.items() if own])
+        raise Invalid(_located(rejections_in(error, values), node, shape))
 
 
 def source_values(node: Node, shape: Shape) -> Any:
     """Return the values for a settings class, which will validate them once."""
-    for _path, scalar in _scalars(node, shape):
-        if len(readings_of(scalar[0].value, scalar[1])) > 1:
-            _choose(*scalar)
+    for scalar in _scalars(node, shape):
+        if len(readings_of(scalar.node.value, scalar.shape)) > 1:
+            _choose(scalar.node, scalar.shape, is_rejected=False)
     return current_reading(node, shape)
 
 
-def _scalars(
-    node: Node, shape: Shape, path: FieldPath = ()
-) -> Iterator[tuple[FieldPath, tuple[Node, Shape]]]:
+def _scalars(node: Node, shape: Shape, path: FieldPath = ()) -> Iterator[_Part]:
     if node.members is None:
-        yield path, (node, shape)
+        yield _Part(path, node, shape)
     for name, member, member_shape in members_of(node, shape):
         yield from _scalars(member, member_shape, (*path, name))
+
+
+def _part_at(location: FieldPath, node: Node, shape: Shape) -> _Part:
+    """Follow the location of an error, without the steps that name the alternatives of unions."""
+    path: FieldPath = ()
+    for step in location:
+        if member := node.member(step):
+            path, node, shape = (*path, step), member, member_shapes(node, shape)(step)
+    return _Part(path, node, shape)
 
 
 # --- Choosing a reading ----------------------------------------------------------------------
 
 
-def _choose(node: Node, shape: Shape) -> Exception | None:
-    """Set the reading of a scalar. If none is accepted, return the error for the last."""
+def _to_try_again(error: Any, node: Node, shape: Shape) -> list[_Part]:
+    """Return the scalars that a model has rejected, except the numbers that a validator has."""
+    scalars, final = [], set()
+    for details in error.errors():
+        part = _part_at(details["loc"], node, shape)
+        if is_from_validator(details) and not isinstance(part.node.value, str):
+            final.add(part.path)
+        elif part.node.members is None:
+            scalars.append(part)
+    return [scalar for scalar in scalars if scalar.path not in final]
+
+
+def _choose(node: Node, shape: Shape, *, is_rejected: bool) -> Exception | None:
+    """Give a scalar the first reading that its annotation accepts, or else return the last error.
+
+    If the annotation accepts none and has no validator, one of the class may still take the stored
+    value. That stays, unless it ``is_rejected`` by the model already.
+    """
     if "alone" not in shape.validators:
         shape.validators["alone"] = _field_validators(shape)
-    validators, is_complete = shape.validators["alone"]
-    readings = readings_of(node.value, shape)
+    validators, has_own_code = shape.validators["alone"]
     error = None
-    for reading in readings:
-        node.reading = reading
+    readings = list(enumerate(readings_of(node.value, shape)))
+    if is_rejected and (shape.is_text or isinstance(readings[0][1], str)):
+        del readings[0]  # Only text is left, without a line break or in place of a number.
+    for position, reading in readings:
+        node.reading = position
         for validate in validators:
             try:
                 validate([reading])
@@ -106,11 +131,11 @@ def _choose(node: Node, shape: Shape) -> Exception | None:
                 error = caught
             else:
                 return None
-        if not (isinstance(reading, str) or shape.is_text) and _is_final(error):
+        if not isinstance(reading, str) and _is_final(error):
             break
-    if is_complete:
+    if has_own_code or is_rejected:
         return error
-    node.reading = readings[0]  # Only a validator can accept it, which should see what is stored.
+    node.reading = 0
     return None
 
 
@@ -128,19 +153,19 @@ def _field_validators(shape: Shape) -> tuple[list[_Validator], bool]:
 
     The list is needed because a ``TypeAdapter`` takes no ``config`` for a class.
     """
-    markers = [marker for variant in shape.variants for marker in variant.metadata]
-    is_complete = not (shape.context.is_rewritten or any(map(_reads_other_fields, markers)))
-    annotations = shape.annotations if is_complete else [each.annotation for each in shape.variants]
+    functions = [marker for marker in shape.markers if hasattr(marker, "func")]
+    is_alone = not any(map(_reads_other_fields, functions))
+    annotations = shape.annotations if is_alone else [each.annotation for each in shape.variants]
     config: Any = shape.context.config
     adapters = [TypeAdapter(list[each], config=config) for each in annotations]  # type: ignore[valid-type]  # it is a run-time value
-    return [_validator(adapter, shape) for adapter in adapters], is_complete
+    return [_validator(adapter, shape) for adapter in adapters], is_alone and bool(functions)
 
 
 def _reads_other_fields(marker: Any) -> bool:
-    """Return whether ``Annotated`` metadata is a validator that takes a ``ValidationInfo``."""
+    """Return whether a validator takes a ``ValidationInfo``, and so cannot run on its own."""
     try:
         parameters = signature_of(marker.func).parameters.values()
-    except (AttributeError, ValueError):  # It is no validator, or a built-in function.
+    except ValueError:  # It is a built-in function.
         return False
     required = [
         parameter
@@ -158,28 +183,19 @@ def _validator(adapter: TypeAdapter[Any], shape: Shape) -> _Validator:
 # --- Errors ----------------------------------------------------------------------------------
 
 
-def _located(error: Exception, values: Any) -> list[Rejection]:
-    """Return one rejection for each invalid field, under its path in ``values``."""
+def _located(rejections: list[Rejection], node: Node, shape: Shape) -> list[Rejection]:
+    """Return one rejection for each invalid field, under its path in ``node``."""
     found: dict[FieldPath, Rejection] = {}
-    for rejection in rejections_in(error, values):
+    for rejection in rejections:
         location = rejection.path
         if rejection.is_missing:
-            path = (*_path_in(values, location[:-1]), *location[-1:])
-        else:  # Without a path, the value is a default, or comes from another source.
-            path = _path_in(values, location) or (location[:1] if isinstance(values, dict) else ())
+            path = (*_part_at(location[:-1], node, shape).path, *location[-1:])
+        else:
+            path = _part_at(location, node, shape).path
+            if not path and isinstance(node.members, dict):
+                path = location[:1]  # The value is a default, or comes from another source.
         found.setdefault(path, rejection._replace(path=path))
     return list(found.values())
-
-
-def _path_in(values: Any, location: FieldPath) -> FieldPath:
-    """Return a location without the steps that name the alternatives of unions."""
-    path: FieldPath = ()
-    for name in location:
-        names = range(len(values)) if isinstance(values, list) else values
-        if isinstance(values, dict | list) and name in names:
-            path = (*path, name)
-            values = values[name]  # type: ignore[index]  # it is an index only for a list
-    return path
 
 
 def _at(path: FieldPath, error: Exception, values: Any) -> Rejection:

@@ -8,12 +8,11 @@ a pipe adds a line break to ``false``. So:
   parsed for a field that takes a number or a boolean, and no string.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Literal
 
-from kvorum.client.model import MISSING
 from kvorum.client.rejections import Rejection
 from kvorum.client.typed_settings.exact_json import Number, text_of
 from kvorum.client.typed_settings.matching import Node
@@ -47,13 +46,10 @@ def _of_number(stored: Number | int, shape: Shape) -> list[Any]:
     number = stored.value if isinstance(stored, Number) else stored
     if shape.is_untyped:
         return [number, text]
-    has_one_attempt = shape.context.has_one_attempt
-    if shape.is_text and (has_one_attempt or shape.coerces_numbers or not shape.is_model):
+    if shape.is_text and (shape.coerces_numbers or not shape.is_model):
         return [text]
-    if shape.own_type is str and not shape.context.is_rewritten:  # Nothing could take the number.
-        return [text]
-    if shape.is_collection and has_one_attempt:  # Only a validator that splits text can take it.
-        return [text]
+    if shape.context.has_one_attempt and (shape.is_text or shape.is_collection):
+        return [text]  # Its validators are written for the environment, which has only text.
     has_own_type = float in shape.origins or type(number) in shape.origins or type(number) is bool
     return [Decimal(text) if Decimal in shape.origins and not has_own_type else number, text]
 
@@ -77,14 +73,14 @@ def _of_text(text: str, shape: Shape) -> list[Any]:
 
 
 def current_reading(node: Node, shape: Shape) -> Any:
-    """Return new nested values, in which each scalar has its chosen reading, or else its first."""
+    """Return new nested values, in which each scalar has its chosen reading."""
     if node.members is None:
-        if node.reading is not MISSING:
-            return node.reading
-        is_own = type(node.value) is shape.own_type
-        return node.value if is_own else readings_of(node.value, shape)[0]
-    members = {name: current_reading(each, inner) for name, each, inner in members_of(node, shape)}
-    return members if isinstance(node.members, dict) else list(members.values())
+        is_own = type(node.value) is shape.own_type and not node.reading
+        return node.value if is_own else readings_of(node.value, shape)[node.reading]
+    shape_of = member_shapes(node, shape)
+    if isinstance(node.members, list):
+        return [current_reading(each, shape_of(at)) for at, each in enumerate(node.members)]
+    return {name: current_reading(each, shape_of(name)) for name, each in node.members.items()}
 
 
 def as_stored(node: Node) -> Any:
@@ -98,16 +94,19 @@ def as_stored(node: Node) -> Any:
 
 def members_of(node: Node, shape: Shape) -> Iterator[tuple[Any, Node, Shape]]:
     """Yield the name or index, the value and the shape of each member."""
+    members, shape_of = node.members or (), member_shapes(node, shape)
+    for step, member in members.items() if isinstance(members, dict) else enumerate(members):
+        yield step, member, shape_of(step)
+
+
+def member_shapes(node: Node, shape: Shape) -> Callable[[Any], Shape]:
+    """Return a function that gives the shape of a member for its name or index."""
     if not isinstance(node.members, dict):
-        for index, item in enumerate(node.members or ()):
-            yield index, item, shape.item(index)
-    elif shape.form is None:
-        for name, member in node.members.items():
-            yield name, member, shape.values
-    else:
-        shapes = form_for(node.members, shape.form).shapes
-        for name, member in node.members.items():
-            yield name, member, shapes.get(name) or shape.anything
+        return shape.item
+    if shape.form is None:
+        return lambda _name: shape.values
+    shapes = form_for(node.members, shape.form).shapes
+    return lambda name: shapes.get(name) or shape.anything
 
 
 def form_for(members: dict[str, Node], form: Form) -> Form:

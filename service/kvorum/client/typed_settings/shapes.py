@@ -15,7 +15,6 @@ from kvorum.client.typed_settings.type_hints import (
     config_of,
     fields_of,
     is_model,
-    rewrites_input,
     variants_of,
 )
 
@@ -29,14 +28,9 @@ class Context(NamedTuple):
     """Whether pydantic is told to convert text, and to take a field's name beside its alias."""
     has_one_attempt: bool = False
     """Whether the value is for a settings source, which never learns of a rejection."""
-    is_rewritten: bool = False
-    """Whether a validator of an enclosing value may change it first."""
 
     def within(self, kind: Any) -> "Context":
-        if not is_model(kind):
-            return self
-        is_rewritten = self.is_rewritten or rewrites_input(kind)
-        return self._replace(config=config_of(kind), is_rewritten=is_rewritten)
+        return self._replace(config=config_of(kind)) if is_model(kind) else self
 
 
 class Shape:
@@ -63,7 +57,7 @@ class Shape:
 
     def _without_roots(self, annotation: Any) -> Iterator[Variant]:
         for variant in variants_of(annotation):
-            if getattr(variant.origin, "__pydantic_root_model__", False):
+            if variant.derives_from("RootModel"):
                 self.context = self.context.within(variant.origin)
                 yield from self._without_roots(fields_of(variant)[0].annotation)
             else:
@@ -103,21 +97,17 @@ class Shape:
         return [each for each in self.containers if each.is_collection and each.is_a(Mapping)]
 
     @cached_property
-    def coerces_numbers(self) -> bool:
-        """Whether pydantic would format a number for a text field, and so turn 1.10 into "1.1"."""
-        markers = [marker for variant in self.variants for marker in variant.metadata]
-        markers += [inner for marker in markers for inner in getattr(marker, "metadata", ())]
-        if any(getattr(marker, "coerce_numbers_to_str", False) for marker in markers):
-            return True
-        return bool((self.context.config or {}).get("coerce_numbers_to_str"))
+    def markers(self) -> list[Any]:
+        """The ``Annotated`` metadata of all variants, also that within a pydantic ``Field``."""
+        outer = [marker for variant in self.variants for marker in variant.metadata]
+        return outer + [inner for marker in outer for inner in getattr(marker, "metadata", ())]
 
     @cached_property
-    def _inner(self) -> Context:
-        """The context of the members."""
-        early = ("BeforeValidator", "WrapValidator", "PlainValidator")
-        if any(variant.has_marker(*early) for variant in self.variants):
-            return self.context._replace(is_rewritten=True)
-        return self.context
+    def coerces_numbers(self) -> bool:
+        """Whether pydantic would format a number for a text field, and so turn 1.10 into "1.1"."""
+        if any(getattr(marker, "coerce_numbers_to_str", False) for marker in self.markers):
+            return True
+        return bool((self.context.config or {}).get("coerce_numbers_to_str"))
 
     @cached_property
     def anything(self) -> "Shape":
@@ -130,14 +120,14 @@ class Shape:
         classes = [variant for variant in self.containers if variant.has_fields]
         if self.is_untyped or self.mappings or not classes:
             return None
-        return Form(classes, self._inner)
+        return Form(classes, self.context)
 
     @cached_property
     def values(self) -> "Shape":
         """The shape of a mapping's values."""
         if self.is_untyped or not self.mappings:
             return self.anything
-        return Shape([(*each.arguments, Any, Any)[1] for each in self.mappings], self._inner)
+        return Shape([(*each.arguments, Any, Any)[1] for each in self.mappings], self.context)
 
     @cached_property
     def _fixed_length(self) -> int:
@@ -151,7 +141,7 @@ class Shape:
             for variant in () if self.is_untyped else self.sequences:
                 fixed = variant.positions
                 found += (variant.arguments[:1] if fixed is None else fixed[index:][:1]) or [Any]
-            self._items[index] = Shape(found, self._inner) if found else self.anything
+            self._items[index] = Shape(found, self.context) if found else self.anything
         return self._items[index]
 
 

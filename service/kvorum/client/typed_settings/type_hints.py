@@ -48,15 +48,19 @@ class Variant(NamedTuple):
     def is_a(self, kind: type | UnionType) -> bool:
         return isinstance(self.origin, type) and issubclass(self.origin, kind)
 
-    def has_marker(self, *names: str) -> bool:
+    def derives_from(self, name: str) -> bool:
+        """Return whether this is a class of such a name, or a subclass of it."""
+        return any(base.__name__ == name for base in getattr(self.origin, "__mro__", ()))
+
+    def has_marker(self, name: str) -> bool:
         """Return whether the metadata includes a class of such a name, or an instance of it."""
         kinds = (marker if isinstance(marker, type) else type(marker) for marker in self.metadata)
-        return any(kind.__name__ in names for kind in kinds)
+        return any(kind.__name__ == name for kind in kinds)
 
     @property
     def has_fields(self) -> bool:
         """Whether this is a model, a Struct, a dataclass, an attrs class or a ``TypedDict``."""
-        is_class = is_model(self.origin) or _is_data_class(self.origin) or self.is_a(Struct)
+        is_class = is_model(self.origin) or is_data_class(self.origin) or self.is_a(Struct)
         return is_class or hasattr(self.origin, "__total__")
 
     @property
@@ -73,10 +77,9 @@ class Variant(NamedTuple):
         """Whether this is a string, a path or a secret string, or has only strings as constants."""
         if self.origin is Literal:
             return all(isinstance(constant, str) for constant in self.arguments)
-        if hasattr(self.origin, "get_secret_value"):
-            bases = [base.__name__ for base in self.origin.__mro__]
-            return "SecretStr" in bases or self.arguments == (str,)
-        return self.is_a(str | PurePath)
+        if self.derives_from("Secret"):
+            return self.arguments == (str,)
+        return self.is_a(str | PurePath) or self.derives_from("SecretStr")
 
     @property
     def positions(self) -> tuple[Any, ...] | None:
@@ -201,7 +204,8 @@ def fields_of(variant: Variant) -> list[Field]:
     return [each._replace(annotation=_substituted(each.annotation, arguments)) for each in fields]
 
 
-def _is_data_class(kind: Any) -> bool:
+def is_data_class(kind: Any) -> bool:
+    """Return whether this is a dataclass or an attrs class."""
     return dataclasses.is_dataclass(kind) or hasattr(kind, "__attrs_attrs__")
 
 
@@ -209,29 +213,7 @@ def _is_data_class(kind: Any) -> bool:
 def _class_fields(kind: Any) -> tuple[Field, ...]:
     if issubclass(kind, Struct):
         return tuple(_struct_fields(kind))
-    if not _is_data_class(kind):
-        return tuple(_typed_dict_fields(kind))
-    fields = _attrs_fields(kind) if hasattr(kind, "__attrs_attrs__") else _dataclass_fields(kind)
-    parameters = signature_of(kind.__init__).parameters  # A handwritten one has its own defaults.
-    return tuple(
-        field._replace(is_required=parameters[field.parameter].default is Parameter.empty)
-        if field.parameter is not None and field.parameter in parameters
-        else field
-        for field in fields
-    )
-
-
-@lru_cache(maxsize=256)
-def takes_its_fields(kind: Any) -> bool:
-    """Return whether this is a dataclass or an attrs class whose constructor takes its fields."""
-    if not _is_data_class(kind) or kind.__init__ is object.__init__:
-        return False
-    arguments = {field.parameter: None for field in _class_fields(kind) if field.parameter}
-    try:
-        signature_of(kind.__init__).bind(kind, **arguments)
-    except TypeError:
-        return False
-    return True
+    return tuple(_data_class_fields(kind) if is_data_class(kind) else _typed_dict_fields(kind))
 
 
 def _struct_fields(kind: type[Struct]) -> Iterator[Field]:
@@ -248,28 +230,23 @@ def _typed_dict_fields(kind: Any) -> Iterator[Field]:
         yield Field(name, name, hint, is_required or qualifier is Required)
 
 
-def _dataclass_fields(kind: Any) -> Iterator[Field]:
-    for name, field in kind.__dataclass_fields__.items():  # Unlike fields(), it has each InitVar.
-        hint = hints_of(kind).get(name, Any)
-        if (get_origin(hint) or hint) is not ClassVar:
-            is_required = field.default is field.default_factory is dataclasses.MISSING
-            if field.init:
-                yield Field(name, name, hint, is_required, parameter=name)
-            else:
-                yield Field(name, name, hint, is_compared=field.compare)
-
-
-def _attrs_fields(kind: Any) -> Iterator[Field]:
-    for field in kind.__attrs_attrs__:
+def _data_class_fields(kind: Any) -> Iterator[Field]:
+    parameters = signature_of(kind.__init__).parameters
+    required = {name for name, each in parameters.items() if each.default is Parameter.empty}
+    # Unlike dataclasses.fields(), the attribute has each InitVar.
+    declared = getattr(kind, "__attrs_attrs__", None)
+    for field in kind.__dataclass_fields__.values() if declared is None else declared:
         hint = hints_of(kind).get(field.name, Any)
-        is_required = repr(field.default) == "NOTHING"
-        parameter = getattr(field, "alias", None) or field.name.lstrip("_")
-        if not field.init:
-            yield Field(field.name, field.name, hint, is_compared=bool(field.eq))
+        if (get_origin(hint) or hint) is ClassVar:
             continue
-        definition = field if field.converter else None
+        if not field.init:
+            is_compared = field.compare if declared is None else field.eq
+            yield Field(field.name, field.name, hint, is_compared=is_compared)
+            continue
+        parameter = getattr(field, "alias", field.name)
+        definition = field if getattr(field, "converter", None) else None
         for name in dict.fromkeys((field.name, parameter)):
-            yield Field(name, field.name, hint, is_required, parameter, definition)
+            yield Field(name, field.name, hint, parameter in required, parameter, definition)
 
 
 # --- pydantic --------------------------------------------------------------------------------
@@ -289,38 +266,32 @@ def config_of(kind: Any) -> Mapping[str, Any]:
     return getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", {})
 
 
-def rewrites_input(model: Any) -> bool:
-    """Return whether a model's validators may change a value before its field gets it."""
-    decorators = model.__pydantic_decorators__
-    modes = {validator.info.mode for validator in decorators.model_validators.values()}
-    has_own_init = getattr(model, "__pydantic_custom_init__", False) and not is_settings(model)
-    is_old_style = decorators.validators or decorators.root_validators
-    return bool(modes - {"after"} or has_own_init or is_old_style)
+def has_own_constructor(kind: Any) -> bool:
+    """Return whether this is a model that overrides ``__init__``, as ``BaseSettings`` does."""
+    if not hasattr(kind, "model_validate"):
+        return False
+    pydantic = sys.modules["pydantic"]
+    is_inherited = kind.__init__ is pydantic.BaseModel.__init__
+    return not (is_inherited or issubclass(kind, pydantic.RootModel))
 
 
 def _pydantic_fields(kind: Any) -> Iterator[Field]:
-    if not getattr(kind, "__pydantic_complete__", True):  # It names a class that is defined later.
-        with suppress(TypeError, RuntimeError):  # A validation reports an undefined name.
-            _ = kind.__pydantic_validator__.title  # Its first use rebuilds a model or dataclass.
+    # It may name a class that is defined later. The validation reports one that is still undefined.
+    if dataclasses.is_dataclass(kind):
+        sys.modules["pydantic.dataclasses"].rebuild_dataclass(kind, raise_errors=False)
+    else:
+        kind.model_rebuild(raise_errors=False)
     config = config_of(kind)
     by_name = config.get("populate_by_name") or config.get("validate_by_name")
     infos = getattr(kind, "model_fields", None) or getattr(kind, "__pydantic_fields__", {})
     for attribute, info in infos.items():
-        annotation = annotated(info.annotation, [*info.metadata, *_validators(kind, attribute)])
+        annotation = annotated(info.annotation, info.metadata)
         alias = info.validation_alias if config.get("validate_by_alias", True) else None
         for choice in getattr(alias, "choices", [alias]) if alias else ():
             name, *path = getattr(choice, "path", [choice])
             yield Field(name, attribute, _along(path, annotation))
         if by_name or not alias:
             yield Field(attribute, attribute, annotation)
-
-
-def _validators(model: Any, attribute: str) -> Iterator[object]:
-    """Yield each ``@field_validator`` of a field as the equivalent ``Annotated`` metadata."""
-    for validator in model.__pydantic_decorators__.field_validators.values():
-        if not {attribute, "*"}.isdisjoint(validator.info.fields):
-            marker = getattr(sys.modules["pydantic"], f"{validator.info.mode.title()}Validator")
-            yield marker(validator.func)
 
 
 def _along(path: list[str | int], annotation: Any) -> Any:

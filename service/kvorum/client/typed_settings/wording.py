@@ -8,7 +8,7 @@ is replaced with its position, as in ``quotas.<member 2>``.
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
 from functools import cached_property, lru_cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kvorum.client.rejections import FieldPath, Rejection, dotted, without_quotations
 from kvorum.client.typed_settings.exact_json import Number
@@ -110,10 +110,9 @@ class Wording:
 def _descend(node: Node, path: FieldPath) -> tuple[Node, FieldPath]:
     """Follow a path as far as there are values. Return the last one, and the rest of the path."""
     for depth, step in enumerate(path):
-        members: Any = node.members or {}
-        if step not in (range(len(members)) if isinstance(members, list) else members):
+        if (member := node.member(step)) is None:
             return node, path[depth:]
-        node = members[step]
+        node = member
     return node, ()
 
 

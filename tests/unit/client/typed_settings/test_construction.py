@@ -220,7 +220,7 @@ def test_attrs_features_that_need_the_constructor(name: str) -> None:
     assert value_of(imported(f"{name}=a"), Settings) == Settings(token="a", header="Bearer a")
 
 
-def test_a_constructor_of_its_own_runs_if_it_takes_the_fields() -> None:
+def test_a_constructor_of_its_own_is_never_bypassed() -> None:
     @dataclass
     class Own:
         host: str
@@ -236,7 +236,8 @@ def test_a_constructor_of_its_own_runs_if_it_takes_the_fields() -> None:
             self.host = url.removeprefix("https://")
 
     assert value_of([], Own).host == "LOCALHOST"
-    assert value_of(imported("host=a"), Other).host == "a"
+    [problem] = problems(Other, host='"db-1"')
+    assert "unexpected keyword argument 'host'" in problem
 
 
 def test_a_nested_pydantic_dataclass_validates_itself() -> None:

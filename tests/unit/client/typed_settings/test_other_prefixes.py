@@ -180,17 +180,3 @@ def test_a_class_can_catch_the_error_of_an_optional_source(cluster: Cluster, pre
     assert value_of(stored(rate="2"), Settings).rate == 2
     assert cluster.reads == ["shared/"]
     assert import_warnings(Settings, stored(rate="2")) == []
-
-
-def test_a_cache_file_with_every_field_does_without_the_second_prefix(
-    cluster: Cluster, tmp_path: Path
-) -> None:
-    def restarted(app: str) -> MirrorState[Any]:
-        old = started(cluster, settings_class(cluster, "app/"), tmp_path / "cache")
-        old.publish(old.load(stored(rate="2", db_host='"db-1"', app=app), 2))
-        return started(cluster, settings_class(cluster, "app/", "shared/"), tmp_path / "cache")
-
-    cluster.is_down = True
-    assert restarted(app="null").current().db_host == "db-1"
-    with pytest.raises(Unavailable):  # The second prefix may have further members.
-        restarted(app='{"a": 1}').current()

@@ -303,10 +303,6 @@ def test_a_validator_rejects_a_stored_value(reader: str, annotation: Any, text: 
         (Annotated[int, STRIPPED], "5", 5),
         (list[Annotated[int, STRIPPED, AT_MOST_100]], "[1, 5]", [1, 5]),
         (Annotated[int, WrapValidator(whole_part)], "1.5", 1),
-        # Their types need the text.
-        (Annotated[str, BeforeValidator(rejecting(is_no_text))], "1", "1"),
-        (Annotated[str, PlainValidator(rejecting(is_no_text))], "1", "1"),
-        (Annotated[Path, BeforeValidator(rejecting(is_no_text, ValueError))], "1", Path("1")),
     ],
 )
 def test_a_validator_still_gets_its_text(
@@ -315,18 +311,52 @@ def test_a_validator_still_gets_its_text(
     assert repr(read(reader, create_model("Model", x=annotation), x=text)) == repr(expected)
 
 
-@pytest.mark.parametrize("reader", READERS)
-@pytest.mark.parametrize("fields", ["x", "*"])
-def test_a_decorated_validator_gets_its_text(reader: str, fields: str) -> None:
+def decorated(annotation: Any, function: Callable[[Any], Any]) -> Any:
     class Model(BaseModel):
-        x: int
+        x: annotation
+        check = field_validator("x", mode="before")(staticmethod(function))
 
-        @field_validator(fields, mode="before")
-        @classmethod
-        def without_unit(cls, text: str) -> str:
-            return text.removesuffix("s")
+    return Model
 
-    assert read(reader, Model, x="30") == 30
+
+def split(value: Any) -> Any:
+    return value.split(",") if isinstance(value, str) else value
+
+
+@pytest.mark.parametrize("reader", READERS)
+@pytest.mark.parametrize(
+    ("annotation", "function", "text", "expected"),
+    [
+        (str, lambda text: text.strip(), "1.10", "1.10"),
+        (list[int], split, "80", [80]),
+        (int, lambda text: text.removesuffix("s"), '"30"', 30),
+        (Annotated[int, Field(ge=1000)], lambda seconds: seconds * 1000, "1.5", 1500),
+    ],
+)
+def test_a_decorated_validator_gets_a_reading_for_its_type(
+    reader: str, annotation: Any, function: Any, text: str, expected: object
+) -> None:
+    assert read(reader, decorated(annotation, function), x=text) == expected
+
+
+@pytest.mark.parametrize("reader", ["mirror", "nested model"])
+@pytest.mark.parametrize("error", [ValueError, ConfigError])
+@pytest.mark.parametrize("annotation", [str, int, list[int]])
+def test_the_rejection_of_a_number_is_final(reader: str, error: Any, annotation: Any) -> None:
+    check_number = rejecting(is_system_port, error, split if annotation == list[int] else str)
+    assert_rejected(reader, decorated(annotation, check_number), x="80")
+    model = create_model("Model", x=Annotated[annotation, BeforeValidator(check_number)])
+    assert_rejected(reader, model, x="80")
+
+
+def test_a_decorated_validator_gets_text_without_its_line_break() -> None:
+    model = decorated(str, rejecting(lambda name: name != "eu", ValueError))
+    assert read("mirror", model, x=r'"eu\n"') == "eu"
+
+
+def test_a_decorated_validator_that_needs_text_rejects_the_number_of_a_numeric_field() -> None:
+    [problem] = problems(decorated(int, lambda text: text.removesuffix("s")), x="30")
+    assert problem.endswith("with AttributeError ('int' object has no attribute 'removesuffix')")
 
 
 def test_a_mirror_names_each_rejected_field_with_its_own_error() -> None:
@@ -335,10 +365,8 @@ def test_a_mirror_names_each_rejected_field_with_its_own_error() -> None:
         tls=Annotated[bool, BeforeValidator(rejecting(is_empty, ValueError))],
         workers=Annotated[int, AT_MOST_100],
         level=Annotated[int, STRIPPED],
-        port=int,
     )
-    assert problems(model, tls="false", workers="500", level="1", port='"many"') == [
-        "port is not a valid integer",
+    assert problems(model, tls="false", workers="500", level="1") == [
         "tls is rejected by a validator (not allowed)",
         "workers is rejected by a validator with ConfigError (not allowed)",
     ]

@@ -111,10 +111,9 @@ def test_every_invalid_field_is_named(kind: Any) -> None:
 
 def test_a_validator_that_raises_any_exception_is_located() -> None:
     zone = Annotated[str, AfterValidator(lambda name: {"UTC": "UTC"}[name])]
-    kind = create_model("Model", a=zone, b=zone, c=Annotated[int, Field(gt=0)], d=str)
-    assert problems(kind, stored(a='"UTC"', b='"Berln"', c="0", d="1")) == [
-        "b is rejected by a validator with KeyError",
-        "c should be greater than 0",
+    kind = create_model("Model", a=zone, b=zone, d=str)
+    assert problems(kind, stored(a='"UTC"', b='"Berln"', d="1")) == [
+        "b is rejected by a validator with KeyError"
     ]
 
 
