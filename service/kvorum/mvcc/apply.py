@@ -301,12 +301,12 @@ class Writes:
     def put_together(self, ops: Collection[WriteOp | None]) -> bool:
         """Apply ``ops`` in bulk at one new revision, and return whether that was possible.
 
-        They must be many puts of distinct keys, without leases or TTLs.
+        They must be many puts without leases or TTLs. The caller ensures distinct keys.
         """
         if not self.thresholds.puts_min <= len(ops) <= self.thresholds.delete_keys_max:
             return False
         puts = [op for op in ops if isinstance(op, PutOp) and not (op.lease or op.ttl_ms)]
-        if len({put.key for put in puts}) != len(ops):
+        if len(puts) != len(ops):
             return False
         for key, lease_id in self._store.put_all(puts, together=True):
             self._detach(lease_id, key)
@@ -382,7 +382,7 @@ class Writes:
 
         The leases of the puts must exist. Without events, there is no new revision.
         """
-        if self.put_together(ops):
+        if len({op.key for op in ops}) == len(ops) and self.put_together(ops):
             return len(ops)
         store, most = self._store, len(ops)
         keys_max, step_keys = self.thresholds.delete_keys_max, self.thresholds.step_keys

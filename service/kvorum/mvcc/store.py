@@ -661,7 +661,7 @@ class Store(StoreReads):
         first = self.revision + 1
         self.revision = first if together else self.revision + len(puts)
         shards, view, size_bytes = self._shards, self._view, self.size_bytes
-        events, changes, new = [], [], []
+        events, changes, new, released = [], [], [], []
         revisions: Iterable[_Boxed] = repeat(first) if together else range(first, self.revision + 1)
         for revision, put in zip(revisions, puts, strict=False):
             key, value, content_type = put.key, put.value, put.content_type
@@ -681,6 +681,8 @@ class Store(StoreReads):
                 if old.lease or content_type != old.content_type:
                     former = charge(key, value, old.lease, old.content_type)
                     size_bytes += charge(key, value, "", content_type) - former
+                    if old.lease:
+                        released.append((key, old.lease))
             changes.append(put_digest(crc, old, record, checksums))
             shard[key] = record
             events.append(Event(revision, key, record, old))
@@ -689,7 +691,7 @@ class Store(StoreReads):
         if new:
             self._keys.add_all(new)
         self._history.add_all(events, changes, self.time_ms)
-        return _released(events)
+        return released
 
     def delete(self, key: bytes) -> Record | None:
         """Delete a key at a new revision. Return its record, or None if it did not exist."""
@@ -867,15 +869,6 @@ class Store(StoreReads):
             yield
         yield from self._keys.drain()
         yield from self._history.drain()
-
-
-def _released(events: Iterable[Event]) -> list[tuple[bytes, str]]:
-    """Return the key and lease ID of each event whose previous record had a lease."""
-    return [
-        (event.key, event.previous.lease)
-        for event in events
-        if event.previous is not None and event.previous.lease
-    ]
 
 
 def _keys_by_lease(keys: Sequence[bytes], records: list[Record]) -> dict[str, list[bytes]]:
