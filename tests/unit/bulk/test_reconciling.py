@@ -2,8 +2,8 @@
 
 from types import SimpleNamespace
 
+from kvorum.bulk.formats.spool import Spool
 from kvorum.bulk.planning.reconciling import CHANGES_MAX, Reconciler
-from kvorum.bulk.planning.spool import Spool
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import Journal
 from kvorum.client.model import KeyValue

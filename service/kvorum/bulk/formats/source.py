@@ -26,8 +26,8 @@ from kvorum.bulk.formats.entries import (
 )
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
 from kvorum.bulk.formats.settings_files import read_env, read_toml
+from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.formats.yaml_files import read_yaml
-from kvorum.bulk.planning.spool import Spool, Spooled
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -108,6 +108,7 @@ class Source:
         self.is_settings = False
         """Whether it is a mapping of names to values. This is known once it was read."""
         self._options = options
+        self._document: list[Entry] | None = None  # It is parsed whole, and only once.
         self._kept: list[tuple[Entry, Spooled] | InvalidEntry] | None = None
         self.path = Path(name)
         self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
@@ -132,6 +133,8 @@ class Source:
 
         A document has been checked whole before its first entry is returned.
         """
+        if self._document is not None:
+            return iter(self._document)
         if self._kept is None:
             return self._parse()
         return (
@@ -148,6 +151,7 @@ class Source:
             else (entry._replace(raw=b""), spool.keep(entry))
             for entry in self.entries()
         ]
+        self._document = None
 
     @property
     def conversion(self) -> str:
@@ -201,8 +205,8 @@ class Source:
         entries = map(self._with_prefix, entries)
         if not self.is_document:
             return entries
-        self._kept = list(_distinct(map(_valid, entries)))
-        return self._kept
+        self._document = list(_distinct(map(_valid, entries)))
+        return self._document
 
     @contextmanager
     def _open(self) -> Iterator[BufferedReader]:

@@ -10,7 +10,7 @@ from itertools import chain, groupby, islice, takewhile
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange
-from kvorum.bulk.planning.spool import Spool, Spooled
+from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.selection import Scope, Selection, Span
 from kvorum.client.errors import Compacted, InvalidRequest, PermissionDenied
 from kvorum.client.model import Author, KeyValue

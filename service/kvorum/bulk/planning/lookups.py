@@ -3,19 +3,21 @@
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from kvorum.bulk.planning.spool import Spooled
-from kvorum.bulk.writing.batching import OPERATIONS_MAX
+from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.writing.journal import changing_nothing
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, NotFound, PermissionDenied
 from kvorum.client.model import KeyValue
 from kvorum.client.txn import get
 
+_READ_AT_ONCE = 16
+"""The keys of one request, whose values are in memory together."""
+
 
 def stored_keys(client: Client, names: Sequence[str]) -> Iterator[KeyValue]:
     """Yield those of the keys that exist."""
-    for first in range(0, len(names), OPERATIONS_MAX):
-        yield from _read(client, names[first : first + OPERATIONS_MAX])
+    for first in range(0, len(names), _READ_AT_ONCE):
+        yield from _read(client, names[first : first + _READ_AT_ONCE])
 
 
 def _read(client: Client, names: Sequence[str]) -> Iterable[KeyValue]:

@@ -18,7 +18,7 @@ Changes that do not fit are written in batches, without comparisons. The keys ar
 afterwards, to detect other writers. The puts come first, so that readers miss no key, unless the
 store has room only for the result.
 
-A plan has all keys in memory, but its values are in a :class:`~kvorum.bulk.planning.spool.Spool`.
+A plan has all keys in memory, but its values are in a :class:`~kvorum.bulk.formats.spool.Spool`.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -26,9 +26,9 @@ from functools import cached_property
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange, is_same
+from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.planning.lookups import stored_keys
 from kvorum.bulk.planning.space import Space, growth_bytes
-from kvorum.bulk.planning.spool import Spool, Spooled
 from kvorum.bulk.selection import Selection
 from kvorum.bulk.writing.batching import (
     OPERATIONS_MAX,

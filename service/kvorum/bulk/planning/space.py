@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange, Value
-from kvorum.bulk.planning.spool import Spooled
+from kvorum.bulk.formats.spool import Spooled
 from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.schemas.budgets import FULL_MIN
 from kvorum.util.sizes import size_text

@@ -7,7 +7,7 @@ from pkgutil import resolve_name
 from typing import Any, get_origin
 
 from kvorum.bulk.formats.entries import Entry
-from kvorum.bulk.planning.spool import Spooled
+from kvorum.bulk.formats.spool import Spooled
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import Checked, Cluster, Fields, summary
 from kvorum.schemas.verdicts import Remark

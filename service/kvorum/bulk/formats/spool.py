@@ -1,4 +1,4 @@
-"""A temporary file for the values of a plan, which may exceed the memory."""
+"""A temporary file for the values of an input or a plan, which may exceed the memory."""
 
 import os
 import weakref
