@@ -138,6 +138,11 @@ export async function json<T>(method: string, path: string, options: Options = {
   return JSON.parse(await text(method, path, options)) as T;
 }
 
+/** Return the header that gives a write its message in the history. */
+export function messageHeader(message: string): Record<string, string> {
+  return message.trim() ? { "X-Kvorum-Message": encodeURIComponent(message.trim()) } : {};
+}
+
 /**
  * Return a new idempotency key. A write with this key is applied at most once, even if it is
  * retried.

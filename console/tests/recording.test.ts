@@ -1,42 +1,47 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 
+import { NO_KEYS } from "../src/keys/changes.ts";
 import { Once } from "../src/keys/once.ts";
 import { Recording } from "../src/keys/recording.ts";
 
 /** A number is the changeset that the response to an effective write names. */
 type Reply = number | "unrecorded" | "unchanged" | "lost" | "rejected";
 
-/** Send one write for each reply, without retries. Return the changesets that they asked for, and the final state. */
-async function record(...replies: Reply[]): Promise<{ sent: string; changeset: number; isWhole: boolean }> {
-  const recording = new Recording();
-  const sent: string[] = [];
-  for (const reply of replies) {
-    const once = new Once();
-    const fetch = async (_: URL, request: { headers: Record<string, string> }): Promise<Response> => {
-      sent.push(request.headers["X-Kvorum-Changeset"]!);
+/** Write until the replies are used up, and continue after each pause. Return what was sent and recorded. */
+async function record(...replies: Reply[]): Promise<{ sent: string; requestIds: number; changesets: number[] }> {
+  const once = new Once();
+  const recording = new Recording(once);
+  const sent: Record<string, string>[] = [];
+  const fetch = async (_: URL, { headers }: { headers: Record<string, string> }): Promise<Response> => {
+    sent.push(headers);
+    const reply = replies.shift();
+    if (reply === "lost") {
       once.isStopped.value = true;
-      if (reply === "lost") throw new TypeError("the response was lost");
-      const headers = typeof reply === "number" ? { "Kvorum-Changeset": String(reply) } : {};
-      return Response.json({ deleted: reply === "unchanged" ? 0 : 1 }, { headers, status: reply === "rejected" ? 400 : 200 });
-    };
-    Object.assign(globalThis, { fetch, document: { baseURI: "http://a:1/console/" } });
-    await recording.write<{ deleted: number }>(once, "DELETE", "keys", {}, ({ deleted }) => deleted > 0);
-  }
-  return { sent: sent.join(" "), changeset: recording.changeset.value, isWhole: recording.isWhole.value };
+      throw new TypeError("the response was lost");
+    }
+    const init = { headers: typeof reply === "number" ? { "Kvorum-Changeset": String(reply) } : {}, status: reply === "rejected" ? 400 : 200 };
+    return Response.json({ deleted: reply === "unchanged" ? 0 : 1, revision: 100 + sent.length }, init);
+  };
+  Object.assign(globalThis, { fetch, document: { baseURI: "http://a:1/console/" }, setTimeout: (next: () => void) => next() });
+  recording.resume.subscribe((resume) => resume?.());
+  while (replies.length) await recording.write<{ deleted: number; revision: number }>("txn", {}, ({ deleted }) => ({ ...NO_KEYS, deleted }));
+  return {
+    sent: sent.map((headers) => headers["X-Kvorum-Changeset"]).join(" "),
+    requestIds: new Set(sent.map((headers) => headers["Idempotency-Key"])).size,
+    changesets: recording.changesets.value,
+  };
 }
 
 test("the first write that changes keys starts the changeset, and later ones continue it", async () => {
-  deepEqual(await record("rejected", "unchanged", 7, "unchanged", 7), { sent: "0 0 0 7 7", changeset: 7, isWhole: true });
+  deepEqual(await record("rejected", "unchanged", 7, "unchanged", 7), { sent: "0 0 0 7 7", requestIds: 5, changesets: [7] });
 });
 
-test("a changeset is not whole if a write was recorded elsewhere, or not at all", async () => {
-  deepEqual(await record(7, 9, 7), { sent: "0 7 7", changeset: 7, isWhole: false });
-  deepEqual(await record(7, "unrecorded"), { sent: "0 7", changeset: 7, isWhole: false });
-  deepEqual(await record("unrecorded", 9), { sent: "0 0", changeset: 9, isWhole: false });
+test("a write that was recorded elsewhere, or not at all, is in another changeset", async () => {
+  deepEqual(await record(7, 9, 9), { sent: "0 7 9", requestIds: 3, changesets: [7, 9] });
+  deepEqual((await record("unrecorded", "unrecorded")).changesets, [101, 102]);
 });
 
-test("a write with an unknown outcome belongs to the changeset only if it named it", async () => {
-  deepEqual(await record(7, "lost"), { sent: "0 7", changeset: 7, isWhole: true });
-  deepEqual(await record("lost", 9), { sent: "0 0", changeset: 9, isWhole: false });
+test("a write with an unknown outcome keeps its request ID until it has a result", async () => {
+  deepEqual(await record("lost", "rejected", 7, 7), { sent: "0 0 0 7", requestIds: 2, changesets: [7] });
 });

@@ -1,19 +1,28 @@
-/** What the dialogs of imports and folder deletes share: stopping, the undo, and a guard against leaving. */
+/** The dialog that previews a change to many keys, applies it as one changeset, and offers to undo it. */
 
-import { useEffect, useRef } from "preact/hooks";
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect, useMemo } from "preact/hooks";
 
-import { url } from "../api.ts";
-import { count } from "../format.ts";
+import { Dialog } from "../dialog.tsx";
+import { count, plural } from "../format.ts";
+import { MessageField } from "../message.tsx";
+import { Problem } from "../problem.tsx";
 import { guard } from "../route.ts";
-import { cluster } from "../status.ts";
-import { undoCommand } from "./commands.ts";
-import type { Once } from "./once.ts";
-import type { Recording } from "./recording.ts";
+import { disabledReason, isLive } from "../status.ts";
+import { ChangeList, KeptList } from "./change_list.tsx";
+import { summary, totalOf } from "./changes.ts";
+import { Command } from "./command.tsx";
+import { useOnce } from "./once.ts";
+import { type Preview, type Previewer, type Result, usePreview } from "./preview.ts";
+import { Recording } from "./recording.ts";
+import { revertPreviewer } from "./revert.ts";
+import { VerdictNotes } from "./verdict_notes.tsx";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
 
 /** Ask for confirmation before the user leaves the page while `isWriting`. */
-export function useLeaveGuard(isWriting: boolean): void {
+function useLeaveGuard(isWriting: boolean): void {
   useEffect(() => {
     if (!isWriting) return undefined;
     const ask = (event: BeforeUnloadEvent): void => event.preventDefault();
@@ -26,32 +35,144 @@ export function useLeaveGuard(isWriting: boolean): void {
   }, [isWriting]);
 }
 
-export function StopButton({ once }: { once: Once }) {
+function Previewed({ preview: { counts, changes, kept = [], note, isAtomic } }: { preview: Preview }) {
+  const unlisted = totalOf(counts) - changes.length;
   return (
-    <button type="button" disabled={once.isStopped.value} onClick={() => (once.isStopped.value = true)}>
-      {once.isStopped.value ? "Stopping…" : "Stop"}
-    </button>
+    <>
+      <p role="status">
+        <b>{totalOf(counts) ? `Preview: ${summary(counts)}.` : "There is nothing to change."}</b> {note}
+      </p>
+      {totalOf(counts) > 0 && !isAtomic && <p class="note">This takes several transactions, so other clients can see it partly applied.</p>}
+      <KeptList kept={kept} />
+      {changes.length > 0 && <ChangeList changes={changes} unlisted={unlisted} />}
+    </>
   );
 }
 
-interface UndoProperties {
-  recording: Recording;
-  /** The revision before the first write. */
-  revision: number;
+function Report({ recording, isDone }: { recording: Recording; isDone: boolean }) {
+  const written = summary(recording.written.value);
+  if (!written && !recording.isUnconfirmed.value) return <p role="status">Nothing was changed.</p>;
+  return (
+    <>
+      <p role="status">
+        {isDone ? "Done" : "Stopped early"}: {written || "no write was confirmed"}.
+        {recording.isUnconfirmed.value && " One more transaction may have been applied. Choose Continue to find out."}
+      </p>
+      {written && <VerdictNotes />}
+    </>
+  );
 }
 
-/** The command that undoes the writes of a dialog. It outlasts the tab. */
-export function UndoCommand({ recording, revision }: UndoProperties) {
-  const uid = useRef("");
-  uid.current ||= cluster.value?.clusterUid ?? ""; // the changeset is meaningless in a later cluster
-  if (!recording.isWhole.value) {
-    return <p class="note">No command undoes this. Before this run, the keys were at revision {count(revision)}.</p>;
+function UndoNote({ changesets }: { changesets: number[] }) {
+  if (changesets.length > 1) {
+    const numbers = [...changesets].reverse().map(count).join(", ");
+    return <p class="note">This was recorded as several changesets. To undo it, revert them in this order: {numbers}.</p>;
   }
   return (
-    <div class="note undo">
-      <p>To undo it, also after this page is closed:</p>
-      <code tabIndex={0}>{undoCommand(recording.changeset.value, url("").href.replace(/\/$/, ""), uid.current)}</code>
-      <p>It leaves alone the keys that have changed since, and those whose earlier lease has ended.</p>
-    </div>
+    <Command name="revert" words={[String(changesets[0])]}>
+      This is changeset {count(changesets[0]!)}. To undo it, also after this page is closed:
+    </Command>
+  );
+}
+
+interface Properties {
+  title: string;
+  /** The preview is made again when this function changes. */
+  previewer: Previewer;
+  isDanger?: boolean;
+  /** The message that the node records if the user gives none. */
+  defaultMessage?: string;
+  onClose: () => void;
+  /** Choices that change the preview. They end with the first write. */
+  children?: ComponentChildren;
+}
+
+export function BulkChange({ title, previewer, isDanger = false, defaultMessage, onClose, children }: Properties) {
+  const attempt = useSignal(0);
+  const { preview, problem, keysRead } = usePreview(previewer, attempt.value);
+  const phase = useSignal<"asking" | "started" | Result>("asking");
+  const isUndoing = useSignal(false);
+  const once = useOnce();
+  const recording = useMemo(() => new Recording(once), []);
+  const resume = recording.resume.value;
+  const isWriting = phase.value === "started" && !resume;
+  useLeaveGuard(isWriting);
+  const changesets = recording.changesets.value;
+  if (isUndoing.value) return <Revert changeset={changesets[0]!} onClose={onClose} />;
+
+  const apply = async (): Promise<void> => {
+    if (phase.value !== "asking") return;
+    phase.value = "started";
+    once.isStopped.value = false;
+    phase.value = await preview!.apply(recording);
+  };
+  const previewAgain = (): void => {
+    attempt.value += 1;
+    phase.value = "asking";
+  };
+  const stop = (): void => void (once.isStopped.value = true); // the dialog stays open for the report
+
+  const isAsking = phase.value === "asking";
+  const result = typeof phase.value === "object" ? phase.value : null;
+  const hasWritten = changesets.length > 0 || recording.isUnconfirmed.value;
+  const canApply = isAsking && preview !== undefined && totalOf(preview.counts) > 0;
+  const live = { disabled: !isLive.value, title: disabledReason() };
+  return (
+    <Dialog title={title} isWide onClose={isWriting ? stop : onClose}>
+      {isAsking && !hasWritten && children}
+      {isAsking && hasWritten && <p>The earlier attempt stays applied: {summary(recording.written.value)}.</p>}
+      {isAsking && preview && <Previewed preview={preview} />}
+      {!preview && !problem && <p role="status">Comparing… {plural(keysRead, "key", "keys")} read.</p>}
+      {isWriting && <p role="status">Writing… {plural(totalOf(recording.written.value), "key", "keys")} done.</p>}
+      {!isAsking && !isWriting && <Report recording={recording} isDone={result !== null && !result.conflict} />}
+      <KeptList kept={result?.kept ?? []} />
+      <Problem text={problem ?? result?.conflict ?? once.note.value} />
+      {changesets.length > 0 && <UndoNote changesets={changesets} />}
+      <div class="buttons pinned">
+        {(canApply || resume) && !hasWritten && <MessageField message={recording.message} placeholder={defaultMessage} />}
+        {canApply && (
+          <button type="button" class={isDanger ? "danger" : "main"} {...live} onClick={() => void apply()}>
+            {preview.button}
+          </button>
+        )}
+        {resume && (
+          <button type="button" {...live} onClick={() => resume()}>
+            {hasWritten ? "Continue" : "Try again"}
+          </button>
+        )}
+        {(problem ?? result?.conflict) && (
+          <button type="button" onClick={previewAgain}>
+            Preview again
+          </button>
+        )}
+        {!isWriting && changesets.length === 1 && (
+          <button type="button" onClick={() => (isUndoing.value = true)}>
+            Undo…
+          </button>
+        )}
+        {isWriting ? (
+          <button type="button" disabled={once.isStopped.value} onClick={stop}>
+            {once.isStopped.value ? "Stopping…" : "Stop"}
+          </button>
+        ) : (
+          <button type="button" onClick={onClose}>
+            {canApply && !hasWritten ? "Cancel" : "Close"}
+          </button>
+        )}
+      </div>
+    </Dialog>
+  );
+}
+
+export function Revert({ changeset, onClose }: { changeset: number; onClose: () => void }) {
+  const previewer = useMemo(() => revertPreviewer(changeset), [changeset]);
+  return <BulkChange title={`Revert changeset ${count(changeset)}`} previewer={previewer} defaultMessage={`revert ${changeset}`} onClose={onClose} />;
+}
+
+export function RevertButton({ onClick }: { onClick: () => void }) {
+  return (
+    <button type="button" class="link" disabled={!isLive.value} title={disabledReason()} onClick={onClick}>
+      Revert…
+    </button>
   );
 }

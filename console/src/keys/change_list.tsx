@@ -1,12 +1,14 @@
-/** Shows a change set. Imports, rollbacks and a folder's history all use this list. */
+/** The lists of keys in previews and in a folder's history. */
 
 import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 
 import { changesOf, Differences } from "../differences.tsx";
-import { bytes, count, visible } from "../format.ts";
-import { isEffective, type KeyChange, kindOf, typeOf } from "./change_set.ts";
+import { bytes, count, plural, visible } from "../format.ts";
+import { isEffective, type KeyChange, kindOf, typeOf } from "./changes.ts";
 import type { Entry } from "./item.ts";
+import type { Kept } from "./preview.ts";
 
 const SHOWN_FIRST = 20;
 const SHOWN_MORE = 500;
@@ -34,18 +36,21 @@ function Values({ before, after }: Omit<KeyChange, "key">) {
   );
 }
 
-export function ChangeList({ changes }: { changes: KeyChange[] }) {
+interface ListProperties<T> {
+  items: T[];
+  /** The number of further keys, which were only counted. */
+  unlisted?: number;
+  children: (item: T) => ComponentChildren;
+}
+
+function List<T>({ items, unlisted = 0, children }: ListProperties<T>) {
   const shown = useSignal(SHOWN_FIRST);
-  const hidden = changes.length - shown.value;
+  const hidden = items.length - shown.value;
   return (
     <div>
       <ul class="change-set">
-        {changes.slice(0, shown.value).map((change, index) => (
-          <li key={index}>
-            {isEffective(change) ? <span class={`is-${kindOf(change)}`}>{kindOf(change)}</span> : <span class="muted">unchanged</span>}
-            <bdi class="mono">{visible(change.key)}</bdi>
-            {isEffective(change) && <Values before={change.before} after={change.after} />}
-          </li>
+        {items.slice(0, shown.value).map((item, index) => (
+          <li key={index}>{children(item)}</li>
         ))}
       </ul>
       {hidden > 0 && (
@@ -53,6 +58,39 @@ export function ChangeList({ changes }: { changes: KeyChange[] }) {
           Show {count(Math.min(hidden, SHOWN_MORE))} more
         </button>
       )}
+      {hidden <= 0 && unlisted > 0 && <p class="muted">{plural(unlisted, "more key is", "more keys are")} not listed.</p>}
+    </div>
+  );
+}
+
+export function ChangeList({ changes, unlisted = 0 }: { changes: KeyChange[]; unlisted?: number }) {
+  return (
+    <List items={changes} unlisted={unlisted}>
+      {(change) => (
+        <>
+          {isEffective(change) ? <span class={`is-${kindOf(change)}`}>{kindOf(change)}</span> : <span class="muted">unchanged</span>}
+          <bdi class="mono">{visible(change.key)}</bdi>
+          {isEffective(change) && <Values before={change.before} after={change.after} />}
+        </>
+      )}
+    </List>
+  );
+}
+
+export function KeptList({ kept }: { kept: Kept[] }) {
+  if (!kept.length) return null;
+  return (
+    <div class="note kept">
+      <p>{plural(kept.length, "key is", "keys are")} not reverted:</p>
+      <List items={kept}>
+        {({ key, reason }) => (
+          <>
+            <span>kept</span>
+            <bdi class="mono">{visible(key)}</bdi>
+            <div>{reason}</div>
+          </>
+        )}
+      </List>
     </div>
   );
 }

@@ -1,6 +1,7 @@
 /** The `kvorum` commands that the console offers for copying into a shell. */
 
 import { visible } from "../format.ts";
+import { below } from "../session.ts";
 
 /** Quote a word for a shell. Characters that a page would not show as they are become escapes. */
 export function shellWord(word: string): string {
@@ -19,8 +20,24 @@ function printed(text: string): string {
 
 const quoted = (word: string): string => (/^[\w./:@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
 
-/** Return the command that undoes a changeset. `uid` is empty if the cluster has none. */
-export function undoCommand(changeset: number, endpoint: string, uid: string): string {
-  const pinning = uid ? ["--cluster-uid", uid] : [];
-  return ["kvorum", "revert", String(changeset), "--endpoint", endpoint, ...pinning].map(shellWord).join(" ");
+/**
+ * Return a command that works only on one cluster. `uid` is empty if the cluster has none. The result
+ * is "" if a shell would change a word, so that the command would select other keys.
+ */
+export function commandLine(name: string, words: string[], endpoint: string, uid: string): string {
+  if (words.some((word) => /\0|\n$/.test(word))) return "";
+  const connection = ["--endpoint", endpoint, ...(uid ? ["--cluster-uid", uid] : [])];
+  const end = words.includes("--") ? words.indexOf("--") : words.length;
+  return ["kvorum", name, ...words.slice(0, end), ...connection, ...words.slice(end)].map(shellWord).join(" ");
+}
+
+const option = (name: string, value: string): string[] => (value.startsWith("-") ? [`${name}=${value}`] : [name, value]);
+
+/** Return the arguments of `kvorum rollback` for some keys, or else for a prefix. */
+export function rollbackWords(prefix: string, revision: number, keys: string[] = []): string[] {
+  const to = ["--to", String(revision)];
+  if (keys.length) return keys.some((key) => key.startsWith("-")) ? [...to, "--", ...keys] : [...keys, ...to];
+  if (!prefix) return ["--all", ...to];
+  if (prefix.endsWith("/")) return [...option("--prefix", prefix), ...to];
+  return [...option("--start", prefix), ...option("--end", below(prefix).end!), ...to];
 }

@@ -4,6 +4,7 @@ import { useSignal } from "@preact/signals";
 
 import { Dialog } from "../dialog.tsx";
 import { secondsOf } from "../format.ts";
+import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { go, to } from "../route.ts";
 import { isLive } from "../status.ts";
@@ -27,6 +28,7 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
   const source = useSignal(new Source(isFixed ? undefined : like)).value;
   const { text } = source;
   const ttl = useSignal("");
+  const message = useSignal("");
   const once = useOnce();
 
   const value = (): NewValue | string => {
@@ -47,7 +49,7 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
     else if (typeof given === "string") once.note.value = given;
     else if (ttlSeconds === null) once.note.value = "Enter a time to live such as 30s, 5m or 2h, or leave it empty.";
     else {
-      const outcome = await once.do(prepare(key, { ...given, ttlSeconds }, 0));
+      const outcome = await once.do(prepare(key, { ...given, ttlSeconds }, 0, message.value));
       if (outcome?.isDone) {
         onClose();
         go(to("keys", folderOf(key), { key }));
@@ -100,6 +102,7 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
             onInput={(event) => (ttl.value = event.currentTarget.value)}
           />
         </label>
+        <MessageField message={message} />
         <Problem text={once.note.value} />
         <div class="buttons">
           <button class="main" disabled={!canCreate}>

@@ -1,7 +1,6 @@
 /** The ways to import a file whose keys are not all in the open folder. */
 
 import { commonPrefix, visible } from "../format.ts";
-import type { Wanted } from "./change_set.ts";
 import { isInternal } from "./internal.ts";
 import type { Entry } from "./item.ts";
 
@@ -29,11 +28,10 @@ export function destinations(keys: string[], prefix: string): Destination[] {
   return [...found, { label: "Write them outside this folder", keyFor: (key) => key }];
 }
 
-export function wantedAt({ keyFor }: Destination, entries: Entry[]): Wanted {
-  const wanted: Wanted = new Map();
-  for (const entry of entries) {
+/** Return the entries that a choice writes, under their new keys. */
+export function entriesAt({ keyFor }: Destination, entries: Entry[]): Entry[] {
+  return entries.flatMap((entry) => {
     const key = keyFor(entry.key);
-    if (key !== null && !isInternal(key)) wanted.set(key, { ...entry, key });
-  }
-  return wanted;
+    return key === null || isInternal(key) ? [] : [{ ...entry, key }];
+  });
 }

@@ -18,6 +18,7 @@ export type Phase = "editing" | "saving" | "unknown";
 export class Draft {
   readonly phase = signal<Phase>("editing");
   readonly problem = signal("");
+  readonly message = signal("");
   readonly source: Source;
   readonly text: Source["text"];
   /**
@@ -93,7 +94,7 @@ export class Draft {
     if (this.phase.peek() !== "editing") return;
     let change: Write;
     try {
-      change = prepare(this.base.key, this.value(text), seen);
+      change = prepare(this.base.key, this.value(text), seen, this.message.peek());
     } catch (error) {
       this.problem.value = `Invalid JSON: ${(error as Error).message}`;
       return;

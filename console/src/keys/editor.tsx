@@ -6,6 +6,7 @@ import { useEffect, useRef } from "preact/hooks";
 
 import { Differences } from "../differences.tsx";
 import { count } from "../format.ts";
+import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { guard } from "../route.ts";
 import { isLive, disabledReason } from "../status.ts";
@@ -93,6 +94,7 @@ export function Editor({ draft, onDiscard }: { draft: Draft; onDiscard: () => vo
           if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && canSave) void draft.save();
         }}
       />
+      <MessageField message={draft.message} />
       <Conflict draft={draft} onDiscard={onDiscard} />
       <Problem text={draft.phase.value === "unknown" ? UNKNOWN : draft.problem.value} />
       {!hasConflict && (

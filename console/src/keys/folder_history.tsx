@@ -1,40 +1,49 @@
-/** The history of a folder and its subfolders, newest first, with a rollback for each revision. */
+/** The changesets of a folder and its subfolders, newest first. Each can be reverted. */
 
 import { signal, useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 
 import { text as ask } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
-import { count, folderName, stampTime, timeOfAge } from "../format.ts";
-import { child, type Node, parse } from "../json_text.ts";
+import { count, folderName, timeOfAge, visibleValue } from "../format.ts";
+import { parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
-import { below, may } from "../session.ts";
-import { consistency, disabledReason, isLive } from "../status.ts";
+import { below, may, mayWriteBelow } from "../session.ts";
+import { consistency } from "../status.ts";
 import { failure } from "../texts.ts";
+import { Revert, RevertButton } from "./bulk.tsx";
 import { ChangeList } from "./change_list.tsx";
-import { isOmitted, type KeyChange } from "./change_set.ts";
-import { elementsOf, fieldOf, type Item, itemOf } from "./item.ts";
-import { authorOf, type Reach, type Stamp } from "./past.ts";
+import { changeOf, type KeyChange } from "./changes.ts";
+import { Command } from "./command.tsx";
+import { rollbackWords } from "./commands.ts";
+import { isInternal } from "./internal.ts";
+import { elementsOf } from "./item.ts";
+import { originOf, type Reach, type Stamp } from "./past.ts";
 import { ReachNote } from "./reach_note.tsx";
-import { Rollback } from "./review.tsx";
 
 const PAGE = 500;
 /** Pages can be short or empty, so they are read until they have this many changes. */
 const CHANGES_MIN = 20;
 
-interface Revision {
-  /** When the revision was made, and by whom if that is known. */
+interface Listed extends Stamp {
+  key: string;
+  changeset: number;
+  message: string | null;
+  ageMs: number;
+  ageMaxMs: number | null;
+}
+
+interface Changeset {
+  /** When its last change was made, and by whom if that is known. */
   origin: string;
+  message: string | null;
   changes: KeyChange[];
 }
 
-function originOf(item: Stamp & { ageMs: number; ageMaxMs: number | null }): string {
-  return item.timeMs ? `${stampTime(item.timeMs)} ${authorOf(item)}` : timeOfAge(Date.now(), item.ageMs, item.ageMaxMs);
-}
-
-class Revisions {
-  /** The changes by revision, newest first. */
-  readonly found = signal(new Map<number, Revision>());
+class Changesets {
+  /** The changesets by number, in the order of their last changes. */
+  readonly found = signal(new Map<number, Changeset>());
   readonly reach = signal<Reach | null>(null);
   readonly cursor = signal<string | undefined>(undefined);
   readonly isLoading = signal(true);
@@ -63,55 +72,73 @@ class Revisions {
   private async loadPage(): Promise<number> {
     const query = { prefix: this.prefix, limit: PAGE, cursor: this.cursor.value, ...consistency() };
     const source = await ask("GET", "history/changes", { query, signal: this.closed.signal });
-    const response = parse(source);
-    const side = (node: Node | undefined): Item | null => (node?.kind === "object" ? itemOf(node, source) : null);
-    const nodes = elementsOf(response, "items").filter((node) => !isOmitted(fieldOf(node, "key")!, this.prefix));
+    const { items, cursor, ...reach } = JSON.parse(source) as Reach & { items: Listed[]; cursor?: string };
+    const nodes = elementsOf(parse(source), "items");
     const found = new Map(this.found.value);
-    for (const node of nodes) {
-      const revision = fieldOf<number>(node, "revision")!;
-      if (!found.has(revision)) found.set(revision, { origin: originOf(JSON.parse(source.slice(node.start, node.end))), changes: [] });
-      found.get(revision)!.changes.push({ key: fieldOf(node, "key")!, before: side(child(node, "old")), after: side(child(node, "new")) });
+    let added = 0;
+    for (const [index, item] of items.entries()) {
+      if (isInternal(item.key) && !isInternal(this.prefix)) continue;
+      const origin = originOf(item) || timeOfAge(Date.now(), item.ageMs, item.ageMaxMs);
+      if (!found.has(item.changeset)) found.set(item.changeset, { origin, message: item.message, changes: [] });
+      found.get(item.changeset)!.changes.push(changeOf(nodes[index]!, source));
+      added += 1;
     }
     this.found.value = found;
-    this.cursor.value = fieldOf(response, "cursor");
-    const { items: _, ...reach } = JSON.parse(source) as Reach & { items: unknown };
+    this.cursor.value = cursor;
     this.reach.value = reach;
-    return nodes.length;
+    return added;
   }
 }
 
-export function FolderHistory({ prefix, onClose }: { prefix: string; onClose: () => void }) {
-  const revisions = useSignal(new Revisions(prefix)).value;
-  const target = useSignal<number | null>(null);
-  useEffect(() => {
-    void revisions.loadMore();
-    return () => revisions.closed.abort();
-  }, []);
-  if (target.value !== null) return <Rollback prefix={prefix} revision={target.value} onClose={onClose} />;
+interface Properties {
+  prefix: string;
+  onClose: () => void;
+  /** A note above the list. */
+  children?: ComponentChildren;
+}
 
-  const reach = revisions.reach.value;
-  const isEmpty = !revisions.found.value.size && !revisions.cursor.value;
-  const mayRollBack = may("both", below(prefix));
+export function FolderHistory({ prefix, onClose, children }: Properties) {
+  const changesets = useSignal(new Changesets(prefix)).value;
+  const reverted = useSignal(0);
+  /** The changeset below which the rollback command is shown. */
+  const rolledBack = useSignal(0);
+  useEffect(() => {
+    void changesets.loadMore();
+    return () => changesets.closed.abort();
+  }, []);
+  if (reverted.value) return <Revert changeset={reverted.value} onClose={onClose} />;
+
+  const reach = changesets.reach.value;
+  const isEmpty = !changesets.found.value.size && !changesets.cursor.value;
   return (
     <Dialog title={`History of ${folderName(prefix)}`} isWide onClose={onClose}>
+      {children}
       {reach && <ReachNote folder={prefix} reach={reach} more={isEmpty ? "It has no changes to this folder." : ""} />}
-      {[...revisions.found.value].map(([revision, { origin, changes }]) => (
-        <div key={revision} class="revision">
-          <h3>{`Revision ${count(revision)}`}</h3>
+      {[...changesets.found.value].map(([number, { origin, message, changes }]) => (
+        <div key={number} class="changeset">
+          <h3>{`Changeset ${count(number)}`}</h3>
           <span class="muted">{origin}</span>
-          {mayRollBack && (
-            <button type="button" class="link" disabled={!isLive.value} title={disabledReason()} onClick={() => (target.value = revision - 1)}>
+          {mayWriteBelow(prefix) && <RevertButton onClick={() => (reverted.value = number)} />}
+          {may("both", below(prefix)) && number > 1 && (
+            <button type="button" class="link" aria-expanded={rolledBack.value === number} onClick={() => (rolledBack.value = number)}>
               Roll back to before this…
             </button>
+          )}
+          {message && <bdi class="quoted">{visibleValue(message)}</bdi>}
+          {rolledBack.value === number && (
+            <Command name="rollback" words={rollbackWords(prefix, number - 1)}>
+              This command also takes back all later changes to {folderName(prefix)}. It lists those of other users first, and asks.
+            </Command>
           )}
           <ChangeList changes={[...changes]} />
         </div>
       ))}
-      {revisions.isLoading.value && <p role="status">Loading…</p>}
-      <Problem text={revisions.problem.value} />
+      {changesets.cursor.value && <p class="muted">Older changes are not loaded yet. They may belong to these changesets.</p>}
+      {changesets.isLoading.value && <p role="status">Loading…</p>}
+      <Problem text={changesets.problem.value} />
       <div class="buttons pinned">
-        {revisions.cursor.value && (
-          <button type="button" disabled={revisions.isLoading.value} onClick={() => void revisions.loadMore()}>
+        {changesets.cursor.value && (
+          <button type="button" disabled={changesets.isLoading.value} onClick={() => void changesets.loadMore()}>
             Show older changes
           </button>
         )}

@@ -5,16 +5,21 @@ import { useEffect } from "preact/hooks";
 
 import { json, type Options, HttpError, text as askText } from "../api.ts";
 import { type Text, Differences } from "../differences.tsx";
-import { count, duration, stampTime } from "../format.ts";
+import { count, duration, stampTime, visibleValue } from "../format.ts";
 import { child, joined, parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
+import { may, single } from "../session.ts";
 import { consistency } from "../status.ts";
 import { failure } from "../texts.ts";
+import { Revert, RevertButton } from "./bulk.tsx";
 import { authorOf, type Reach, type Stamp } from "./past.ts";
 import { ReachNote } from "./reach_note.tsx";
 
 interface Past extends Stamp {
   revision: number;
+  /** Null if the change is older than the history. */
+  changeset: number | null;
+  message: string | null;
   version?: number;
   deleted: boolean;
   /** The full value, or null if it is too large to compare. */
@@ -114,6 +119,7 @@ interface Properties {
 
 export function HistoryList({ keyName, revision, onShow }: Properties) {
   const history = useSignal(new History(keyName)).value;
+  const reverted = useSignal(0);
   useEffect(() => void history.refresh(), [revision]);
   const items = history.items.value;
   const reach = history.reach.value;
@@ -140,10 +146,18 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
             </span>
             <div>
               <What past={past} older={items[index + 1]} isLast={index === items.length - 1 && history.hasMore.value} />
+              {past.message && <bdi class="quoted">{visibleValue(past.message)}</bdi>}
+              {past.changeset && (
+                <p class="muted">
+                  changeset {count(past.changeset)}{" "}
+                  {may("both", single(keyName)) && <RevertButton onClick={() => (reverted.value = past.changeset!)} />}
+                </p>
+              )}
             </div>
           </li>
         ))}
       </ol>
+      {reverted.value > 0 && <Revert changeset={reverted.value} onClose={() => (reverted.value = 0)} />}
       {history.hasMore.value ? (
         <p class="more">
           <button type="button" onClick={() => void history.more()}>

@@ -4,17 +4,17 @@ import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 
 import { plural, visible } from "../format.ts";
-import { destinations, wantedAt } from "./destinations.ts";
+import { BulkChange } from "./bulk.tsx";
+import { destinations, entriesAt } from "./destinations.ts";
 import type { ImportFile } from "./entries.ts";
-import { writesPlanner } from "./plans.ts";
-import { Review } from "./review.tsx";
+import { importPreviewer } from "./importing.ts";
 
 export function Import({ prefix, file, onClose }: { prefix: string; file: ImportFile; onClose: () => void }) {
   const keys = file.entries.map(({ key }) => key);
   const outside = keys.filter((key) => !key.startsWith(prefix));
   const choices = useMemo(() => destinations(keys, prefix), [file, prefix]);
   const chosen = useSignal(choices[0]!);
-  const planner = useMemo(() => writesPlanner(wantedAt(chosen.value, file.entries)), [file, chosen.value]);
+  const previewer = useMemo(() => importPreviewer(entriesAt(chosen.value, file.entries)), [file, chosen.value]);
   const options = outside.length > 0 && (
     <div class="note destinations" role="radiogroup" aria-label="Keys outside this folder">
       <p>
@@ -31,9 +31,10 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   );
   const title = `Import ${visible(file.name)}`;
   return (
-    <Review title={title} button="Import" planner={planner} options={options} onClose={onClose}>
+    <BulkChange title={title} previewer={previewer} onClose={onClose}>
+      {options}
       {file.leftOut > 0 && <p>{plural(file.leftOut, "key", "keys")} skipped (leased, internal or not UTF-8).</p>}
       {!keys.length && !file.leftOut && <p>The file has no keys.</p>}
-    </Review>
+    </BulkChange>
   );
 }

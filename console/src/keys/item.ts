@@ -1,6 +1,6 @@
 /** Reads a key exactly as it is stored, and writes it with compare-and-swap. */
 
-import { json, newId, HttpError, text as ask, NetworkError } from "../api.ts";
+import { messageHeader, newId, HttpError, text as ask, NetworkError } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
 import { recordWrite } from "./verdicts.ts";
@@ -125,9 +125,14 @@ export type Outcome = { isDone: true; revision: number } | { isDone: false; thei
 
 /** A write to one key. Its idempotency key makes it safe to retry. */
 export interface Write {
-  id: string;
   key: string;
+  headers: Record<string, string>;
   body: string;
+}
+
+export interface TxnResponse {
+  succeeded: boolean;
+  revision: number;
 }
 
 /** Return a transaction's put, or its delete if `value` is null, as JSON text. */
@@ -145,11 +150,11 @@ export function operationOf(key: string, value: NewValue | null): string {
  * Build a conditional write. `seen` is the expected `modRevision`, or 0 for a new key. A null
  * `value` deletes the key.
  */
-export function prepare(key: string, value: NewValue | null, seen: number): Write {
+export function prepare(key: string, value: NewValue | null, seen: number, message: string): Write {
   const name = JSON.stringify(key);
   const compare = `[{"key":${name},"target":"modRevision","value":${seen}}]`;
   const body = `{"compare":${compare},"then":[${operationOf(key, value)}],"else":[{"get":{"key":${name}}}]}`;
-  return { id: newId(), key, body };
+  return { key, headers: { "Idempotency-Key": newId(), ...messageHeader(message) }, body };
 }
 
 /**
@@ -157,7 +162,7 @@ export function prepare(key: string, value: NewValue | null, seen: number): Writ
  * state.
  */
 export async function write(change: Write): Promise<Outcome> {
-  const source = await ask("POST", "txn", { body: change.body, headers: { "Idempotency-Key": change.id } });
+  const source = await ask("POST", "txn", { body: change.body, headers: change.headers });
   const response = parse(source);
   const succeeded = child(response, "succeeded");
   if (succeeded?.kind === "scalar" && succeeded.raw === "true") {
@@ -178,8 +183,4 @@ export function isUnknown(error: unknown): boolean {
 /** Return whether the request should be retried with the same idempotency key. */
 export function isRetryable(error: unknown): boolean {
   return isUnknown(error) || (error instanceof HttpError && [429, 503].includes(error.status));
-}
-
-export async function countBelow(prefix: string): Promise<number> {
-  return (await json<{ count: number }>("GET", "keys", { query: { prefix, countOnly: true } })).count;
 }

@@ -18,11 +18,10 @@ import { Folder } from "./folder.ts";
 import { FolderDialog } from "./folder_dialog.tsx";
 import { FolderHistory } from "./folder_history.tsx";
 import { Opened } from "./opened.ts";
-import { RemedyReview } from "./review.tsx";
 import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
-import { VerdictNotes } from "./verdict_notes.tsx";
+import { RemedyNote, VerdictNotes } from "./verdict_notes.tsx";
 import { followVerdicts, lastWrite, type Note, overlap } from "./verdicts.ts";
 
 const PREVIEW = 160;
@@ -72,7 +71,7 @@ function Toolbar({ prefix }: { prefix: string }) {
           <Icon name="plus" size={16} /> New
         </button>
       )}
-      <button type="button" title="See and roll back changes to this folder" onClick={() => (asked.value = "history")}>
+      <button type="button" title="See and revert changes to this folder" onClick={() => (asked.value = "history")}>
         History…
       </button>
       <button
@@ -124,8 +123,12 @@ function Verdicts({ prefix }: { prefix: string }) {
   useEffect(() => followVerdicts(prefix, lastWrite.value), [prefix, lastWrite.value, isLive.value]);
   return (
     <>
-      <VerdictNotes onRollback={(note) => (rejection.value = note)} />
-      {rejection.value && <RemedyReview note={rejection.value} onClose={() => (rejection.value = null)} />}
+      <VerdictNotes onFind={(note) => (rejection.value = note)} />
+      {rejection.value && (
+        <FolderHistory prefix={rejection.value.verdict.prefix} onClose={() => (rejection.value = null)}>
+          <RemedyNote note={rejection.value} />
+        </FolderHistory>
+      )}
     </>
   );
 }

@@ -19,6 +19,9 @@ export function authorOf({ author, user }: Stamp): string {
   return author ? AUTHORS[author] : "";
 }
 
+/** Return the time and the author of a change, or "" if they are unknown. */
+export const originOf = (stamp: Stamp): string => (stamp.timeMs ? `${stampTime(stamp.timeMs)} ${authorOf(stamp)}` : "");
+
 /** The start of a history. */
 export interface Reach {
   oldestRevision: number;

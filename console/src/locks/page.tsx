@@ -3,10 +3,11 @@
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 
-import { json } from "../api.ts";
+import { json, messageHeader } from "../api.ts";
 import { FormDialog } from "../dialog.tsx";
 import { count, duration, plural, visible, visibleValue } from "../format.ts";
 import { Icon } from "../icons.tsx";
+import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { below, may, single } from "../session.ts";
 import { consistency, isLeaderless, isLive, now } from "../status.ts";
@@ -129,6 +130,7 @@ function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
   const path = `leases/${encodeURIComponent(lease)}`;
   const attached = useSignal<{ keys: string[]; keyCount: number } | null>(null);
   const problem = useSignal("");
+  const message = useSignal("");
   const report = (error: unknown): void => void (problem.value = failure(error));
   useEffect(() => {
     json<typeof attached.value>("GET", path, { query: { keys: true } }).then((found) => (attached.value = found), report);
@@ -148,7 +150,7 @@ function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
       isBusy={!attached.value && !problem.value}
       problem={problem.value}
       onClose={close}
-      onSubmit={() => void json("DELETE", path).then(close, report)}
+      onSubmit={() => void json("DELETE", path, { headers: messageHeader(message.value) }).then(close, report)}
     >
       {held && (
         <p>
@@ -171,6 +173,7 @@ function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
         {keyCount > KEYS_SHOWN && <li class="muted">and {count(keyCount - KEYS_SHOWN)} more</li>}
       </ul>
       <p>If the holder of a lock is still running, it may overlap with the next one until it notices. Stop it first.</p>
+      <MessageField message={message} />
     </FormDialog>
   );
 }

@@ -27,6 +27,12 @@ def raw(store: httpx.Client, key: str) -> str:
     return store.get(f"/key/{key}", headers={"Accept": "application/octet-stream"}).text
 
 
+def messages(store: httpx.Client, prefix: str) -> list[str | None]:
+    """Return the message of each change below a prefix, newest first."""
+    changes = store.get("/history/changes", params={"prefix": prefix}).json()["items"]
+    return [change["message"] for change in changes]
+
+
 def replace(page: ConsolePage, old: str, new: str) -> None:
     text = page.value("textarea")
     assert old in text
@@ -46,9 +52,8 @@ def upload(page: ConsolePage, file: Path) -> None:
     page.find("dialog input[type=file]:enabled").send_keys(str(file))
 
 
-def roll_back_before(page: ConsolePage, revision: int) -> None:
-    """Preview a rollback from the open history of a folder."""
-    heading = f"Revision {revision:,}".replace(",", "\u202f")
-    button = page.button_after(heading, "Roll back to before this…")
+def choose_changeset(page: ConsolePage, changeset: int, label: str = "Revert…") -> None:
+    """Press a changeset's button in the open history of a folder."""
+    button = page.button_after(f"Changeset {changeset:,}".replace(",", "\u202f"), label)
     page.browser.execute_script("arguments[0].scrollIntoView({block: 'center'})", button)
     button.click()

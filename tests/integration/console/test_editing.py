@@ -5,7 +5,7 @@ import json
 import httpx
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import EXACT, put, raw, replace
+from tests.integration.console.editing import EXACT, messages, put, raw, replace
 
 _LOSE_CHANGES = """
 const ask = fetch;
@@ -21,17 +21,28 @@ window.fetch = (address, options) => {
 """
 
 
-def test_an_edit_changes_only_what_was_edited(page: ConsolePage, store: httpx.Client) -> None:
+def test_an_edit_is_exact_and_can_be_reverted(page: ConsolePage, store: httpx.Client) -> None:
     put(store, "edit/exact", EXACT)
     page.open("keys", "edit/", key="edit/exact")
     page.sees("12345678901234567890", "2.50", "\\u00e9")
     page.click("Edit")
     replace(page, "250", "400")
+    page.write("[name=message]", "ü" * 129)
+    page.click("Save")
+    page.expects_failures = True
+    page.sees("the limit is 256")
+    page.write("[name=message]", "100 % <b>größer</b>")
     page.click("Save")
     page.sees("version 2")
     assert raw(store, "edit/exact") == EXACT.replace("250", "400")
     page.click("History")
-    page.sees("limits.burst 250 400", "created")
+    page.sees("limits.burst 250 400", "created", "100 % <b>größer</b>")
+    assert page.violations() == []
+    page.button_after("100 % <b>größer</b>", "Revert…").click()
+    page.sees("Preview: 1 key changed", "limits.burst 400 250")
+    page.click("Revert")
+    page.sees("Done: 1 key changed", "version 3")
+    assert raw(store, "edit/exact") == EXACT
 
 
 def test_text_is_a_string_and_is_edited_as_lines(page: ConsolePage, store: httpx.Client) -> None:
@@ -103,7 +114,7 @@ def test_a_deleted_key_is_created_again_from_its_history(
     assert store.delete("/key/edit/gone").status_code == 200
     page.open("keys", "edit/", key="edit/gone", tab="history")
     page.sees("created")
-    page.find(".past button:not(:disabled)").click()
+    page.find(".past > li > button:not(:disabled)").click()
     page.sees("Value at revision")
     page.click("Recreate…")
     page.click("Create")
@@ -145,7 +156,7 @@ def test_a_former_value_is_copied_as_it_was(page: ConsolePage, store: httpx.Clie
     put(store, "edit/former", "2")
     page.open("keys", "edit/", key="edit/former", tab="history")
     page.sees("created")
-    page.all(".past button")[-1].click()
+    page.all(".past > li > button")[-1].click()
     page.sees("Value at revision")
     labels = [button.text for button in page.all(".actions button")]
     assert labels == ["Copy to…"], "other actions would apply to the current value"
@@ -171,19 +182,23 @@ def test_keys_are_created_copied_and_deleted(page: ConsolePage, store: httpx.Cli
     page.click("Create")
     page.sees("This key already exists")
     page.write("dialog input", "made/two")
+    page.write("[name=message]", "copied")
     page.click("Create")
     page.sees("2 keys\n")
     assert raw(store, "made/two") == '"green"'
     page.click("Delete…")
+    page.write("[name=message]", "not needed")
     page.click("Delete")
     page.sees("Key not found", "1 key\n")
     page.click("Export, import, delete…")
     page.click("Delete this folder…")
+    page.write("[name=message]", "tidy up")
     page.click("Delete 1 key")
-    page.sees("1 of 1 deleted")
+    page.sees("Done: 1 key deleted")
     page.click("Close")
     page.sees("No keys start with made/")
     assert store.get("/keys?prefix=made/").json()["items"] == []
+    assert messages(store, "made/") == ["tidy up", "not needed", "copied", None]
 
 
 def test_a_key_is_not_deleted_for_another_that_differs_in_spaces(

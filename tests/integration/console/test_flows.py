@@ -9,7 +9,7 @@ from selenium.webdriver import Chrome
 from kvorum.client import Client
 from kvorum.client.coordination.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import EXACT, put, raw
+from tests.integration.console.editing import EXACT, messages, put, raw
 from tests.support.browser import requested
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
@@ -30,14 +30,14 @@ def test_a_folder_survives_export_and_import(
     assert store.delete("/keys?prefix=file/").json()["deleted"] == 2
     page.find("dialog input[type=file]").send_keys(str(exported))
     page.click("Import")
-    page.sees("Done at revision", "2 keys added")
+    page.sees("Done: 2 keys added")
     page.click("Close")
     put(store, "file/exact", "1")
     page.click("Export, import, delete…")
     page.find("dialog input[type=file]").send_keys(str(exported))
     page.sees("1 key is already up to date")
     page.click("Import")
-    page.sees("Done at revision", "1 key changed")
+    page.sees("Done: 1 key changed")
     assert raw(store, "file/exact") == EXACT
     response = store.get("/key/file/bytes", headers={"Accept": "application/octet-stream"})
     assert (response.content, response.headers["content-type"]) == (b"\x00\xff", "image/png")
@@ -140,9 +140,11 @@ def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.C
     page.button_after("stuck", "Release…").click()
     page.sees('stuck is held by "web-1"', 'passes to "web-2"', "2 keys are", "services/web-1")
     assert page.violations() == []
+    page.write("[name=message]", "web-1 hangs")
     page.click("Release")
     page.wait("the holder is gone", lambda: "web-1" not in page.text)
     assert store.get("/locks/stuck").json()["holder"]["value"] == "web-2"
+    assert messages(store, "services/") == ["web-1 hangs", None]
     store.delete(f"/leases/{waiter['lease']}")
 
 
@@ -180,8 +182,8 @@ def test_a_value_from_before_the_history_is_restored(
     store.post("/compact", json={"keepRevisions": 0}).raise_for_status()
     put(store, "flow/old", '"today"')
     page.open("keys", "flow/", key="flow/old", tab="history")
-    page.wait("both revisions", lambda: len(page.all(".past .link")) == 2)
-    page.all(".past .link")[1].click()
+    page.wait("both revisions", lambda: len(page.all(".past > li > button")) == 2)
+    page.all(".past > li > button")[1].click()
     page.sees("Value at revision", "yesterday")
     page.click("Edit this version")
     page.click("Save")
@@ -193,8 +195,8 @@ def test_a_compacted_revision_shows_an_error(page: ConsolePage, store: httpx.Cli
     for value in ("1", "2", "3"):
         put(store, "flow/gone", value)
     page.open("keys", "flow/", key="flow/gone", tab="history")
-    page.wait("all revisions", lambda: len(page.all(".past .link")) == 3)
+    page.wait("all revisions", lambda: len(page.all(".past > li > button")) == 3)
     store.post("/compact", json={"keepRevisions": 0}).raise_for_status()
     page.expects_failures = True
-    page.all(".past .link")[2].click()
+    page.all(".past > li > button")[2].click()
     page.sees("This revision has been compacted.")

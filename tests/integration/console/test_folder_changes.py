@@ -1,4 +1,4 @@
-"""Imports and rollbacks are previewed, guarded against other writers, and can be undone."""
+"""Imports, deletes and reverts are previewed, guarded against other writers, and can be undone."""
 
 import json
 from pathlib import Path
@@ -7,7 +7,15 @@ import httpx
 import pytest
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import EXACT, choose_file, put, raw, roll_back_before, upload
+from tests.integration.console.editing import (
+    EXACT,
+    choose_changeset,
+    choose_file,
+    messages,
+    put,
+    raw,
+    upload,
+)
 from tests.support.cli.command_line import CommandLine, pasted
 
 _LOSE_ONE_RESPONSE = """
@@ -20,12 +28,12 @@ window.fetch = async (url, options) => {
 };
 """
 _LOSE_RESPONSES = """
-let [method, text, spared = 0] = arguments;
+let [text, spared = 0] = arguments;
 const original = fetch;
 window.restoreFetch = () => (window.fetch = original);
 window.fetch = async (url, options) => {
   const response = await original(url, options);
-  if (options.method !== method || !(options.body ?? "").includes(text)) return response;
+  if (options.method !== "POST" || !(options.body ?? "").includes(text)) return response;
   if (spared-- > 0) return response;
   throw new TypeError("the response was lost");
 };
@@ -37,14 +45,16 @@ def values(store: httpx.Client, prefix: str) -> dict[str, object]:
     return {item["key"].removeprefix(prefix): item.get("value") for item in items}
 
 
-def preview_rollback(page: ConsolePage, before_revision: int) -> None:
-    page.click("History…")
-    roll_back_before(page, before_revision)
+def fill(store: httpx.Client, prefix: str, keys: int) -> None:
+    for first in range(0, keys, 500):
+        numbers = range(first, min(keys, first + 500))
+        puts = [{"put": {"key": f"{prefix}{number}", "value": 1}} for number in numbers]
+        store.post("/txn", json={"then": puts}).raise_for_status()
 
 
 def undo_command(page: ConsolePage) -> str:
     page.sees("To undo it")
-    [command] = page.all(".undo code")
+    [command] = page.all(".command code")
     return command.text
 
 
@@ -54,11 +64,9 @@ def run(command: str, store: httpx.Client) -> None:
     CommandLine("http://localhost:1")(*pasted(command))
 
 
-def stop_without_response(
-    page: ConsolePage, button: str, method: str, text: str = "", spared: int = 0
-) -> None:
+def stop_without_response(page: ConsolePage, button: str, text: str = "", spared: int = 0) -> None:
     """Press a button, lose the matching responses after the first ``spared``, and choose Stop."""
-    page.browser.execute_script(_LOSE_RESPONSES, method, text, spared)
+    page.browser.execute_script(_LOSE_RESPONSES, text, spared)
     page.click(button)
     page.sees("The outcome is unknown. Retrying")
     page.click("Stop")
@@ -86,7 +94,7 @@ def test_an_import_leaves_its_folder_only_on_request(
     assert page.violations() == []
     assert values(store, "env/") == {"prod/rate": 5, "staging/rate": 1}
     page.click("Import")
-    page.sees("Done at revision")
+    page.sees("Done:")
     assert values(store, "env/staging/") == {"rate": 999, "<img src=x>": True}
     assert values(store, "env/prod/") == {"rate": 5}
     page.click("Close")
@@ -97,10 +105,9 @@ def test_an_import_leaves_its_folder_only_on_request(
     page.click("Import")
     page.click("Undo…")
     page.sees("Preview: 1 key changed, 1 key deleted", "999 5")
-    assert "other clients" not in page.text
     put(store, "env/prod/later", "1")
-    page.click("Undo")
-    page.sees("Done at revision")
+    page.click("Revert")
+    page.sees("Done:")
     assert values(store, "env/prod/") == {"rate": 5, "later": 1}
 
 
@@ -114,7 +121,7 @@ def test_the_undo_of_a_large_import_works_after_the_page_is_closed(
     page.choose("Write them outside this folder")
     page.sees("Preview: 600 keys added, 1 key changed")
     page.click("Import")
-    page.sees("Done at revision")
+    page.sees("Done:")
     command = undo_command(page)
     assert page.violations() == []
     page.open("cluster")
@@ -145,60 +152,57 @@ def test_the_undo_of_an_import_touches_only_the_keys_of_its_destination(
     page.open("keys", folder)
     upload(page, file)
     page.choose(choice)
-    page.sees("This takes 2 transactions")
+    page.sees("This takes several transactions")
     assert page.violations() == []
     page.click("Import")
-    page.sees("Done at revision")
+    page.sees("Done:")
     put(store, "origin/other", "1")
     put(store, f"{folder}later", "2")
     run(undo_command(page), store)
     assert (values(store, folder), values(store, "origin/")) == ({"later": 2}, {"other": 1})
 
 
-def test_the_destination_is_fixed_once_an_import_may_have_written(
-    page: ConsolePage, tmp_path: Path
-) -> None:
-    page.open("keys", "fixed/")
-    choose_file(page, tmp_path, {"fixed/rate": 1, "unfixed": 1})
-    page.sees("Preview: 1 key added", "Write them outside this folder")
-    stop_without_response(page, "Import", "POST")
-    page.click("Preview again")
-    page.sees("There is nothing to change")
-    assert "Write them outside this folder" not in page.text
-
-
-def test_the_undo_of_a_stopped_import_covers_a_write_with_an_unknown_outcome(
+def test_an_undo_keeps_other_clients_writes_and_covers_an_unknown_outcome(
     page: ConsolePage, store: httpx.Client, tmp_path: Path
 ) -> None:
+    lease = store.post("/leases", json={"ttlSeconds": 600}).json()["id"]
+    store.put("/key/unknown/1", json={"value": "leased", "lease": lease}).raise_for_status()
     page.open("keys", "unknown/")
     choose_file(page, tmp_path, {f"unknown/{number}": number for number in range(600)})
-    page.sees("Preview: 600 keys added")
-    stop_without_response(page, "Import", "POST", "unknown/599")
-    page.sees("512 keys added. Possibly applied too: 88 keys added", "To finish it, choose")
+    page.sees("Preview: 599 keys added")
+    page.write("[name=message]", "new rates")
+    stop_without_response(page, "Import", "unknown/599")
+    page.sees("511 keys added, 1 key changed. One more transaction may have been applied")
+    assert messages(store, "unknown/599") == ["new rates"]
     put(store, "unknown/0", '"theirs"')
+    put(store, "unknown/unrelated", "1")
+    store.delete(f"/leases/{lease}").raise_for_status()
     page.click("Undo…")
-    page.sees("Preview: 600 keys deleted", "reverts other clients' later writes to 1 key")
-    page.click("Undo")
-    page.sees("Done at revision")
-    assert values(store, "unknown/") == {}
-    put(store, "unknown/later", "1")
+    kept = ("unknown/0\nchanged since by an anonymous client", "unknown/1\nits earlier lease")
+    page.sees("Preview: 598 keys deleted", "new rates", *kept)
+    assert page.violations() == []
+    page.click("Revert")
+    page.sees("Done: 598 keys deleted", *kept)
+    assert values(store, "unknown/") == {"0": "theirs", "1": 1, "unrelated": 1}
     run(undo_command(page), store)
     assert len(values(store, "unknown/")) == 601
 
 
-def test_a_finished_import_does_not_count_a_repeated_write_twice(
+def test_a_stopped_write_is_continued_and_applied_once(
     page: ConsolePage, store: httpx.Client, tmp_path: Path
 ) -> None:
     page.open("keys", "twice/")
-    choose_file(page, tmp_path, {"twice/rate": 1})
-    page.sees("Preview: 1 key added")
-    stop_without_response(page, "Import", "POST")
-    store.delete("/key/twice/rate").raise_for_status()  # as if the write had not been applied
-    page.click("Preview again")
-    page.sees("Preview: 1 key added")
-    page.click("Import")
-    page.sees("Done at revision")
-    assert "Possibly applied" not in page.text
+    choose_file(page, tmp_path, {"twice/rate": 1, "outside": 1})
+    page.sees("Preview: 1 key added", "Write them outside this folder")
+    stop_without_response(page, "Import")
+    page.sees("no write was confirmed")
+    assert "Write them outside this folder" not in page.text
+    assert page.all(".command, [name=message]") == []
+    page.click("Continue")
+    page.sees("Done: 1 key added.")
+    assert store.get("/key/twice/rate").json()["version"] == 1
+    run(undo_command(page), store)
+    assert values(store, "twice/") == {}
 
 
 def test_leaving_during_an_import_needs_confirmation(page: ConsolePage, tmp_path: Path) -> None:
@@ -207,42 +211,39 @@ def test_leaving_during_an_import_needs_confirmation(page: ConsolePage, tmp_path
     page.sees("No keys start with leave/.")
     choose_file(page, tmp_path, {"leave/rate": 1})
     page.sees("Preview: 1 key added")
-    page.browser.execute_script(_LOSE_RESPONSES, "POST", "")
+    page.browser.execute_script(_LOSE_RESPONSES, "")
     page.click("Import")
     page.sees("The outcome is unknown. Retrying")
     page.browser.execute_script("confirm = (text) => !(window.asked = text); history.back()")
     page.wait("the question", lambda: page.browser.execute_script("return window.asked"))
     page.browser.execute_script("restoreFetch()")
-    page.sees("Done at revision", "1 key added")
+    page.sees("Done: 1 key added")
 
 
-def test_a_deleted_folder_can_be_restored(page: ConsolePage, store: httpx.Client) -> None:
-    put(store, "gone/rate", "1")
-    ask_to_delete(page, "gone/")
-    page.sees("1 key will be deleted")
-    put(store, "gone/rate", "2")
-    page.click("Delete 1 key")
-    page.click("Undo…")
-    page.sees("Preview: 1 key added", "also reverts other clients' later writes")
-    page.click("Roll back")
-    page.sees("Done at revision")
-    assert values(store, "gone/") == {"rate": 2}
-
-
-def test_no_command_undoes_a_delete_whose_changeset_is_unknown(
+def test_a_delete_takes_no_later_key_and_can_be_undone(
     page: ConsolePage, store: httpx.Client
 ) -> None:
-    put(store, "unsure/rate", "1")
-    ask_to_delete(page, "unsure/")
-    stop_without_response(page, "Delete 1 key", "DELETE")
-    page.sees("Stopped early: 0 of 1 deleted", "may have deleted more", "Delete the rest")
-    assert values(store, "unsure/") == {}
-    page.sees("No command undoes this")
-    assert page.all(".undo code") == []
+    fill(store, "gone/", 600)
+    ask_to_delete(page, "gone/")
+    page.sees("Preview: 600 keys deleted")
+    put(store, "gone/later", "1")
+    page.click("Delete 600 keys")
+    page.sees("Another client has added keys since the preview", "Nothing was changed")
+    page.click("Preview again")
+    page.sees("Preview: 601 keys deleted")
+    put(store, "gone/0", "2")
+    before = values(store, "gone/")
+    stop_without_response(page, "Delete 601 keys")
+    page.click("Continue")
+    page.sees("Done: 601 keys deleted")
+    assert values(store, "gone/") == {}
     page.click("Undo…")
-    page.click("Roll back")
-    page.sees("Done at revision")
-    assert values(store, "unsure/") == {"rate": 1}
+    page.sees("Preview: 601 keys added")
+    page.click("Show 492 more")
+    page.sees("89 more keys are not listed")
+    page.click("Revert")
+    page.sees("Done: 601 keys added")
+    assert values(store, "gone/") == before
 
 
 @pytest.mark.long
@@ -252,18 +253,18 @@ def test_a_stopped_delete_can_be_finished_and_undone(
     def count() -> int:
         return store.get("/keys?prefix=many/&countOnly=true").json()["count"]
 
-    for first in range(0, 10_500, 500):
-        puts = [{"put": {"key": f"many/{first + at}", "value": 1}} for at in range(500)]
-        store.post("/txn", json={"then": puts}).raise_for_status()
+    fill(store, "many/", 10_500)
     ask_to_delete(page, "many/")
-    page.sees("will be deleted", "This takes several transactions")
-    stop_without_response(page, "Delete 10 500 keys", "DELETE", spared=1)
-    page.sees("Stopped early: 10", "may have deleted more")
+    page.sees("This takes several transactions")
+    stop_without_response(page, "Delete 10 500 keys", spared=1)
+    page.sees("Stopped early: 9 000 keys deleted")
     command = undo_command(page)
-    page.click("Delete the rest")
-    page.button("Close")
+    page.click("Continue")
+    page.sees("Done: 10 500 keys deleted")
     assert (count(), undo_command(page)) == (0, command)
-    run(command, store)
+    page.click("Undo…")
+    page.click("Revert")
+    page.sees("Done: 10 500 keys added")
     assert count() == 10_500
     while count():
         store.delete("/keys?prefix=many/&limit=10000").raise_for_status()
@@ -272,14 +273,13 @@ def test_a_stopped_delete_can_be_finished_and_undone(
 def test_a_large_import_stops_at_a_conflict_and_can_continue(
     page: ConsolePage, store: httpx.Client, tmp_path: Path
 ) -> None:
-    first = put(store, "large/first", "1")
     page.open("keys", "large/")
     choose_file(page, tmp_path, {f"large/{number}": number for number in range(600)})
-    page.sees("Preview: 600 keys added", "This takes 2 transactions")
+    page.sees("Preview: 600 keys added", "This takes several transactions")
     assert len(page.all(".change-set > li")) == 20
     put(store, "large/599", '"theirs"')
     page.click("Import")
-    page.sees("Stopped early", "512 keys added", "Nothing else was changed")
+    page.sees("Stopped early: 512 keys added", "since the preview")
     assert raw(store, "large/599") == '"theirs"'
     command = undo_command(page)
     page.click("Preview again")
@@ -289,20 +289,15 @@ def test_a_large_import_stops_at_a_conflict_and_can_continue(
     assert undo_command(page) == command
     page.click("Close")
 
-    preview_rollback(page, put(store, "large/0", "-1"))
-    page.sees("Preview: 1 key changed")
-    store.delete("/key/large/first").raise_for_status()  # Too many keys precede it to guard it.
-    page.click("Roll back")
-    page.sees("since the preview. Nothing was changed")
-    page.click("Close")
     page.click("History…")
+    page.sees("Older changes are not loaded yet")
     page.click("Show older changes")
-    roll_back_before(page, first)
-    page.sees("does not fit one transaction: it changes 600 keys")
-    assert store.delete("/keys?prefix=large/").json()["deleted"] == 600
+    page.wait("the import and the put", lambda: len(page.all(".changeset")) == 2)
+    page.all(".changeset .link")[0].click()
+    page.sees("Preview: 1 key changed, 599 keys deleted")
 
 
-def test_a_rollback_restores_a_deleted_folder_exactly(
+def test_the_history_reverts_one_changeset_or_shows_a_rollback(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     put(store, "back/exact", EXACT)
@@ -318,44 +313,27 @@ def test_a_rollback_restores_a_deleted_folder_exactly(
     assert "backup" not in page.text
     assert page.violations() == []
     assert not page.is_too_wide()
-    roll_back_before(page, deleted)
-    page.sees("Preview: 2 keys added, 1 key deleted", "1 key with a lease is left alone")
+    choose_changeset(page, deleted, "Roll back to before this…")
+    page.sees("also takes back all later changes")
+    rollback = page.find(".command code").text
+    choose_changeset(page, deleted)
+    page.sees("Preview: 2 keys added.")
+    assert not page.is_too_wide()
     page.browser.execute_script(_LOSE_ONE_RESPONSE)
-    page.click("Roll back")
-    page.sees("Done at revision")
+    page.click("Revert")
+    page.sees("Done:")
 
-    exact, logo, worker = store.get("/keys?prefix=back/").json()["items"]
+    exact, _, logo, worker = store.get("/keys?prefix=back/").json()["items"]
     assert raw(store, "back/exact") == EXACT
     assert (logo["valueBase64"], logo["contentType"]) == ("AP8=", "image/png")
     assert exact["modRevision"] == logo["modRevision"]
     page.click("Undo…")
-    page.click("Undo")
-    page.sees("Done at revision")
+    page.click("Revert")
+    page.sees("Done: 2 keys deleted")
     assert values(store, "back") == {"/extra": 1, "/worker": 1, "up": 1}
+    run(rollback, store)
+    assert list(values(store, "back")) == ["/exact", "/sub/logo", "/worker", "up"]
     store.delete(f"/leases/{worker['lease']}")
-
-
-@pytest.mark.parametrize("method", ["PUT", "DELETE"])
-def test_a_rollback_fails_if_any_key_changed_since_the_preview(
-    page: ConsolePage, store: httpx.Client, method: str
-) -> None:
-    folder = f"race/{method}/"
-    put(store, f"{folder}other", "1")
-    put(store, f"{folder}rate", "1")
-    page.open("keys", folder)
-    preview_rollback(page, put(store, f"{folder}rate", "2"))
-    page.sees("Preview: 1 key changed")
-    body = {"value": 2} if method == "PUT" else None
-    store.request(method, f"/key/{folder}other", json=body).raise_for_status()
-    page.click("Roll back")
-    page.sees("since the preview. Nothing was changed")
-    assert raw(store, f"{folder}rate") == "2"
-    page.click("Preview again")
-    page.click("Roll back")
-    page.sees("Done at revision")
-    assert values(store, folder) == {"other": 1, "rate": 1}
-    run(undo_command(page), store)
-    assert raw(store, f"{folder}rate") == "2"
 
 
 def test_going_back_to_another_folder_closes_a_preview(page: ConsolePage, tmp_path: Path) -> None:
@@ -387,8 +365,8 @@ def test_a_retained_history_outlasts_a_compaction(page: ConsolePage, store: http
     page.sees("by an anonymous client", "2 3")
     assert "retention set" not in page.text
     assert page.violations() == []
-    roll_back_before(page, wrong)
-    page.click("Roll back")
-    page.sees("Done at revision")
+    choose_changeset(page, wrong)
+    page.click("Revert")
+    page.sees("Done:")
     assert values(store, "kept/") == {"rate": 2}
     store.delete("/retention?prefix=kept/").raise_for_status()

@@ -20,6 +20,7 @@ PAGES = {
     "key history": (("keys", "shop/"), KEY | {"tab": "history"}, ()),
     "folder history": (("keys", "shop/"), {}, ("History…",)),
     "rollback": (("keys", "shop/"), {}, ("History…", "Roll back to before this…")),
+    "revert": (("keys", "shop/"), {}, ("History…", "Revert…")),
     "live": (("live",), {}, ()),
     "locks": (("locks",), {}, ()),
     "release": (("locks",), {}, ("Release…",)),

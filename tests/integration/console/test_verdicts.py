@@ -11,9 +11,10 @@ from selenium.webdriver import Chrome
 
 from kvorum.client import Client
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import choose_file, put, raw, roll_back_before
+from tests.integration.console.editing import choose_changeset, choose_file, put, raw
 from tests.integration.console.signing_in import PASSWORDS, sign_in
 from tests.support.browser import errors, requested
+from tests.support.cli.command_line import CommandLine, pasted
 from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
@@ -92,7 +93,7 @@ def edit(page: ConsolePage, text: str) -> None:
     page.click("Save")
 
 
-def test_a_rejected_edit_is_rolled_back_and_silence_is_no_acceptance(
+def test_a_rejected_edit_is_reverted_and_silence_is_no_acceptance(
     page: ConsolePage, root: httpx.Client, shop: ExitStack
 ) -> None:
     page.open("keys", FOLDER, key=KEY)
@@ -103,11 +104,13 @@ def test_a_rejected_edit_is_rolled_back_and_silence_is_no_acceptance(
     assert page.violations() == []
     put(root, f"{FOLDER}password", '"rotated"')
     page.sees("password matches no field")
-    page.click("Roll back…")
-    page.sees(f"Roll back 1 key in {FOLDER}", '"5O" 50')
+    page.click("Find the change…")
     page.sees("shop v42 also takes these changes", f"{FOLDER}password (added)")
-    page.sees("was a mistake, first roll that key back to revision")
-    page.click("Roll back")
+    page.sees(f"kvorum rollback {KEY} --to", "by ann")
+    assert page.violations() == []
+    choose_changeset(page, root.get(f"/key/{KEY}").json()["modRevision"])
+    page.sees('"5O" 50')
+    page.click("Revert")
     page.wait("the acceptance", lambda: "shop v42 accepts" in page.find("dialog").text)
     assert raw(root, KEY) == "50"
     assert raw(root, f"{FOLDER}password") == '"rotated"'
@@ -138,7 +141,7 @@ def test_imports_and_deletes_show_the_verdict(page: ConsolePage, tmp_path: Path)
 
 
 def test_the_rollback_of_a_deleted_folder_keeps_the_workers_settings(
-    page: ConsolePage, root: httpx.Client, shop: ExitStack
+    page: ConsolePage, root: httpx.Client, shop: ExitStack, tmp_path: Path
 ) -> None:
     put(root, f"{FOLDER}maintenance", "true")
     client = shop.enter_context(Client(str(root.base_url), user="shop", password=SHOP_PASSWORD))
@@ -146,10 +149,12 @@ def test_the_rollback_of_a_deleted_folder_keeps_the_workers_settings(
     root.delete("/keys", params={"prefix": FOLDER}).raise_for_status()
     page.open("keys", FOLDER)
     sign_in(page, "ann", PASSWORDS["ann"])
-    page.click("Roll back…")
-    page.sees("Preview: 2 keys added")
-    page.click("Roll back")
-    page.sees("Done at revision")
+    page.click("Find the change…")
+    command = pasted(page.find(".command code").text)
+    login = {"user": "ann", "password": PASSWORDS["ann"]}
+    token_file = tmp_path / "token"
+    token_file.write_text(root.post("/auth/login", json=login, auth=None).json()["token"])
+    CommandLine(str(root.base_url))(*command, "--token-file", str(token_file))
     worker.catch_up()
     assert (worker.current, worker.error) == (Settings(50, maintenance=True), None)
 
@@ -165,20 +170,27 @@ def test_a_reader_sees_a_standing_rejection_and_the_history(
     page.click("History…")
     page.sees('50 "many"')
     assert "Roll back" not in page.text
+    assert "Revert" not in page.text
 
 
-def test_a_compacted_revision_cannot_be_rolled_back_to(
+def test_a_revert_names_other_authors_and_needs_its_history(
     page: ConsolePage, root: httpx.Client
 ) -> None:
-    put(root, KEY, "1")
-    revision = put(root, KEY, "2")
+    puts = [{"put": {"key": f"{FOLDER}{name}", "value": 1}} for name in ("theme", "banner")]
+    ann = ("ann", PASSWORDS["ann"])
+    changeset = root.post("/txn", json={"then": puts}, auth=ann).json()["revision"]
+    revision = put(root, f"{FOLDER}banner", "2")
     page.open("keys", FOLDER)
-    sign_in(page, "ann", PASSWORDS["ann"])
+    sign_in(page, *ann)
     page.click("History…")
-    page.sees(f"Revision {revision}")
-    root.post("/compact", json={"revision": revision}).raise_for_status()
-    roll_back_before(page, revision)
-    page.sees(f"Revision {revision - 1} is no longer in the history")
+    choose_changeset(page, changeset)
+    page.sees("Preview: 1 key deleted", f"{FOLDER}banner\nchanged since by root")
     page.click("Cancel")
+    page.click("History…")
+    page.sees(f"Changeset {changeset}")
+    root.post("/compact", json={"revision": revision}).raise_for_status()
+    choose_changeset(page, changeset)
+    page.sees(f"The history no longer has all of changeset {changeset}")
+    page.click("Close")
     page.click("History…")
     page.sees(f"reaches back to revision {revision} (", "It has no changes to this folder")
