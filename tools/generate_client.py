@@ -24,6 +24,7 @@ MODULES = (
     "leases",
     "lifecycle",
     "mirror",
+    "open_stream",
     "recipes",
     "recorder",
     "retention",

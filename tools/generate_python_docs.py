@@ -181,7 +181,8 @@ def _stub(node: ast.FunctionDef) -> Iterator[str]:
     if len(line) > _WIDTH:
         indented = "".join(f"    {argument},\n" for argument in arguments)
         line = f"def {node.name}(\n{indented}) -> {result}:"
-    yield from (f"@{_source(decorator)}\n" for decorator in node.decorator_list)
+    for decorator in node.decorator_list:
+        yield f"@{_source(decorator).removeprefix('imported_')}\n"
     yield f'{line}\n    """{_summary(node)}"""\n' if _summary(node) else f"{line} ...\n"
 
 

@@ -9,14 +9,15 @@ from argparse import (
     _SubParsersAction,
 )
 from collections.abc import Iterator, Mapping, Sequence
+from importlib import import_module
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
 from kvorum.cli.declarations import CommandArguments
-from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
     Arguments,
     CommandParser,
     Commands,
+    Declarations,
     add_connection_options,
     parser_class,
 )
@@ -82,6 +83,19 @@ examples:
   kvorum version
 """
 
+_PARSER_MODULES = (
+    "keys",
+    "leases",
+    "cluster",
+    "backups",
+    "changes",
+    "retention",
+    "auth",
+    "rollouts",
+    "node",
+)
+"""The modules of :mod:`kvorum.cli.parsers`. Those whose commands scripts run most are first."""
+
 RUN_VERSION = ".main:run_version"
 _SIGNING_IN = frozenset(("login", "logout"))
 
@@ -104,22 +118,18 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
         return "\n".join([*lines, "  * not available in the client-only package, kvorum-client\n"])
 
 
+def _declarations() -> Iterator[Declarations]:
+    """Import the modules that declare the commands, one at a time."""
+    for name in _PARSER_MODULES:
+        yield import_module(f"kvorum.cli.parsers.{name}").DECLARATIONS
+
+
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
-    from kvorum.cli.parsers import (  # noqa: PLC0415  # key commands skip these
-        auth,
-        backups,
-        changes,
-        cluster,
-        leases,
-        node,
-        retention,
-        rollouts,
-    )
-
     parser, commands = _top_level_parser(kind)
-    for topic in (keys, leases, changes, retention, auth, cluster, rollouts, backups, node):
-        topic.add_commands(commands)
+    for declarations in _declarations():
+        for add in dict.fromkeys(declarations.values()):
+            add(commands)
     summary = "print a shell completion script"
     completion = commands.local("completion", summary, COMPLETION, ".arguments:run_completion")
     completion.parser.add_argument("shell", choices=("bash", "zsh", "tcsh"))
@@ -129,14 +139,18 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     return parser
 
 
-def _key_parser(command: str, kind: type[CommandParser]) -> ArgumentParser:
-    """Build a parser that has only one key command, because scripts run these in loops.
+def _parser_for(words: Sequence[str]) -> ArgumentParser:
+    """Build a parser for the command that ``words`` start with, or else for all commands.
 
-    Building all commands takes longer than the request.
+    Building all commands takes longer than a request.
     """
-    parser, commands = _top_level_parser(kind)
-    keys.COMMANDS[command](commands)
-    return parser
+    kind = parser_class(words)
+    for declarations in _declarations():
+        if words and (add := declarations.get(words[0])):
+            parser, commands = _top_level_parser(kind)
+            add(commands)
+            return parser
+    return make_parser(kind)
 
 
 def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, Commands]:
@@ -171,9 +185,7 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
     ``connection`` and ``invocation`` hold what is derived from the options and the environment.
     """
     words = sys.argv[1:] if argv is None else argv
-    is_key_command = bool(words) and words[0] in keys.COMMANDS
-    kind = parser_class(words)
-    parser = _key_parser(words[0], kind) if is_key_command else make_parser(kind)
+    parser = _parser_for(words)
     arguments = parser.parse_args(argv)
     if arguments.version:
         arguments.run = RUN_VERSION

@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 import msgspec
 
 from kvorum.bulk.formats.writers import value_fields as value_fields
-from kvorum.client.model import KeyValue
+from kvorum.client.model import KeyValue, RetainedPrefix
+from kvorum.util.local_time import local_time
 from kvorum.util.text import counted as counted
 from kvorum.util.text import on_one_line, printable_json
 from kvorum.util.text import printable as printable
@@ -97,3 +98,12 @@ def value_text(item: KeyValue) -> str:
         return item.raw.decode()
     except UnicodeDecodeError:
         return f"({len(item.raw)} bytes of {item.content_type})"
+
+
+def start_text(item: RetainedPrefix) -> str:
+    """Describe where a retained history starts, as in ``revision 7 (2026-11-23 14:30:00)``."""
+    return point_text(item.oldest_revision, item.oldest_time_ms)
+
+
+def point_text(revision: int | None, time_ms: int | None) -> str:
+    return f"revision {revision}" + ("" if time_ms is None else f" ({local_time(time_ms)})")

@@ -202,8 +202,19 @@ __all__ = [
 ]
 
 _SHARED = ("model", "txn", "wire.calls", "environment", "wire.feeds", "wire.http", "recipes")
-_PER_CLIENT = ("client", "backup", "connections", "streams", "users")
-"""The modules in which the names are found. ``client`` imports most of those in its package."""
+_PER_CLIENT = (
+    "client",
+    "connections",
+    "streams",
+    "users",
+    "cluster",
+    "retention",
+    "leases",
+    "claims",
+    "recipes",
+    "mirror",
+)
+"""The modules in which the names are found, with those first that load the fewest others."""
 
 
 def __dir__() -> list[str]:
@@ -213,9 +224,13 @@ def __dir__() -> list[str]:
 def __getattr__(name: str) -> Any:
     """Import a type on first use, so that the CLI does not pay for both clients at start-up."""
     if name in __all__:
+        from kvorum.client.state import import_lock  # noqa: PLC0415  # Not needed for the errors.
+
         package = "aio" if name.startswith("Async") else "sync"
         defined = name if name == "AsyncClient" else name.removeprefix("Async")
-        for module in (*_SHARED, *(f"{package}.{name}" for name in _PER_CLIENT)):
-            if (found := getattr(import_module(f"{__name__}.{module}"), defined, None)) is not None:
+        for path in (*_SHARED, *(f"{package}.{name}" for name in _PER_CLIENT)):
+            with import_lock:
+                module = import_module(f"{__name__}.{path}")
+            if (found := getattr(module, defined, None)) is not None:
                 return found
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -4,16 +4,16 @@ import logging
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import cached_property
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from kvorum.client.coordination.leasing import RecentOutage, lease_clock
 from kvorum.client.errors import ClientClosed, InvalidRequest
-from kvorum.client.mirrors.mirror_cache import SourceCluster
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, fork_lock, to_seconds
-from kvorum.client.wire.cluster_tag import KnownCluster
+from kvorum.client.wire.cluster_tag import KnownCluster, SourceCluster
 from kvorum.client.wire.http import (
     FileName,
     Identity,
@@ -46,8 +46,22 @@ T = TypeVar("T")
 _log = logging.getLogger("kvorum.client")
 _RECOVERED = "the cluster is available again"
 
-_importing = fork_lock()
-"""Held while ssl is imported, because a child forked during an import would wait for it forever."""
+import_lock = fork_lock()
+"""Held during an import at first use, so that no thread forks meanwhile.
+
+The child would wait forever for the importing thread, which exists only in the parent.
+"""
+
+
+class imported_property(cached_property[T]):  # noqa: N801  # a decorator, named like its base
+    """A cached property whose function imports a module.
+
+    It holds :data:`import_lock` also around the lock that the base class has in Python 3.11.
+    """
+
+    def __get__(self, instance: object, owner: type[Any] | None = None) -> T:  # type: ignore[override]  # only instances are typed
+        with import_lock:
+            return super().__get__(instance, owner)
 
 
 def tls_context(
@@ -60,7 +74,7 @@ def tls_context(
     """
     if not any(endpoint.startswith("https:") for endpoint in endpoints):
         return None
-    with _importing:
+    with import_lock:
         from kvorum.client.wire.tls import FileContext  # noqa: PLC0415  # slow import
     return FileContext(ca_file, cert_file, key_file)
 

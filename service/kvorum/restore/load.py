@@ -46,6 +46,7 @@ from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
 from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
+from kvorum.util.reporting import reporting
 from kvorum.util.shell import in_backticks, option
 
 Progress = Callable[[int, int], None]
@@ -638,15 +639,6 @@ def inherited_uid(backup: Backup, members: Sequence[str]) -> str:
     if any(backup.head.membership.at_address(address) for address in members):
         return uid
     return f"{uid.partition('.')[0]}.{bootstrap_cluster_id(members)[:8]}"
-
-
-def reporting(parts: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
-    """Yield the parts, and report their total size after each."""
-    size_bytes = 0
-    for part in parts:
-        yield part
-        size_bytes += len(part)
-        on_progress(size_bytes)
 
 
 def first_revision(highest_revision: int, bump_revision: int, time_us: int) -> int:

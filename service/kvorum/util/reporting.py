@@ -9,12 +9,21 @@
       UnknownOutcome      a change may or may not have been made
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from typing import Protocol
 
 Progress = Callable[[int], None]
 """A callback that receives the total amount of work done so far."""
+
+
+def reporting(parts: Iterable[bytes], on_progress: Progress) -> Iterator[bytes]:
+    """Yield the parts, and report their total size after each."""
+    size_bytes = 0
+    for part in parts:
+        yield part
+        size_bytes += len(part)
+        on_progress(size_bytes)
 
 
 class Reporter(Protocol):

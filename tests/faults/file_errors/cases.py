@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from kvorum.app.repair import apply_assignment
-from kvorum.cli.backups.snapshot import save
+from kvorum.cli.backups.save import save
 from kvorum.node.integrity.divergence import Comparison
 from kvorum.node.integrity.quarantine import MARK_RETRY_S, Reporter
 from kvorum.node.integrity.scrub import HEAL_RETRY_S

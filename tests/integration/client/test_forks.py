@@ -79,7 +79,7 @@ print(os.waitpid(child, 0)[1])
 DURING_AN_IMPORT = """
 class Slow:
     def find_spec(self, name, *_):
-        if name == "httpx":
+        if name == "kvorum.client.sync.streams":
             begun.set()
             forking.wait()
 

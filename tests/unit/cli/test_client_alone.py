@@ -21,7 +21,7 @@ from importlib.abc import MetaPathFinder
 OURS = ("kvorum.version", "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.util",
     "kvorum.schemas", "kvorum.bulk", "kvorum.rollout")
 LIBRARIES = {"google_crc32c",
-             "httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
+             "httptools", "httpx", "msgspec", "httpcore", "h11", "anyio", "idna",
     "certifi", "typing_extensions", "sniffio", "tomli"}
 
 class Rest(MetaPathFinder):

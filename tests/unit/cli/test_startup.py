@@ -1,4 +1,4 @@
-"""The key commands start without the work that only other commands need."""
+"""A command starts without the work that only other commands need."""
 
 import subprocess
 import sys
@@ -27,8 +27,8 @@ print(main(), "argparse" in sys.modules)
 """
 
 
-@pytest.mark.parametrize("command", TOPICS["Keys"])
-def test_a_key_command_is_the_same_in_the_full_parser(
+@pytest.mark.parametrize("command", [name for names in TOPICS.values() for name in names])
+def test_a_command_is_the_same_in_the_full_parser(
     command: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit, match="0"):

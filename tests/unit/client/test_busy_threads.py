@@ -21,6 +21,7 @@ pytestmark = pytest.mark.usefixtures("virtual_clock")
 async def _busy_threads(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
     """Occupy the default executor, and force a new connection for each call."""
     monkeypatch.setattr(pool, "IDLE_S", 0.0)
+    monkeypatch.setattr("kvorum.client.wire.http.IDLE_S", 0.0)
     loop, is_over = asyncio.get_running_loop(), threading.Event()
     loop.set_default_executor(ThreadPoolExecutor(1))
     job = loop.run_in_executor(None, is_over.wait)

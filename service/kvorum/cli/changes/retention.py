@@ -8,7 +8,15 @@ from kvorum.bulk.history.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import columns, counted, json_block, printable, printable_key
+from kvorum.cli.output import (
+    columns,
+    counted,
+    json_block,
+    point_text,
+    printable,
+    printable_key,
+    start_text,
+)
 from kvorum.cli.parsers.retention import (
     DEFAULT_AGE,
     DEFAULT_BYTES,
@@ -24,7 +32,6 @@ from kvorum.client.model import RetainedPrefix, RetentionResult
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import calls
 from kvorum.schemas.budgets import large_budgets_warning
-from kvorum.util.local_time import local_time
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.sizes import size_text
 
@@ -82,15 +89,6 @@ def retained_prefixes(client: Client) -> dict[str, RetainedPrefix]:
     return {item.prefix: item for item in client.retention.list()}
 
 
-def start_text(item: RetainedPrefix) -> str:
-    """Describe where a retained history starts, as in ``revision 7 (2026-11-23 14:30:00)``."""
-    return _point_text(item.oldest_revision, item.oldest_time_ms)
-
-
-def _point_text(revision: int | None, time_ms: int | None) -> str:
-    return f"revision {revision}" + ("" if time_ms is None else f" ({local_time(time_ms)})")
-
-
 # --- Warnings --------------------------------------------------------------------------------
 
 
@@ -111,7 +109,7 @@ def _discarded(preview: RetentionResult) -> list[str]:
     retention = preview.retention
     if lost is None or retention is None or not lost.changes:
         return []
-    until = _point_text(lost.until_revision, lost.until_time_ms)
+    until = point_text(lost.until_revision, lost.until_time_ms)
     changes = f"{lost.changes} of {counted(retention.changes, 'retained change')}"
     size = size_text(lost.size_bytes)
     return [f"{changes} of {printable(retention.prefix)} ({size}), up to {until}"]

@@ -11,13 +11,12 @@ from textwrap import wrap
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
-from kvorum.cli.changes.retention import start_text
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.keys.verdicts import standing_rejections
-from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.output import columns, counted, json_block, printable, start_text
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient

@@ -3,13 +3,7 @@
 from functools import partial
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Arguments, Commands, number
-
-
-def add_commands(commands: Commands) -> None:
-    _add_auth_commands(commands)
-    _add_certs(commands)
-
+from kvorum.cli.parsers.common import Arguments, Commands, Declarations, number
 
 # --- Authentication --------------------------------------------------------------------------
 
@@ -312,3 +306,15 @@ def _add_certs(commands: Commands) -> None:
     certs.repeated("--user NAME", "create a client certificate for this user (repeatable)")
     days = number("number of days", 1, 3650)
     certs.add("--days N", "validity in days (default: 365)", type=days, default=365)
+
+
+DECLARATIONS: Declarations = {
+    "login": _add_auth_commands,
+    "logout": _add_auth_commands,
+    "whoami": _add_auth_commands,
+    "auth": _add_auth_commands,
+    "user": _add_auth_commands,
+    "role": _add_auth_commands,
+    "token": _add_auth_commands,
+    "certs": _add_certs,
+}

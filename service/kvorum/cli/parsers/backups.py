@@ -9,6 +9,7 @@ from kvorum.backup.location import PREFIX, S3Location, is_s3, parse_location
 from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
+    Declarations,
     Switch,
     add_output,
     may_be_empty,
@@ -18,12 +19,6 @@ from kvorum.cli.parsers.times import time_ms
 
 if TYPE_CHECKING:
     from kvorum.restore.load import RestoreId
-
-
-def add_commands(commands: Commands) -> None:
-    _add_snapshot_commands(commands)
-    _add_backup(commands)
-    _add_recover(commands)
 
 
 # --- Snapshots -------------------------------------------------------------------------------
@@ -112,9 +107,7 @@ BUMP_MAX = 10**15
 
 def _add_snapshot_commands(commands: Commands) -> None:
     ones = commands.group("snapshot", "save, verify and restore backups", SNAPSHOT)
-    save = ones.client(
-        "save", "download a backup", SAVE, ".backups.snapshot:run_save", timeout="10m"
-    )
+    save = ones.client("save", "download a backup", SAVE, ".backups.save:run_save", timeout="10m")
     save.add("FILE", "destination file or directory", type=_target)
     save.flag("--force", "replace FILE if it exists")
     _add_recipients(save)
@@ -343,3 +336,10 @@ def _add_recover(commands: Commands) -> None:
     )
     recover.add("--data-dir DIR", "DATA_DIR of the surviving node", type=Path, required=True)
     recover.flag("--yes", "do not ask for confirmation")
+
+
+DECLARATIONS: Declarations = {
+    "snapshot": _add_snapshot_commands,
+    "backup": _add_backup,
+    "recover": _add_recover,
+}

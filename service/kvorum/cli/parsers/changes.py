@@ -5,20 +5,11 @@ from argparse import ArgumentTypeError
 from typing import NamedTuple
 
 from kvorum.cli.parsers.backups import add_point_options, backup_source
-from kvorum.cli.parsers.common import Arguments, Commands, may_be_empty, number
+from kvorum.cli.parsers.common import Arguments, Commands, Declarations, may_be_empty, number
 from kvorum.cli.parsers.keys import COUNT, REVISION, add_message, add_values
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
-
-
-def add_commands(commands: Commands) -> None:
-    _add_history(commands)
-    _add_revert(commands)
-    _add_rollback(commands)
-    _add_import(commands)
-    _add_export(commands)
-
 
 # --- History and rollback --------------------------------------------------------------------
 
@@ -367,3 +358,12 @@ def _target(text: str) -> str:
             f"expected a file, not a directory; to select keys, use {selection}"
         )
     return text
+
+
+DECLARATIONS: Declarations = {
+    "history": _add_history,
+    "revert": _add_revert,
+    "rollback": _add_rollback,
+    "import": _add_import,
+    "export": _add_export,
+}

@@ -3,16 +3,8 @@
 from argparse import ArgumentTypeError
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Commands, number
+from kvorum.cli.parsers.common import Commands, Declarations, number
 from kvorum.util.sizes import parse_size
-
-
-def add_commands(commands: Commands) -> None:
-    _add_member_commands(commands)
-    _add_health_commands(commands)
-    summary = "run a smoke test against a cluster"
-    commands.client("selftest", summary, SELFTEST, ".cluster.selftest:run_selftest")
-
 
 # --- Membership ------------------------------------------------------------------------------
 
@@ -164,6 +156,8 @@ def _add_health_commands(commands: Commands) -> None:
     check.add("--writers N,…", summary, default="1,16,64")
     summary = "size of each value, such as 4KiB (default: 100)"
     check.add("--value-bytes SIZE", summary, type=_size, default=100)
+    summary = "run a smoke test against a cluster"
+    commands.client("selftest", summary, SELFTEST, ".cluster.selftest:run_selftest")
 
 
 def _size(text: str) -> int:
@@ -182,3 +176,13 @@ examples:
   kvorum selftest --endpoint http://kv.db.svc:8081
   kvorum selftest -o json
 """
+
+
+DECLARATIONS: Declarations = {
+    "member": _add_member_commands,
+    "transfer": _add_member_commands,
+    "status": _add_health_commands,
+    "top": _add_health_commands,
+    "check": _add_health_commands,
+    "selftest": _add_health_commands,
+}

@@ -19,7 +19,7 @@ from argparse import (
     _StoreAction,
     _SubParsersAction,
 )
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
@@ -27,7 +27,6 @@ from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.errors import report_failure
 from kvorum.cli.stdio import EXIT_CODES, Console
-from kvorum.cli.suggestions import suggestion
 from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.reporting import InvalidOption
@@ -301,6 +300,8 @@ class CommandParser(ArgumentParser):
     def _check_value(self, action: Action, value: Any) -> None:
         """Validate an argument against its choices, suggesting a match for a mistyped command."""
         if isinstance(action, _SubParsersAction) and value not in action.choices:
+            from kvorum.cli.suggestions import suggestion  # noqa: PLC0415  # slow import
+
             likeliest = suggestion(str(value), self.prog.partition(" ")[2], action.choices)
             hint = f"did you mean {likeliest}?" if likeliest else f"see `{self.prog} --help`"
             self.error(f"unknown command {value!r}; {hint}")
@@ -383,6 +384,10 @@ class Commands:
         options = {"description": about, "formatter_class": RawDescriptionHelpFormatter, **options}
         parser: ArgumentParser = self._subparsers.add_parser(name, help=summary, **options)
         return parser
+
+
+Declarations = Mapping[str, Callable[[Commands], None]]
+"""The commands of a module, each with the function that adds it. A function can add several."""
 
 
 def add_output(parser: Arguments) -> None:

@@ -1,12 +1,13 @@
 """Arguments and help of the commands for keys."""
 
 from argparse import ArgumentTypeError
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 
 from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
+    Declarations,
     add_request_id,
     may_be_empty,
     number,
@@ -295,7 +296,7 @@ def _add_compact(commands: Commands) -> None:
     add_request_id(compact)
 
 
-COMMANDS: Mapping[str, Callable[[Commands], None]] = {
+DECLARATIONS: Declarations = {
     "get": _add_get,
     "ls": _add_ls,
     "du": _add_du,
@@ -308,11 +309,6 @@ COMMANDS: Mapping[str, Callable[[Commands], None]] = {
     "compact": _add_compact,
 }
 """The function that declares each command."""
-
-
-def add_commands(commands: Commands) -> None:
-    for add in COMMANDS.values():
-        add(commands)
 
 
 def add_text_options(parser: Arguments) -> Arguments:

@@ -1,6 +1,12 @@
 """Arguments and help of the commands for leases, locks and elections."""
 
-from kvorum.cli.parsers.common import Arguments, Commands, add_request_id, may_be_empty
+from kvorum.cli.parsers.common import (
+    Arguments,
+    Commands,
+    Declarations,
+    add_request_id,
+    may_be_empty,
+)
 from kvorum.cli.parsers.keys import add_message, add_text_options
 
 LEASE = """\
@@ -89,12 +95,6 @@ examples:
 """
 
 
-def add_commands(commands: Commands) -> None:
-    _add_lease(commands)
-    _add_lock(commands)
-    _add_elect(commands)
-
-
 def _add_lease(commands: Commands) -> None:
     of = commands.group("lease", "manage leases, which delete their keys when they expire", LEASE)
     grant = of.client("grant", "create a lease", GRANT, ".keys.leases:run_grant")
@@ -147,3 +147,10 @@ def _add_elect(commands: Commands) -> None:
 def _add_ttl(parser: Arguments) -> None:
     summary = "lease TTL: how long others wait if this process dies (default: 10s)"
     parser.duration("--ttl TIME", summary, default=10.0)
+
+
+DECLARATIONS: Declarations = {
+    "lease": _add_lease,
+    "lock": _add_lock,
+    "elect": _add_elect,
+}

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Commands, add_output, number
+from kvorum.cli.parsers.common import Commands, Declarations, add_output, number
 
 SERVE = """\
 Start a node in the foreground. Stop it with Ctrl-C or SIGTERM. Settings are read from the env file
@@ -52,7 +52,7 @@ examples:
 """
 
 
-def add_commands(commands: Commands) -> None:
+def _add_node_commands(commands: Commands) -> None:
     serve = commands.local("serve", "start a node", SERVE, ".node.serve:run_serve")
     serve.add("--env-file FILE", "file with the node's settings", type=Path)
 
@@ -74,3 +74,11 @@ def add_commands(commands: Commands) -> None:
     )
     dump.add("--to INDEX", "last entry to show", type=number("log index"))
     add_output(dump)
+
+
+DECLARATIONS: Declarations = {
+    "serve": _add_node_commands,
+    "dev": _add_node_commands,
+    "variables": _add_node_commands,
+    "wal-dump": _add_node_commands,
+}

@@ -4,7 +4,7 @@ import math
 import re
 from argparse import ArgumentTypeError
 
-from kvorum.cli.parsers.common import Arguments, Commands
+from kvorum.cli.parsers.common import Arguments, Commands, Declarations
 from kvorum.util.sizes import parse_duration_ms, parse_size
 
 DEFAULT_AGE = "365d"
@@ -92,7 +92,7 @@ def budget_bytes(text: str) -> int:
     return size_bytes
 
 
-def add_commands(commands: Commands) -> None:
+def _add_retention(commands: Commands) -> None:
     of = commands.group("retention", "keep the history of a prefix, or erase a secret's", RETENTION)
     declare = of.client(
         "set", "keep a prefix's history, or change its limits", SET, ".changes.retention:run_set"
@@ -118,3 +118,8 @@ def add_commands(commands: Commands) -> None:
 def _add_confirmation(parser: Arguments) -> None:
     parser.flag("--dry-run", "only show what would be lost")
     parser.flag("--yes", "do not ask; required without a terminal")
+
+
+DECLARATIONS: Declarations = {
+    "retention": _add_retention,
+}

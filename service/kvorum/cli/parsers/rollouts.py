@@ -4,7 +4,7 @@ from functools import partial
 from pathlib import Path
 
 from kvorum.cli.parsers.backups import add_point_choice, add_point_options, backup_source
-from kvorum.cli.parsers.common import Arguments, Commands, duration_s
+from kvorum.cli.parsers.common import Arguments, Commands, Declarations, duration_s
 
 ROLLOUT = """\
 Update the cluster's membership before and after a StatefulSet is scaled or upgraded. The Helm
@@ -92,7 +92,7 @@ _REST_PORT = 8081
 _DRAIN_S = 10.0
 
 
-def add_commands(commands: Commands) -> None:
+def _add_rollout(commands: Commands) -> None:
     summary = "update membership when a StatefulSet is scaled or upgraded"
     rollout = commands.group("rollout", summary, ROLLOUT)
     step = partial(rollout.client, epilog="")
@@ -191,3 +191,8 @@ def _add_options(parser: Arguments) -> None:
         type=int,
         default=_REST_PORT,
     )
+
+
+DECLARATIONS: Declarations = {
+    "rollout": _add_rollout,
+}

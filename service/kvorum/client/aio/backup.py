@@ -1,9 +1,10 @@
 """Streaming download of a backup."""
 
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from kvorum.client.aio.executor import Executor
+from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.wire import calls
@@ -15,9 +16,6 @@ from kvorum.client.wire.feeds import (
     parse_backup_head,
     truncated_backup_error,
 )
-
-if TYPE_CHECKING:
-    from kvorum.client.aio.httpx_adapter import OpenStream
 
 
 class Backup(AsyncIterator[bytes]):

@@ -9,13 +9,10 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Hashable
 from contextlib import AsyncExitStack, suppress
 from itertools import count
-from typing import Any, Literal, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeAlias, TypeVar
 from weakref import WeakSet
 
-import httpx
-
 from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
-from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.coordination.admission import Admission
@@ -29,9 +26,12 @@ from kvorum.client.coordination.leasing import (
 )
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.recipes import takes_argument
-from kvorum.client.state import ClientState, Config
-from kvorum.client.wire.http import is_fork_unsafe
+from kvorum.client.state import ClientState, Config, import_lock
+from kvorum.client.wire.http import is_bound_to_loop, is_fork_unsafe
 from kvorum.util.dns_async import AsyncResolver
+
+if TYPE_CHECKING:
+    from kvorum.client.aio.httpx_adapter import HttpxAdapter
 
 # --- Leases and leader jobs ------------------------------------------------------------------
 
@@ -168,7 +168,7 @@ class Connections(ClientState):
         in_use = [state for state in tuple(self._states.values()) if not state.is_closed]
         is_forked = any(state.pid != os.getpid() for state in in_use)
         if in_use and (
-            isinstance(self._config.transport, httpx.AsyncHTTPTransport)
+            is_bound_to_loop(self._config.transport)
             or (is_forked and is_fork_unsafe(self._config.transport))
         ):
             raise ClientClosed(
@@ -182,10 +182,12 @@ class Connections(ClientState):
         return _State(ConnectionPool(config.tls, config.socket_file, resolver, self._known_cluster))
 
     @property
-    def _adapter(self) -> HttpxAdapter:
+    def _adapter(self) -> "HttpxAdapter":
         state = self._state
         if state.adapter is None:
-            state.adapter = HttpxAdapter(self._config, state.pool)
+            with import_lock:
+                from kvorum.client.aio.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # loads httpx
+            state.adapter = HttpxAdapter(self._config.transport)
         return state.adapter
 
     async def pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:

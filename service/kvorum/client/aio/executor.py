@@ -2,11 +2,12 @@
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
 from kvorum.client.aio.connections import Connections
+from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.aio.runtime import started
 from kvorum.client.coordination.admission import Admission
 from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow, lease_clock
@@ -23,9 +24,6 @@ from kvorum.client.request import Call, Query, Response
 from kvorum.client.wire.feeds import StreamInterrupted, WatchFeed
 from kvorum.client.wire.http import OnSend
 from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
-
-if TYPE_CHECKING:
-    from kvorum.client.aio.httpx_adapter import OpenStream
 
 T = TypeVar("T")
 
@@ -87,10 +85,6 @@ class Executor(Connections):
         """Resolve the endpoints in the background now and then, in case DNS fails later."""
         self._state.pool.resolver.refresh()
 
-    def prepare_streams(self) -> None:
-        """Import and create now what the first stream would otherwise import and create."""
-        _ = self._adapter
-
     async def run(
         self,
         call: Call[T],
@@ -123,7 +117,7 @@ class Executor(Connections):
 
     async def open(
         self, call: Call[Response], timeout_s: Duration | None, stop: asyncio.Event | None = None
-    ) -> "OpenStream":
+    ) -> OpenStream:
         """Execute a streaming call with retries, and return a stream for the caller to close."""
         streams: list[OpenStream] = []
         steps = self._attempts(call, timeout_s, self.router)
@@ -201,7 +195,7 @@ class Executor(Connections):
         self,
         steps: Steps[T],
         stop: asyncio.Event | None,
-        streams: "list[OpenStream]",
+        streams: list[OpenStream],
         on_send: OnSend,
     ) -> T:
         self.check_open()
@@ -233,7 +227,7 @@ class Executor(Connections):
             value: T = end.value
             return value
 
-    async def _exchange(self, step: Send, streams: "list[OpenStream]") -> Response | NoResponse:
+    async def _exchange(self, step: Send, streams: list[OpenStream]) -> Response | NoResponse:
         """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
         A stream is appended to ``streams`` and left open.
@@ -246,10 +240,10 @@ class Executor(Connections):
         return reply
 
     async def _send(
-        self, step: Send, headers: Query, streams: "list[OpenStream]"
+        self, step: Send, headers: Query, streams: list[OpenStream]
     ) -> Response | NoResponse:
-        if self._config.transport is None and not step.call.is_stream:
-            return await self._state.pool.exchange(step, headers)
+        if self._config.transport is None:
+            return await self._state.pool.exchange(step, headers, streams)
         return await self._adapter.exchange(step, headers, streams)
 
     async def close(self) -> None:

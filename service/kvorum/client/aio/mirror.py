@@ -376,7 +376,6 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
     def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:
         if self._runner.is_started and parent is None:
             self._state.fall_back()
-        self._executor.prepare_streams()  # A fork must not interrupt its import of httpx.
         return _MirrorWorker(self._executor, self._state)
 
     def _resume_if_forked(self) -> None:

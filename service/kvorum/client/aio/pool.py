@@ -6,19 +6,20 @@ import ssl
 from asyncio import Future
 from collections import deque
 from collections.abc import AsyncGenerator, Callable
-from contextlib import aclosing, closing
+from contextlib import aclosing, closing, suppress
 from typing import Any, cast
 
+from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.request import Query, Response
 from kvorum.client.wire import http
 from kvorum.client.wire.cluster_tag import KnownCluster
 from kvorum.client.wire.dialing import DialPlan
+from kvorum.client.wire.feeds import StreamInterrupted
 from kvorum.client.wire.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
-    KEPT_IDLE_S,
     FileName,
     HttpOrigin,
     ResponseReader,
@@ -87,14 +88,17 @@ class ConnectionPool:
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[_Connection] = set()
-        self.families: dict[str, int] = {}
+        self._families: dict[str, int] = {}
         """The address family that last worked, per host."""
         self._is_closed = False
 
-    async def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
+    async def exchange(
+        self, step: Send, headers: Query, streams: list[OpenStream]
+    ) -> Response | NoResponse:
         """Send one HTTP request on a pooled connection. Return the response or why there was none.
 
-        ``headers`` are the client's default headers.
+        ``headers`` are the client's default headers. A stream is appended to ``streams`` and left
+        open.
         """
         request = http.build_request(step, headers)
         clock = asyncio.get_running_loop().time
@@ -109,21 +113,26 @@ class ConnectionPool:
             async with asyncio.timeout(step.read_timeout_s) as limit:
                 connection = await self._acquire(host_pool, step, extend_timeout)
         except OSError as error:
-            return self.connect_failure(step, error)
+            return self._connect_failure(step, error)
         self._busy.add(connection)
         if self._is_closed:
             connection.close()
-        reader = ResponseReader()
+        reader = ResponseReader(is_stream=step.call.is_stream)
+        stream = None
         try:
             async with asyncio.timeout_at(limit.when()) as limit:
                 await connection.roundtrip(request, reader, extend_timeout)
+            if reader.is_streaming:
+                stream = _Stream(step, connection, reader, self._busy)
+                streams.append(stream)
         except TimeoutError:
             self._close_idle()
             return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
             return http.read_failure(error)
         finally:
-            self._release(host_pool, connection, is_reusable=reader.is_reusable)
+            if stream is None:
+                self._release(host_pool, connection, is_reusable=reader.is_reusable)
         return reader.response(step.endpoint)
 
     def close(self) -> None:
@@ -136,7 +145,7 @@ class ConnectionPool:
         for connection in tuple(self._busy):
             connection.close()
 
-    async def addresses(
+    async def _addresses(
         self, step: Send, extend_timeout: Callable[[], None]
     ) -> AsyncGenerator[tuple[AddrInfo, float], None]:
         """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
@@ -144,7 +153,7 @@ class ConnectionPool:
         It calls ``extend_timeout`` after a successful probe. Raises ``LookupFailed``.
         """
         origin = http.parse_origin(step.endpoint)
-        plan = DialPlan(step, self._cluster(), self.families.get(origin.host))
+        plan = DialPlan(step, self._cluster(), self._families.get(origin.host))
         batches = self.resolver.resolve(
             origin.dns_name,
             step.read_timeout_s,
@@ -160,7 +169,7 @@ class ConnectionPool:
                         extend_timeout()
                     yield address, connect_s
 
-    def connect_failure(self, step: Send, error: OSError) -> NoResponse:
+    def _connect_failure(self, step: Send, error: OSError) -> NoResponse:
         """Describe why an attempt has no connection."""
         lookup = self.resolver.failure(http.parse_origin(step.endpoint).dns_name)
         return http.connect_failure(error, lookup)
@@ -196,7 +205,7 @@ class ConnectionPool:
     async def _acquire(
         self, host_pool: _HostPool, step: Send, extend_timeout: Callable[[], None]
     ) -> "_Connection":
-        idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
+        idle_s = http.idle_limit_s(step.call)
         while (connection := self._take(host_pool, idle_s)) is None:
             if self._is_closed:
                 raise ConnectionError("the client was closed")
@@ -241,7 +250,7 @@ class ConnectionPool:
                 _, connection = await loop.create_unix_connection(_Connection, path, **options)
             return connection
         failure = OSError("the host has no address")
-        async with aclosing(self.addresses(step, extend_timeout)) as addresses:
+        async with aclosing(self._addresses(step, extend_timeout)) as addresses:
             async for address, connect_s in addresses:
                 try:
                     async with asyncio.timeout(connect_s):
@@ -249,7 +258,7 @@ class ConnectionPool:
                 except OSError as error:
                     failure = failure if isinstance(failure, ssl.SSLError) else error
                 else:
-                    self.families[origin.host] = address[0]
+                    self._families[origin.host] = address[0]
                     return connection
         if isinstance(failure, _READABLE_ERRORS) or not failure.errno:
             raise failure
@@ -270,6 +279,55 @@ class ConnectionPool:
         host_pool.wake()  # A waiter can reuse this connection or open a new one.
 
 
+class _Stream(OpenStream):
+    """A stream on a connection of the pool. The connection is not reused afterwards."""
+
+    def __init__(
+        self,
+        step: Send,
+        connection: "_Connection",
+        reader: ResponseReader,
+        busy: set["_Connection"],
+    ) -> None:
+        super().__init__(reader.response(step.endpoint))
+        self._connection = connection
+        self._busy = busy
+        self._reader = reader
+        self._read_timeout_s = step.call.read_timeout_s
+        self._loop = asyncio.get_running_loop()
+        self._pid = os.getpid()
+
+    async def next_part(self) -> bytes:
+        try:
+            while not (part := self._reader.take_body()) and not self._reader.is_complete:
+                async with asyncio.timeout(self._read_timeout_s):
+                    await self._connection.receive()
+        except OSError as error:
+            raise StreamInterrupted(http.read_failure(error).reason) from error
+        return part
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._loop is not asyncio.get_running_loop() or self._pid != os.getpid()
+
+    def leave(self) -> None:
+        """Do nothing, because the other event loop closes the connection."""
+
+    async def interrupt(self) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        self._busy.discard(self._connection)
+        self._connection.close()
+
+    def __del__(self) -> None:
+        """Close the connection of an abandoned iterator. This can run in any thread."""
+        if self._connection in self._busy and self._pid == os.getpid():
+            self._busy.discard(self._connection)
+            with suppress(RuntimeError):  # The loop is closed, and has closed the pool.
+                self._loop.call_soon_threadsafe(self._connection.close)
+
+
 async def _dial(address: AddrInfo, **options: Any) -> "_Connection":
     _, connection = await asyncio.get_running_loop().create_connection(
         _Connection, *host_and_port(address), family=address[0], **options
@@ -288,11 +346,12 @@ class _Connection(asyncio.Protocol):
         self._reader: ResponseReader | None = None
         self._on_part: Callable[[], object] | None = None
         self._done: Future[None] | None = None
+        self._failure: Exception = ConnectionError("the connection was closed")
 
     async def roundtrip(
         self, request: bytes, reader: ResponseReader, on_part: Callable[[], None]
     ) -> None:
-        """Send a request and read the whole response. Raise ``OSError`` if the connection breaks.
+        """Send a request and read the response, or the headers of a stream. Raise ``OSError``.
 
         ``on_part`` is called after each chunk except the last.
         """
@@ -301,6 +360,14 @@ class _Connection(asyncio.Protocol):
         self._reader, self._on_part = reader, on_part
         self._done = asyncio.get_running_loop().create_future()
         self._transport.write(request)  # A no-op if the transport has just closed.
+        await self._done
+
+    async def receive(self) -> None:
+        """Wait until the reader has taken more of a stream. Raise ``OSError`` if it breaks."""
+        if self._reader is None or self._transport.is_closing():
+            raise self._failure
+        self._done = asyncio.get_running_loop().create_future()
+        self._transport.resume_reading()
         await self._done
 
     @property
@@ -350,20 +417,28 @@ class _Connection(asyncio.Protocol):
                 reader.take(data)
             else:
                 reader.end()
-            if not reader.is_complete and self._on_part is not None:
+            if not (reader.is_complete or reader.is_streaming) and self._on_part is not None:
                 self._on_part()
         except Exception as error:  # noqa: BLE001 - passed on to the waiting call
             self._complete(error)
         else:
             if reader.is_complete:
                 self._complete(None)
+            elif reader.is_streaming and not self._wake(None):
+                self._transport.pause_reading()  # This bounds what a slow consumer buffers.
 
     def _complete(self, error: Exception | None) -> None:
-        done, self._done = self._done, None
         self._reader, self._on_part = None, None
+        self._failure = error or self._failure
+        self._wake(error)
+
+    def _wake(self, error: Exception | None) -> bool:
+        """Wake the task that is waiting for data, and return whether there was one."""
+        done, self._done = self._done, None
         if done is None or done.done():
-            return
+            return False
         if error is None:
             done.set_result(None)
         else:
             done.set_exception(error)
+        return True

@@ -3,18 +3,16 @@
 import asyncio
 from collections.abc import AsyncIterator
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client.aio.executor import Executor
+from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.errors import ClientClosed
 from kvorum.client.model import Change, Duration, KeyValue, PastChange
 from kvorum.client.request import to_seconds
 from kvorum.client.wire.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.wire.history_calls import HistoryPager, utc
-
-if TYPE_CHECKING:
-    from kvorum.client.aio.httpx_adapter import OpenStream
 
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")

@@ -12,20 +12,9 @@ from msgspec import Struct, field
 
 from kvorum.client.model import KeyValue
 from kvorum.client.request import encode, from_json
+from kvorum.client.wire.cluster_tag import SourceCluster
 
 _log = logging.getLogger("kvorum.client")
-
-
-class SourceCluster(Struct):
-    """The cluster that keys come from. During an outage, a client may know only its endpoints."""
-
-    endpoints: tuple[str, ...]
-    uid: str
-
-    def matches(self, other: "SourceCluster") -> bool:
-        if self.uid and other.uid:
-            return self.uid == other.uid
-        return not set(self.endpoints).isdisjoint(other.endpoints)
 
 
 class Reader(Protocol):

@@ -2,11 +2,12 @@
 """Streaming download of a backup."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.sync.executor import Executor
+from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.wire import calls
 from kvorum.client.wire.backup_check import BackupCheck, BackupDamaged
 from kvorum.client.wire.feeds import (
@@ -16,9 +17,6 @@ from kvorum.client.wire.feeds import (
     parse_backup_head,
     truncated_backup_error,
 )
-
-if TYPE_CHECKING:
-    from kvorum.client.sync.httpx_adapter import OpenStream
 
 
 class Backup(Iterator[bytes]):

@@ -1,5 +1,12 @@
 # Generated from ../aio/client.py by tools/generate_client.py.
-"""The synchronous client."""
+"""The synchronous client.
+
+A feature's modules are imported at its first use, because a program that only reads and writes keys
+would spend a fifth of its start on them.
+"""
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Sequence
@@ -11,7 +18,6 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
-from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -26,26 +32,16 @@ from kvorum.client.model import (
 )
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import selector, to_seconds, whole_seconds
-from kvorum.client.state import Config, tls_context
+from kvorum.client.state import Config, import_lock, imported_property, tls_context
 from kvorum.client.sync.background import resolve
 from kvorum.client.sync.changesets import Changeset, run_write
-from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
-from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.connections import Job, leader_job
 from kvorum.client.sync.executor import Executor
-from kvorum.client.sync.lease import Lease, OnLost
-from kvorum.client.sync.leases import Leases
-from kvorum.client.sync.mirror import Mirror
-from kvorum.client.sync.recipes import Campaign, LeaderJob, Registration
-from kvorum.client.sync.retention import Retention
-from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
-from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
-from kvorum.client.wire import calls, revert_calls
+from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Range
 from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
-from kvorum.client.wire.history_calls import HistoryPager
 from kvorum.client.wire.http import Identity, RenewToken, authorization, short_socket_path
 from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
@@ -55,6 +51,16 @@ if TYPE_CHECKING:
 
     import httpx
     from opentelemetry.trace import TracerProvider
+
+    from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
+    from kvorum.client.sync.cluster import Cluster
+    from kvorum.client.sync.lease import Lease, OnLost
+    from kvorum.client.sync.leases import Leases
+    from kvorum.client.sync.mirror import Mirror
+    from kvorum.client.sync.recipes import LeaderJob, Registration
+    from kvorum.client.sync.retention import Retention
+    from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
+    from kvorum.client.sync.users import Users
 
 T = TypeVar("T")
 
@@ -99,14 +105,6 @@ class Client:
             it instead of using TCP, and needs no credentials.
         cluster_uid: The UID of the only cluster to use, as ``kvorum status -o json`` shows it. By
             default, the client stays with the cluster that it reaches first.
-
-    Attributes:
-        leases: Operations on leases by ID, without automatic keep-alives.
-        locks: Operations that inspect and release locks.
-        elections: Operations that inspect and observe elections.
-        cluster: Status, membership, compaction and backups.
-        retention: The prefixes that keep their own history.
-        users: Authentication, users, roles and tokens.
     """
 
     def __init__(
@@ -116,8 +114,8 @@ class Client:
         timeout_s: Duration = 15.0,
         connect_timeout_s: Duration = 1.5,
         attempt_timeout_s: Duration = 6.0,
-        tracer_provider: "TracerProvider | None" = None,
-        transport: "httpx.BaseTransport | None" = None,
+        tracer_provider: TracerProvider | None = None,
+        transport: httpx.BaseTransport | None = None,
         ca_file: str | Path | None = None,
         cert_file: str | Path | None = None,
         key_file: str | Path | None = None,
@@ -140,12 +138,6 @@ class Client:
             urls, limits, identity, tls, transport, socket_file, tracer_provider, cluster_uid
         )
         self._executor = Executor(config)
-        self.leases = Leases(self._executor)
-        self.locks = Locks(self._executor)
-        self.elections = Elections(self._executor)
-        self.cluster = Cluster(self._executor)
-        self.retention = Retention(self._executor)
-        self.users = Users(self._executor)
         self._unsettled_ticks: dict[object, list[str]] = {}
 
     @classmethod
@@ -160,6 +152,48 @@ class Client:
         if "endpoints" not in options:
             client_hooks.created(client._executor, is_from_env=True)
         return client
+
+    @imported_property
+    def leases(self) -> Leases:
+        """Operations on leases by ID, without automatic keep-alives."""
+        from kvorum.client.sync.leases import Leases
+
+        return Leases(self._executor)
+
+    @imported_property
+    def locks(self) -> Locks:
+        """Operations that inspect and release locks."""
+        from kvorum.client.sync.claims import Locks
+
+        return Locks(self._executor)
+
+    @imported_property
+    def elections(self) -> Elections:
+        """Operations that inspect and observe elections."""
+        from kvorum.client.sync.claims import Elections
+
+        return Elections(self._executor)
+
+    @imported_property
+    def cluster(self) -> Cluster:
+        """Status, membership, compaction and backups."""
+        from kvorum.client.sync.cluster import Cluster
+
+        return Cluster(self._executor)
+
+    @imported_property
+    def retention(self) -> Retention:
+        """The prefixes that keep their own history."""
+        from kvorum.client.sync.retention import Retention
+
+        return Retention(self._executor)
+
+    @imported_property
+    def users(self) -> Users:
+        """Authentication, users, roles and tokens."""
+        from kvorum.client.sync.users import Users
+
+        return Users(self._executor)
 
     @property
     def is_closed(self) -> bool:
@@ -379,7 +413,7 @@ class Client:
         function: Callable[[Any], T],
         default: Any = ...,
         *,
-        type: "UnionType | _SpecialForm",
+        type: UnionType | _SpecialForm,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -483,6 +517,8 @@ class Client:
             Compacted: The revision was compacted before the last page was read.
         """
         keys = Range(prefix, start, end, reverse, keys_only, revision, stale)
+        with import_lock:
+            from kvorum.client.sync.streams import RangeItems
         pager = Pager(keys.page, limit=limit, page_size=page_size)
         return RangeItems(self._executor, pager, timeout_s)
 
@@ -512,6 +548,9 @@ class Client:
         selection = tuple(selector(key=key, prefix=prefix, start=start, end=end).items())
         if changeset is not None:
             selection += (("changeset", str(changeset)),)
+        with import_lock:
+            from kvorum.client.sync.streams import PastChanges
+            from kvorum.client.wire.history_calls import HistoryPager
         pager = HistoryPager(selection, limit, values=not keys_only)
         return PastChanges(self._executor, pager, timeout_s)
 
@@ -617,6 +656,8 @@ class Client:
             PermissionDenied: The user may not read and write all of its keys. Nothing was written.
         """
         own = self.changeset(message)
+        with import_lock:
+            from kvorum.client.wire import revert_calls
         tally = revert_calls.RevertTally(changeset)
         page = own.run(revert_calls.step(changeset, ""), timeout_s)
         tally.add(page)
@@ -676,6 +717,8 @@ class Client:
         options = WatchOptions(
             key, prefix, start, end, from_revision, previous, puts, deletes, heartbeat_s
         )
+        with import_lock:
+            from kvorum.client.sync.streams import Watch
         return Watch(self._executor, WatchFeed(options), timeout_s=timeout_s, outage_s=outage_s)
 
     def lease(self, ttl_s: Duration, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
@@ -691,6 +734,8 @@ class Client:
             lease_id: The ID to use, generated by default.
             on_lost: Called once, without arguments, if the lease has or may have expired.
         """
+        with import_lock:
+            from kvorum.client.sync.lease import Lease
         return Lease(self._executor, ttl_s, lease_id=lease_id, on_lost=on_lost)
 
     def lock(
@@ -728,6 +773,8 @@ class Client:
         Raises:
             Taken: On acquiring, if the lock is still held by another lease after ``wait_s``.
         """
+        with import_lock:
+            from kvorum.client.sync.claims import Lock
         return Lock(
             self._executor,
             name,
@@ -753,6 +800,8 @@ class Client:
         Observers see ``value`` while this client leads. The other arguments and the errors are
         those of :meth:`lock`. Use ``client.elections`` to read or observe the leader.
         """
+        with import_lock:
+            from kvorum.client.sync.claims import Leadership
         return Leadership(
             self._executor,
             name,
@@ -779,6 +828,8 @@ class Client:
         The other arguments, the errors and the permissions are those of :meth:`lock`.
         Each waiter uses one watch.
         """
+        with import_lock:
+            from kvorum.client.sync.claims import Semaphore
         return Semaphore(self._executor, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
     def run_as_leader(
@@ -803,6 +854,8 @@ class Client:
         again. If the client is closed, the job is stopped, this resigns once it has returned,
         and the result is None. ``value`` and ``ttl_s`` are those of :meth:`campaign`.
         """
+        with import_lock:
+            from kvorum.client.sync.recipes import Campaign
         return Campaign[T](self._executor, name, leader_job(job), value=value, ttl_s=ttl_s).run()
 
     def leader_job(
@@ -814,6 +867,8 @@ class Client:
         again. If it returns or calls ``sys.exit(0)`` while it leads, the process resigns and the
         recipe stops.
         """
+        with import_lock:
+            from kvorum.client.sync.recipes import Campaign, LeaderJob
         executor, run = self._executor, leader_job(job)
         return LeaderJob(executor, partial(Campaign, executor, name, run, value=value, ttl_s=ttl_s))
 
@@ -851,6 +906,8 @@ class Client:
         Give each process its own key, because the last one to register takes the key over. If
         ``key`` is a function, each forked process calls it for a key of its own.
         """
+        with import_lock:
+            from kvorum.client.sync.recipes import Registration
         return Registration(self._executor, key, value, ttl_s)
 
     @overload
@@ -919,6 +976,9 @@ class Client:
             TypeMismatch: If the keys are invalid on entry, or on a start without cached keys,
                 and the cluster has no copy for ``application``.
         """
+        with import_lock:
+            from kvorum.client.mirrors.mirror_state import MirrorState
+            from kvorum.client.sync.mirror import Mirror
         state = MirrorState[Any](
             prefix,
             type,

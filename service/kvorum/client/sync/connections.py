@@ -8,7 +8,6 @@ import math
 import os
 import threading
 from collections.abc import Callable, Hashable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from itertools import count
 from time import monotonic
@@ -26,8 +25,7 @@ from kvorum.client.coordination.leasing import (
 )
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.recipes import takes_argument
-from kvorum.client.request import fork_lock
-from kvorum.client.state import ClientState, Config
+from kvorum.client.state import ClientState, Config, import_lock
 from kvorum.client.sync.background import Cleanups, Work, resolve
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.pool import ConnectionPool
@@ -96,11 +94,6 @@ def run_until_lost(job: Callable[[], Any], _lost: Lost) -> Any:
 
 # --- Client state ----------------------------------------------------------------------------
 
-_importing = fork_lock()
-"""Held while httpx is imported. A child forked during an import would wait indefinitely for the
-importing thread, which exists only in the parent.
-"""
-
 
 class Closable(Protocol):
     """An object that is closed together with its client."""
@@ -156,10 +149,7 @@ class _State:
 
 
 class Connections(ClientState):
-    """The base class of the sync executor, which keeps one connection pool per process.
-
-    Some arguments start with an underscore, because released argument names do not change.
-    """
+    """The base class of the sync executor, which keeps one connection pool per process."""
 
     def __init__(self, config: Config, predecessor: ClientState | None = None) -> None:
         self._states: dict[int, _State] = {}  # Keyed by process ID.
@@ -192,11 +182,11 @@ class Connections(ClientState):
         state = self._state
         if state.adapter is not None:
             return state.adapter
-        with _importing, state.lock:
+        with import_lock, state.lock:
             if state.adapter is None:
                 from kvorum.client.sync.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # slow import
 
-                state.adapter = HttpxAdapter(self._config, lambda: state.pool)
+                state.adapter = HttpxAdapter(self._config.transport)
             return state.adapter
 
     def pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
@@ -205,13 +195,16 @@ class Connections(ClientState):
 
     def query_each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
-        pool = ThreadPoolExecutor(min(len(endpoints), 16))
         try:
-            results = pool.map(ask, endpoints)
-        except RuntimeError:  # No new threads can start in an atexit handler.
+            with import_lock:
+                from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  # slow import
+            pool = ThreadPoolExecutor(min(len(endpoints), 16))
+            try:
+                results = pool.map(ask, endpoints)
+            finally:
+                pool.shutdown(wait=False)  # An interrupted caller does not wait for the queries.
+        except RuntimeError:  # In an atexit handler, neither a pool nor its threads can start.
             results = map(ask, endpoints)
-        finally:
-            pool.shutdown(wait=False)  # An interrupted caller does not wait for the queries.
         return tuple(results)
 
     def finish(self, work: Work[T], _about: Hashable = None) -> T:

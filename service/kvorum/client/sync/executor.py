@@ -3,7 +3,7 @@
 
 import threading
 from contextlib import ExitStack, suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
@@ -20,13 +20,11 @@ from kvorum.client.errors import (
 from kvorum.client.model import Change, Duration
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.sync.connections import Connections
+from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.sync.runtime import started
 from kvorum.client.wire.feeds import StreamInterrupted, WatchFeed
 from kvorum.client.wire.http import OnSend
 from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
-
-if TYPE_CHECKING:
-    from kvorum.client.sync.httpx_adapter import OpenStream
 
 T = TypeVar("T")
 
@@ -88,10 +86,6 @@ class Executor(Connections):
         """Resolve the endpoints in the background now and then, in case DNS fails later."""
         self._state.pool.resolver.refresh()
 
-    def prepare_streams(self) -> None:
-        """Import and create now what the first stream would otherwise import and create."""
-        _ = self._adapter
-
     def run(
         self,
         call: Call[T],
@@ -124,7 +118,7 @@ class Executor(Connections):
 
     def open(
         self, call: Call[Response], timeout_s: Duration | None, stop: threading.Event | None = None
-    ) -> "OpenStream":
+    ) -> OpenStream:
         """Execute a streaming call with retries, and return a stream for the caller to close."""
         streams: list[OpenStream] = []
         steps = self._attempts(call, timeout_s, self.router)
@@ -200,7 +194,7 @@ class Executor(Connections):
         self,
         steps: Steps[T],
         stop: threading.Event | None,
-        streams: "list[OpenStream]",
+        streams: list[OpenStream],
         on_send: OnSend,
     ) -> T:
         self.check_open()
@@ -232,7 +226,7 @@ class Executor(Connections):
             value: T = end.value
             return value
 
-    def _exchange(self, step: Send, streams: "list[OpenStream]") -> Response | NoResponse:
+    def _exchange(self, step: Send, streams: list[OpenStream]) -> Response | NoResponse:
         """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
         A stream is appended to ``streams`` and left open.
@@ -244,11 +238,9 @@ class Executor(Connections):
         self._config.identity.check_expiry(headers, reply)
         return reply
 
-    def _send(
-        self, step: Send, headers: Query, streams: "list[OpenStream]"
-    ) -> Response | NoResponse:
-        if self._config.transport is None and not step.call.is_stream:
-            return self._state.pool.exchange(step, headers)
+    def _send(self, step: Send, headers: Query, streams: list[OpenStream]) -> Response | NoResponse:
+        if self._config.transport is None:
+            return self._state.pool.exchange(step, headers, streams)
         return self._adapter.exchange(step, headers, streams)
 
     def close(self) -> None:

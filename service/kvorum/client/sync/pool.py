@@ -3,8 +3,10 @@
 A signal handler may close the pool at any point in this code, so its lock is reentrant.
 """
 
+import os
 import socket
 import threading
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from time import monotonic
@@ -13,14 +15,15 @@ from typing import TYPE_CHECKING, Any
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Query, Response
+from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.wire import http
 from kvorum.client.wire.cluster_tag import KnownCluster
 from kvorum.client.wire.dialing import DialPlan
+from kvorum.client.wire.feeds import StreamInterrupted
 from kvorum.client.wire.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
-    KEPT_IDLE_S,
     FileName,
     HttpOrigin,
     ResponseReader,
@@ -34,7 +37,7 @@ if TYPE_CHECKING:
 _READ_BYTES = 64 << 10
 
 
-class Deadline:
+class _Deadline:
     """The time at which an attempt ends unless the node sends something."""
 
     __slots__ = ("_end_s", "_read_timeout_s", "at_s")
@@ -108,26 +111,30 @@ class ConnectionPool:
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[socket.socket] = set()
-        self.families: dict[str, int] = {}
+        self._families: dict[str, int] = {}
         """The address family that last worked, per host."""
         self._lock = threading.RLock()
         self._is_closed = False
 
-    def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
+    def exchange(
+        self, step: Send, headers: Query, streams: list[OpenStream]
+    ) -> Response | NoResponse:
         """Send one HTTP request on a pooled connection. Return the response or why there was none.
 
-        ``headers`` are the client's default headers.
+        ``headers`` are the client's default headers. A stream is appended to ``streams`` and left
+        open.
         """
         request = http.build_request(step, headers)
-        deadline = Deadline(step)
+        deadline = _Deadline(step)
         with self._lock:
             host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
         try:
             connection = self._acquire(host_pool, step, deadline)
         except OSError as error:
             raise_interruption(error)
-            return self.connect_failure(step, error)
-        reader = ResponseReader()
+            return self._connect_failure(step, error)
+        reader = ResponseReader(is_stream=step.call.is_stream)
+        stream = None
         try:
             left_s = deadline.at_s - monotonic()
             if left_s <= 0:
@@ -135,6 +142,9 @@ class ConnectionPool:
                 return http.connection_failure(TimeoutError(), was_sent=False)
             connection.settimeout(left_s)
             _roundtrip(connection, request, reader, deadline)
+            if reader.is_streaming:
+                stream = _Stream(step, connection, reader, self._busy)
+                streams.append(stream)
         except TimeoutError as error:
             raise_interruption(error)
             self._close_idle()
@@ -143,9 +153,10 @@ class ConnectionPool:
             raise_interruption(error)
             return http.read_failure(error)
         finally:
-            if not (reader.is_complete or reader.is_reusable):
-                http.reset_on_close(connection)
-            self._release(host_pool, connection, is_reusable=reader.is_reusable)
+            if stream is None:
+                if not (reader.is_complete or reader.is_reusable):
+                    http.reset_on_close(connection)
+                self._release(host_pool, connection, is_reusable=reader.is_reusable)
         return reader.response(step.endpoint)
 
     def close(self) -> None:
@@ -159,13 +170,13 @@ class ConnectionPool:
                 shut_down(connection)
         self.resolver.close()
 
-    def addresses(self, step: Send, deadline: Deadline) -> Iterator[tuple[AddrInfo, float]]:
+    def _addresses(self, step: Send, deadline: _Deadline) -> Iterator[tuple[AddrInfo, float]]:
         """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
         A successful probe extends the deadline. Raises ``LookupFailed``.
         """
         origin = http.parse_origin(step.endpoint)
-        plan = DialPlan(step, self._cluster(), self.families.get(origin.host))
+        plan = DialPlan(step, self._cluster(), self._families.get(origin.host))
         batches = self.resolver.resolve(
             origin.dns_name,
             deadline.at_s - monotonic(),
@@ -181,7 +192,7 @@ class ConnectionPool:
                     deadline.extend()
                 yield address, connect_s
 
-    def connect_failure(self, step: Send, error: OSError) -> NoResponse:
+    def _connect_failure(self, step: Send, error: OSError) -> NoResponse:
         """Describe why an attempt has no connection."""
         lookup = self.resolver.failure(http.parse_origin(step.endpoint).dns_name)
         return http.connect_failure(error, lookup)
@@ -203,15 +214,15 @@ class ConnectionPool:
         reader, origin = ResponseReader(), http.parse_origin(step.endpoint)
         try:
             with self._open(origin, address[0], address[4], connect_s, deadline_s) as connection:
-                probe, request = http.probe_for(step, time_left_s(step.read_timeout_s, deadline_s))
-                _roundtrip(connection, request, reader, Deadline(probe))
+                probe, request = http.probe_for(step, _time_left_s(step.read_timeout_s, deadline_s))
+                _roundtrip(connection, request, reader, _Deadline(probe))
         except (OSError, UnexpectedAnswer) as error:
             raise_interruption(error)
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
-    def _acquire(self, host_pool: _HostPool, step: Send, deadline: Deadline) -> socket.socket:
-        idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
+    def _acquire(self, host_pool: _HostPool, step: Send, deadline: _Deadline) -> socket.socket:
+        idle_s = http.idle_limit_s(step.call)
         with self._lock:
             while (
                 connection := self._take(host_pool, idle_s)
@@ -250,7 +261,7 @@ class ConnectionPool:
                 break
         return None
 
-    def _connect(self, step: Send, deadline: Deadline) -> socket.socket:
+    def _connect(self, step: Send, deadline: _Deadline) -> socket.socket:
         """Open a connection to the first of the host's addresses that accepts one."""
         origin = http.parse_origin(step.endpoint)
 
@@ -263,14 +274,14 @@ class ConnectionPool:
         if self._socket_file is not None:
             return connect_to(socket.AF_UNIX, str(self._socket_file), step.connect_s)
         failure = OSError("the host has no address")
-        for (family, *_, address), connect_s in self.addresses(step, deadline):
+        for (family, *_, address), connect_s in self._addresses(step, deadline):
             try:
                 connection = connect_to(family, address, connect_s)
             except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
                 raise_interruption(error)
                 failure = failure if self._is_tls_error(failure) else error
             else:
-                self.families[origin.host] = family
+                self._families[origin.host] = family
                 return connection
         raise failure
 
@@ -280,12 +291,12 @@ class ConnectionPool:
         """Connect to one address, allowing ``connect_s`` for that and for the TLS handshake."""
         connection = socket.socket(family)
         try:
-            connection.settimeout(time_left_s(connect_s, deadline_s))
+            connection.settimeout(_time_left_s(connect_s, deadline_s))
             connection.connect(address)
             if self._socket_file is None:
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if origin.is_tls:
-                connection = self._secure(connection, origin, time_left_s(connect_s, deadline_s))
+                connection = self._secure(connection, origin, _time_left_s(connect_s, deadline_s))
         except BaseException:
             connection.close()
             raise
@@ -324,7 +335,59 @@ class ConnectionPool:
             self.close()  # Also closes the connection that was just returned.
 
 
-def time_left_s(limit_s: float, deadline_s: float) -> float:
+class _Stream(OpenStream):
+    """A stream on a connection of the pool. The connection is not reused afterwards.
+
+    No method takes a lock, so a finaliser and a forked child can close the stream.
+    """
+
+    def __init__(
+        self,
+        step: Send,
+        connection: socket.socket,
+        reader: ResponseReader,
+        busy: set[socket.socket],
+    ) -> None:
+        super().__init__(reader.response(step.endpoint))
+        self._connection = connection
+        self._reader = reader
+        self._pid = os.getpid()
+        self._close = weakref.finalize(self, _discard, connection, busy)  # It may be abandoned.
+        self._close.atexit = False
+        connection.settimeout(step.call.read_timeout_s)
+
+    def next_part(self) -> bytes:
+        try:
+            while not (part := self._reader.take_body()) and not self._reader.is_complete:
+                if data := self._connection.recv(_READ_BYTES):
+                    self._reader.take(data)
+                else:
+                    self._reader.end()
+        except OSError as error:
+            raise_interruption(error)
+            raise StreamInterrupted(http.read_failure(error).reason) from error
+        return part
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._pid != os.getpid()
+
+    def interrupt(self) -> None:
+        shut_down(self._connection)  # Closing a socket does not wake a blocked reader.
+
+    def close(self) -> None:
+        self._close()
+
+    def leave(self) -> None:
+        self.close()  # This closes only the child's copy of the socket.
+
+
+def _discard(connection: socket.socket, busy: set[socket.socket]) -> None:
+    busy.discard(connection)
+    connection.close()
+
+
+def _time_left_s(limit_s: float, deadline_s: float) -> float:
     """Return the timeout for one blocking step. Raise ``TimeoutError`` after the deadline."""
     left_s = deadline_s - monotonic()
     if left_s <= 0:
@@ -333,9 +396,9 @@ def time_left_s(limit_s: float, deadline_s: float) -> float:
 
 
 def _roundtrip(
-    connection: socket.socket, request: bytes, reader: ResponseReader, deadline: Deadline
+    connection: socket.socket, request: bytes, reader: ResponseReader, deadline: _Deadline
 ) -> None:
-    """Send a request and read the whole response. Raise ``TimeoutError`` or another ``OSError``.
+    """Send a request and read the response, or the headers of a stream. Raise ``OSError``.
 
     A node may reject a request without reading all of it, so a response takes precedence over a
     send error.
@@ -349,7 +412,7 @@ def _roundtrip(
         raise_interruption(error)
         send_error = error
     try:
-        while not reader.is_complete:
+        while not (reader.is_complete or reader.is_streaming):
             if (left_s := deadline.at_s - monotonic()) <= 0:
                 raise TimeoutError
             connection.settimeout(left_s)

@@ -21,7 +21,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
-from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
+from contextlib import ExitStack, suppress
 from contextvars import ContextVar
 from functools import cache
 from importlib import import_module
@@ -114,15 +114,6 @@ def is_cooperative(module: str = "threading") -> bool:
     """Return whether gevent has patched a module of the standard library."""
     is_patched = getattr(sys.modules.get("gevent.monkey"), "is_module_patched", None)
     return is_patched is not None and bool(is_patched(module))
-
-
-def greenlet_timeout(seconds: float) -> AbstractContextManager[object]:
-    """Under gevent, raise ``TimeoutError`` in a block that is still waiting after ``seconds``."""
-    if not is_cooperative("socket"):
-        return nullcontext()
-    error = TimeoutError("timed out")
-    timeout: AbstractContextManager[object] = sys.modules["gevent"].Timeout(seconds, error)
-    return timeout
 
 
 def spawn(work: Callable[[], None], name: str) -> None:

@@ -4,18 +4,16 @@
 import threading
 from collections.abc import Iterator
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.errors import ClientClosed
 from kvorum.client.model import Change, Duration, KeyValue, PastChange
 from kvorum.client.request import to_seconds
 from kvorum.client.sync.executor import Executor
+from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.wire.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.wire.history_calls import HistoryPager, utc
-
-if TYPE_CHECKING:
-    from kvorum.client.sync.httpx_adapter import OpenStream
 
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")

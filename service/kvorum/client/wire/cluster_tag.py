@@ -27,6 +27,8 @@ import logging
 import re
 from typing import NamedTuple
 
+from msgspec import Struct
+
 from kvorum.client.errors import InvalidRequest
 
 NO_TAG = "none"
@@ -50,6 +52,18 @@ def cluster_id_of(tag: str) -> str:
 
 def uid_of(tag: str) -> str:
     return tag.partition(":")[2]
+
+
+class SourceCluster(Struct):
+    """The cluster that keys come from. During an outage, a client may know only its endpoints."""
+
+    endpoints: tuple[str, ...]
+    uid: str
+
+    def matches(self, other: "SourceCluster") -> bool:
+        if self.uid and other.uid:
+            return self.uid == other.uid
+        return not set(self.endpoints).isdisjoint(other.endpoints)
 
 
 class KnownCluster:

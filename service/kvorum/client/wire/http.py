@@ -1,9 +1,9 @@
 """HTTP building blocks that the sync and async clients share.
 
 This module covers descriptions of connection errors, credentials, tracing, and HTTP/1.1 encoding
-and parsing. Ordinary calls use this HTTP/1.1 code instead of httpx, whose overhead per call exceeds
-a node's response time. httpx carries only watches, backups, and calls through a transport that the
-user supplied.
+and parsing. Calls use this HTTP/1.1 code instead of httpx, whose overhead per call exceeds a node's
+response time, and whose import takes longer than most commands. httpx carries only the calls
+through a transport that the user supplied.
 """
 
 import logging
@@ -309,6 +309,16 @@ def parse_origin(endpoint: str) -> HttpOrigin:
     return HttpOrigin(host, port, url.scheme == "https", name)
 
 
+def idle_limit_s(call: Call[Any]) -> float:
+    """Return how long a connection may have been idle to carry a call.
+
+    A stream opens its own, so that it leaves the idle ones to the calls that renew leases.
+    """
+    if call.is_stream:
+        return 0.0
+    return KEPT_IDLE_S if call.keeps_connection else IDLE_S
+
+
 def probe_for(step: Send, within_s: float) -> tuple[Send, bytes]:
     """Return an attempt and its request, which ask a server for its cluster without credentials."""
     probe = Send(step.endpoint, PROBE, within_s, within_s, within_s)
@@ -340,22 +350,29 @@ def build_request(step: Send, default_headers: Query) -> bytes:
 
 
 class ResponseReader:
-    """An incremental parser for one response. Trailing data makes the connection unusable."""
+    """An incremental parser for one response. Trailing data makes the connection unusable.
+
+    With ``is_stream``, a response with status 200 is ready once its headers have arrived. Its body
+    then has no size limit, because the caller removes it in parts with :meth:`take_body`.
+    """
 
     __slots__ = (
         "_body",
         "_has_head",
         "_headers",
+        "_is_stream",
         "_parser",
         "_size_bytes",
         "_status",
         "has_started",
         "is_complete",
         "is_reusable",
+        "is_streaming",
     )
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_stream: bool = False) -> None:
         self._parser = HttpResponseParser(self)
+        self._is_stream = is_stream
         self._status = 0
         self._headers: dict[str, str] = {}
         self._body: list[bytes] = []
@@ -365,6 +382,8 @@ class ResponseReader:
         self.is_complete = False
         self.is_reusable = False
         """Whether another request can be sent on the connection."""
+        self.is_streaming = False
+        """Whether the headers of a successful stream have arrived."""
 
     def take(self, data: bytes) -> None:
         """Feed bytes received from the socket to the HTTP response parser.
@@ -384,8 +403,9 @@ class ResponseReader:
             if not self.is_complete:
                 raise ConnectionError(f"the response is not valid HTTP: {error}") from error
             self.is_reusable = False
-        self._size_bytes += len(data)
-        check_response_size(self._size_bytes)
+        if not self.is_streaming:
+            self._size_bytes += len(data)
+            check_response_size(self._size_bytes)
 
     def end(self) -> None:
         """Handle end of file. Raise ``ConnectionError`` if the response is incomplete."""
@@ -398,10 +418,15 @@ class ResponseReader:
         self.is_complete = True
 
     def response(self, endpoint: str) -> Response:
-        """Return the response. Call this one time, when ``is_complete`` is true."""
+        """Return the response once it is complete, or only its headers if it is streaming."""
+        body = b"" if self.is_streaming else self.take_body()
+        return Response(self._status, self._headers, body, endpoint)
+
+    def take_body(self) -> bytes:
+        """Remove and return the part of the body that has arrived."""
         body = b"".join(self._body)
         self._body.clear()  # The parser refers to this object, so only a collection frees it.
-        return Response(self._status, self._headers, body, endpoint)
+        return body
 
     # --- httptools callbacks -----------------------------------------------------------------
 
@@ -418,6 +443,9 @@ class ResponseReader:
 
     def on_headers_complete(self) -> None:
         self._has_head = True
+        if self._is_stream and not self.is_complete and self._parser.get_status_code() == 200:
+            self._status = 200
+            self.is_streaming = True
 
     def on_body(self, part: bytes) -> None:
         if not self.is_complete:
@@ -573,3 +601,12 @@ def is_fork_unsafe(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | 
 
     harmless = (httpx.MockTransport, httpx.WSGITransport, httpx.ASGITransport)
     return not isinstance(transport, harmless)
+
+
+def is_bound_to_loop(transport: "httpx.AsyncBaseTransport | None") -> bool:
+    """Return whether an httpx transport holds connections that only one event loop can use."""
+    if transport is None:
+        return False
+    import httpx  # noqa: PLC0415  # slow, but already imported by the owner of the transport
+
+    return isinstance(transport, httpx.AsyncHTTPTransport)

@@ -1,8 +1,4 @@
-"""Conversions between calls and httpx requests, responses and errors.
-
-The sync client imports this module lazily, because importing httpx takes as long as most CLI
-commands take to run.
-"""
+"""Conversions between calls and httpx requests, responses and errors, for a user's transport."""
 
 import httpx
 
@@ -10,9 +6,6 @@ from kvorum.client.errors import InvalidRequest
 from kvorum.client.request import Query, Response
 from kvorum.client.wire.http import NO_REST_PORT, base_url, connection_failure, context_headers
 from kvorum.client.wire.retry import NoResponse, Send
-
-POOL = httpx.Limits(max_keepalive_connections=0)
-"""No keep-alive: each stream has its own connection, because the next may go to another node."""
 
 _NO_HTTP = "illegal request line"
 """The error of h11 for a response that starts with a control character (h11/_readers.py)."""

@@ -218,16 +218,6 @@ def _complete(coroutine: Coroutine[Any, Any, Any]) -> Any:
     raise AssertionError("the coroutine awaits a future")
 
 
-def _create_connection(address: tuple[str, int], timeout: float, **_: object) -> socket.socket:
-    """Connect for httpx. On Ctrl-C, Python's own function leaves the socket to the collector."""
-    with ExitStack() as on_error:
-        connection = on_error.enter_context(socket.socket())
-        connection.settimeout(timeout)
-        connection.connect(address)
-        on_error.pop_all()
-    return connection
-
-
 class SyncApplication(Application):
     client_class = Client
 
@@ -299,7 +289,6 @@ class SyncApplication(Application):
                 (threading.Thread, "start"),
             ):
                 patches.enter_context(patch.object(owner, name, with_points(getattr(owner, name))))
-            patches.enter_context(patch.object(socket, "create_connection", _create_connection))
             yield
 
     def interrupt(self, kind: type[BaseException]) -> None:

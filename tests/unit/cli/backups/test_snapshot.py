@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.backups.snapshot import save
+from kvorum.cli.backups.save import save
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.storage.fs import OsFileSystem
@@ -126,7 +126,7 @@ class TestSaveCommand:
                 with suppress(ConnectionError):  # The probe has given up.
                     super().answer(request)
 
-        monkeypatch.setattr("kvorum.cli.backups.snapshot._PROBE_S", 0.05)
+        monkeypatch.setattr("kvorum.cli.backups.save._PROBE_S", 0.05)
         monkeypatch.setattr("kvorum.cli.session.TIMEOUT_S", 0.1)  # of all other requests
         with serving(SlowNode(backup.read_bytes())) as node:
             run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {node.url}")

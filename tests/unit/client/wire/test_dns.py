@@ -11,6 +11,7 @@ import pytest
 from kvorum.client import ClientClosed, Unavailable
 from kvorum.client.aio import pool as aio_pool
 from kvorum.client.sync import pool as sync_pool
+from kvorum.client.wire import http
 from kvorum.client.wire.http import CONNECTING_MAX
 from kvorum.util.dns import THREADS_MAX
 from tests.support.client.http_node import EchoServer
@@ -282,7 +283,7 @@ async def test_keep_alives_use_one_connection_however_long_it_is_idle(
     connect: Any, dns: FakeDns, node: EchoServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This node has no UID, so no new connection is possible without DNS."""
-    for module in (aio_pool, sync_pool):
+    for module in (aio_pool, sync_pool, http):
         monkeypatch.setattr(module, "IDLE_S", 0.0)
     monkeypatch.setattr("kvorum.util.dns.LATE_RESULT_S", 0.0)
     client = connect(dns.point("a.test", node.url))
