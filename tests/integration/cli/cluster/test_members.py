@@ -245,7 +245,7 @@ class TestBrokenResponses:
             (
                 b"HTTP/1.1 503 No\r\ncontent-length: 4\r\n\r\nfull",
                 5,
-                "is temporarily unavailable: full",
+                "is temporarily unavailable: 503 full",
             ),
         ],
     )
