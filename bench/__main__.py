@@ -1,9 +1,11 @@
 """kvorum beside etcd, on this machine, in one run: ``python -m bench`` (``make bench``).
 
-    python -m bench run                   all loads (about 100 minutes)
-    python -m bench run --table           those of the manual's table (about an hour)
+    python -m bench run                   all gRPC and HTTP loads (about 100 minutes)
+    python -m bench run --table           those of the manual's first table (about an hour)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
+    python -m bench run --only interfaces the Python client, the CLI and REST (six minutes)
+    python -m bench run --rows 'CLI|lock' the rows whose title matches
     python -m bench run --resume FILE     with the same options: the steps that FILE lacks
     python -m bench report FILE           print a run's tables; --write updates the docs
     python -m bench plot FILE             a run's picture
@@ -27,8 +29,18 @@ from msgspec.structs import replace
 
 from bench.clusters.cpu_limit import CannotLimitError, cgroups
 from bench.comparison.cluster_pair import ClusterPair, Effort, Step, open_pair
-from bench.comparison.plan import FULL, QUICK, TABLE, chosen, full_plan, quick_plan, table_plan
+from bench.comparison.plan import (
+    FULL,
+    QUICK,
+    TABLE,
+    chosen,
+    full_plan,
+    matching,
+    quick_plan,
+    table_plan,
+)
 from bench.comparison.progress import Progress, minutes
+from bench.interfaces.steps import EFFORT, GROUP, interface_plan
 from bench.load.checking import DisturbedError, WrongDataError
 from bench.programs import ensure_programs
 from bench.report.machine import describe_machine, read_commit, versions
@@ -99,7 +111,11 @@ def attempt(step: Step, pair: ClusterPair) -> Found:
 
 def planned(arguments: argparse.Namespace) -> tuple[Sequence[Step], Effort]:
     steps, effort = full_plan(), FULL
-    if arguments.table:
+    if GROUP in arguments.only:
+        if len(arguments.only) > 1 or arguments.table or arguments.quick:
+            raise ValueError(f"{GROUP} has rounds of its own length, so run it by itself")
+        steps, effort = interface_plan(), EFFORT
+    elif arguments.table:
         steps, effort = table_plan(), TABLE
     elif arguments.quick:
         steps, effort = steps if arguments.only else quick_plan(), QUICK
@@ -108,7 +124,7 @@ def planned(arguments: argparse.Namespace) -> tuple[Sequence[Step], Effort]:
         for name in ("rounds", "seconds", "trials", "scale")
         if (value := getattr(arguments, name)) is not None
     }
-    return chosen(steps, arguments.only), replace(effort, **given)
+    return matching(chosen(steps, arguments.only), arguments.rows), replace(effort, **given)
 
 
 def possible(steps: Sequence[Step]) -> Sequence[Step]:
@@ -215,9 +231,12 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     form.add_argument("--quick", action="store_true", help="in two minutes")
     form.add_argument("--table", action="store_true", help="only the table in the manual")
     groups = ", ".join(dict.fromkeys(step.group for step in full_plan()))
-    running.add_argument("--only", nargs="*", default=[], metavar="LOAD", help=f"of {groups}")
+    running.add_argument(
+        "--only", nargs="*", default=[], metavar="LOAD", help=f"of {groups}; or {GROUP}"
+    )
+    running.add_argument("--rows", default="", metavar="REGEX", help="select steps by their title")
     running.add_argument("--rounds", type=int, help=f"default: {FULL.rounds}; quick {QUICK.rounds}")
-    running.add_argument("--seconds", type=int, help="of each run of a load")
+    running.add_argument("--seconds", type=float, help="of each run of a load")
     running.add_argument("--trials", type=int, help="of each way to stop the leader")
     running.add_argument("--scale", type=float, help="the fraction of a large store's keys to use")
     file = running.add_mutually_exclusive_group()

@@ -29,7 +29,7 @@ class Effort(Struct, frozen=True):
     """The length of a measurement: ``rounds`` alternating runs of ``seconds`` per system."""
 
     rounds: int
-    seconds: int
+    seconds: float
     trials: int
     """The repetitions of one-off events, such as killing the leader."""
     scale: float = 1.0

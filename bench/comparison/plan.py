@@ -5,6 +5,7 @@ limits. For HTTP, the baseline is three nodes, 1,000 keys of 256 bytes and 64 co
 leader. Connections, value size, node count, key count and the target node are varied one at a time.
 """
 
+import re
 from collections.abc import Iterator, Sequence
 
 from bench.comparison.cluster_pair import Effort, Setup, Step
@@ -13,7 +14,6 @@ from bench.comparison.full_store import FollowerRestart, Pauses
 from bench.comparison.go_client import LIMITED, SINGLE, ZONES, GoClient, Kubernetes
 from bench.comparison.grpc_watching import deliver_by_grpc
 from bench.comparison.million import Million, Restart
-from bench.comparison.python_client import CALLS, PythonClient
 from bench.comparison.secured import Secured
 from bench.comparison.throughput import Throughput
 from bench.comparison.watching import Watching
@@ -56,8 +56,6 @@ def full_plan() -> Sequence[Step]:
     return [
         *table_plan(),
         *_puts_and_gets(),
-        *map(PythonClient, CALLS),
-        *(PythonClient(name, tasks=64) for name in ("put", "get")),
         Watching(
             "grpc-watch", keys=1000, puts_per_s=1000, load=GRPC_WATCH, deliver=deliver_by_grpc
         ),
@@ -82,6 +80,18 @@ def chosen(steps: Sequence[Step], groups: Sequence[str]) -> Sequence[Step]:
     if unknown:
         raise ValueError(f"no such load: {', '.join(sorted(unknown))}; there are {_named(steps)}")
     return [step for step in steps if not groups or step.group in groups]
+
+
+def matching(steps: Sequence[Step], pattern: str) -> Sequence[Step]:
+    """Return the steps whose title matches a regular expression. Raises ``ValueError`` if none."""
+    try:
+        found = [step for step in steps if re.search(pattern, step.title, re.IGNORECASE)]
+    except re.error as error:
+        raise ValueError(f"{pattern!r} is not a regular expression: {error}") from error
+    if not found:
+        titles = "".join(f"\n  {step.title}" for step in steps)
+        raise ValueError(f"no row matches {pattern!r}; there are:{titles}")
+    return found
 
 
 def _named(steps: Sequence[Step]) -> str:

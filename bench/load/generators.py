@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 from collections.abc import Sequence
+from math import ceil
 from pathlib import Path
 
 from msgspec import Struct
@@ -44,9 +45,9 @@ def frames(requests: Sequence[bytes]) -> bytes:
     return b"".join(b"%d\n%b" % (len(request), request) for request in requests)
 
 
-def wrk(file: Path, url: str, connections: int, seconds: int) -> Run:
+def wrk(file: Path, url: str, connections: int, seconds: float) -> Run:
     """Run wrk on one thread, cycling through the requests in a file encoded by ``frames``."""
-    options = ["-t1", f"-c{connections}", f"-d{seconds}s", f"--timeout={TIMEOUT_S}s"]
+    options = ["-t1", f"-c{connections}", f"-d{ceil(seconds)}s", f"--timeout={TIMEOUT_S}s"]
     command = ["wrk", *options, "-s", str(SCRIPT), url, "--", str(file)]
     environ = {**os.environ, "OPENSSL_CONF": str(TLS)}
     done = subprocess.run(command, check=True, capture_output=True, text=True, env=environ)
@@ -73,10 +74,10 @@ def parse_wrk(printed: str) -> Run:
     )
 
 
-def h2load(url: str, method: str, body: Path, in_flight: int, seconds: int) -> Run:
+def h2load(url: str, method: str, body: Path, in_flight: int, seconds: float) -> Run:
     """Repeat one gRPC call with the message in ``body``, ``in_flight`` at a time."""
     connections = max(1, in_flight // STREAMS)
-    options = [f"-D{seconds}", f"-c{connections}", f"-m{min(in_flight, STREAMS)}", "-t1"]
+    options = [f"-D{ceil(seconds)}", f"-c{connections}", f"-m{min(in_flight, STREAMS)}", "-t1"]
     headers = ["-H", "content-type: application/grpc", "-H", "te: trailers"]
     command = ["h2load", *options, *headers, "-d", str(body), f"{url}/{method}"]
     return parse_h2load(subprocess.run(command, check=True, capture_output=True, text=True).stdout)

@@ -43,7 +43,7 @@ class Results(Struct, frozen=True):
     commit: str
     is_quick: bool
     rounds: int
-    seconds: int
+    seconds: float
     versions: dict[str, str]
     machine: Machine
     rows: list[Row]

@@ -12,6 +12,7 @@ from bench.report.targets import (
     DURING,
     FULL_STORE,
     FULL_STORE_RATIOS,
+    INTERFACES,
     KUBERNETES,
     KUBERNETES_MEASURES,
     ONE_K,
@@ -45,12 +46,14 @@ SUMMARY_ROWS = (
 )
 """The load, variant and measure of each row that the manual shows."""
 _UNITS = {"µs": "CPU µs per handover"}
+GAPS: Line = ("load", "kvorum per s", "compared with", "its rate", "ratio")
 AIMED: Line = ("target", "wanted", "found", "spread", "")
 LEGEND = (
     "Values are medians, with the lowest and highest round in brackets. Latencies and the "
     "CPU time of all nodes per request are given as kvorum / etcd."
 )
 BEGIN, END = "<!-- figures: begin -->", "<!-- figures: end -->"
+GAPS_BEGIN, GAPS_END = "<!-- interfaces: begin -->", "<!-- interfaces: end -->"
 _WORDS = {True: "met", False: "MISSED", None: "not measured"}
 
 
@@ -88,7 +91,7 @@ def others(results: Results) -> Iterator[Line]:
     """Yield a line for each measurement that the table of rates does not show."""
     shown = {name_of(row) for row in results.rows if _is_rate(row)}
     for row in results.rows:
-        if name_of(row) in shown:
+        if name_of(row) in shown or _is_interface(row):
             continue
         ours, theirs = row.values.get(KVORUM, ()), row.values.get(ETCD, ())
         told = [
@@ -101,6 +104,21 @@ def others(results: Results) -> Iterator[Line]:
             spread(theirs) if theirs else "",
             _ratio(ours, theirs) or _ratio(row.values.get(DURING, ()), row.values.get(BEFORE, ())),
         )
+
+
+def gaps(results: Results) -> list[Line]:
+    """Return a line for each row of the interfaces, with the lowest ratio to its peer first."""
+    lines = []
+    for row in filter(_is_interface, results.rows):
+        [peer] = row.values.keys() - {KVORUM}
+        ours, theirs = row.values[KVORUM], row.values[peer]
+        medians = number(median(ours)), number(median(theirs))
+        lines.append((name_of(row), medians[0], peer, medians[1], _ratio(ours, theirs)))
+    return sorted(lines, key=lambda line: float(line[-1].split()[0]))
+
+
+def _is_interface(row: Row) -> bool:
+    return row.load.partition(": ")[0] in INTERFACES
 
 
 def _is_rate(row: Row) -> bool:
@@ -168,7 +186,7 @@ def for_terminal(results: Results) -> str:
     parts = [describe(results), *_tables(results, columns)]
     if known:
         parts.append(columns(AIMED, list(aimed(known))))
-    if len(known) < len(verdicts):
+    if len(known) < len(verdicts) and not gaps(results):
         parts.append(f"{len(verdicts) - len(known)} of {len(verdicts)} targets were not measured.")
     parts += [f"FAILED: {failure}" for failure in results.failures]
     return "\n\n".join(parts)
@@ -218,7 +236,8 @@ def for_report(results: Results) -> str:
 
 
 def _tables(results: Results, write: Callable[[Line, Sequence[Line]], str]) -> Iterator[str]:
-    for head, lines in ((RATES, list(rates(results))), (OTHERS, list(others(results)))):
+    tables = (RATES, list(rates(results))), (OTHERS, list(others(results))), (GAPS, gaps(results))
+    for head, lines in tables:
         if lines:
             yield write(head, lines)
 
@@ -232,7 +251,7 @@ def describe(results: Results) -> str:
     versions = ", ".join(f"{name} {version}" for name, version in results.versions.items())
     return (
         f"{results.began}, {form}commit {results.commit}: {results.rounds} rounds of "
-        f"{results.seconds} s. {versions}; Python {machine.python}. "
+        f"{results.seconds:g} s. {versions}; Python {machine.python}. "
         f"{machine.processor}, {machine.cores} cores, {machine.memory_gib:.0f} GiB, "
         f"{machine.system}."
     )
@@ -240,8 +259,19 @@ def describe(results: Results) -> str:
 
 def replace_figures(document: str, results: Results) -> str:
     """Replace the results between the document's markers. Raises ``ValueError`` without them."""
-    before, begin, rest = document.partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not begin or not end:
-        raise ValueError(f"the document has no {BEGIN} and {END}")
-    return f"{before}{for_document(results)}{after}"
+    document = _replace(document, BEGIN, END, for_document(results))
+    runs = [run for run in (results, *results.earlier) if gaps(run)]
+    if len(runs) > 1:
+        raise ValueError("the manual's table of interfaces needs one run of all rows, without ROWS")
+    for run in runs:
+        parts = GAPS_BEGIN, describe(run), markdown(GAPS, gaps(run)), GAPS_END
+        document = _replace(document, GAPS_BEGIN, GAPS_END, "\n\n".join(parts))
+    return document
+
+
+def _replace(document: str, begin: str, end: str, text: str) -> str:
+    before, has_begin, rest = document.partition(begin)
+    _, has_end, after = rest.partition(end)
+    if not has_begin or not has_end:
+        raise ValueError(f"the document has no {begin} and {end}")
+    return f"{before}{text}{after}"

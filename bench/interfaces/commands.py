@@ -1,0 +1,136 @@
+"""The drivers of the commands ``kvorum`` and ``etcdctl``. Each call starts a process."""
+
+import json
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+
+from bench.interfaces.kvorum_python import Pairs, Reverting
+from bench.interfaces.loads import Job
+from kvorum.client import Client
+
+_KEY = b'"key":'
+"""Both commands print this once for each key in JSON. Parsing would take longer than etcdctl."""
+
+
+class Command:
+    is_async = False
+
+    def __init__(self, job: Job, command: Sequence[str]) -> None:
+        self.url = job.url
+        self.command = command
+        self.file = Path(job.scratch, "output.jsonl")
+
+    def run(self, *arguments: str | Path, stdin: str = "") -> bytes:
+        command = [*self.command, *arguments]
+        done = subprocess.run(command, input=stdin.encode(), capture_output=True, check=False)
+        if done.returncode:
+            raise RuntimeError(f"{arguments[0]} exited with {done.returncode}: {done.stderr!r}")
+        return done.stdout
+
+    async def count_keys(self, *arguments: str) -> AsyncIterator[int]:
+        """Yield the number of keys in each line of a command that does not exit by itself."""
+        with self.start(*arguments) as process:
+            assert process.stdout is not None
+            try:
+                for line in process.stdout:
+                    yield line.count(_KEY)
+            finally:
+                process.kill()
+
+    def start(self, *arguments: str) -> subprocess.Popen[bytes]:
+        return subprocess.Popen([*self.command, *arguments], stdout=subprocess.PIPE)
+
+    async def put(self, key: str, value: str) -> None:
+        self.run("put", key, f'"{value}"')
+
+    async def backup(self) -> bytes:
+        self.file.unlink(missing_ok=True)
+        self.run("snapshot", "save", self.file)
+        return self.file.read_bytes()
+
+    async def lock(self, name: str) -> bool:
+        return self.run("lock", name, "--", "echo", "held") == b"held\n"
+
+
+class Kvorum(Command, Reverting):
+    def __init__(self, job: Job) -> None:
+        super().__init__(
+            job, [str(Path(sys.executable).with_name("kvorum")), "--endpoint", job.url]
+        )
+        self.client = Client(job.url)
+
+    async def get(self, key: str) -> bytes:
+        return self.run("get", key)
+
+    async def transaction(self, pairs: Pairs) -> bool:
+        puts = "".join(f'put {key} "{value}"\n' for key, value in pairs)
+        printed = self.run("txn", "-o", "json", stdin=f"if {pairs[0][0]} exists\n{puts}")
+        return json.loads(printed)["succeeded"] is True
+
+    async def lease(self, pairs: Pairs) -> None:
+        [(key, value)] = pairs
+        lease = self.run("lease", "grant", "60s", "-o", "raw").decode().strip()
+        self.run("put", key, value, "--lease", lease)
+        self.run("lease", "revoke", lease)
+
+    async def names(self, prefix: str) -> int:
+        return self.run("ls", prefix, "--keys-only").count(prefix.encode())
+
+    async def export(self, prefix: str) -> int:
+        self.file.unlink(missing_ok=True)
+        self.run("export", self.file, "--prefix", prefix)
+        return self.file.read_bytes().count(_KEY)
+
+    async def import_file(self, prefix: str) -> int:
+        self.run("import", self.file, "--prefix", prefix)
+        return self.client.count(prefix=prefix)
+
+    def watch(self, prefix: str, revision: int) -> AsyncIterator[int]:
+        return self.count_keys(
+            "watch", f"--prefix={prefix}", f"--from-revision={revision}", "-ojson"
+        )
+
+    async def history(self, prefix: str) -> int:
+        return self.run("history", "--prefix", prefix, "--values", "-o", "json").count(_KEY)
+
+    async def revert(self, changeset: int) -> tuple[int, int]:
+        done = json.loads(self.run("revert", str(changeset), "--yes", "-o", "json"))
+        undo = done["undo"].split()
+        return int(undo[undo.index("revert") + 1]), len(done["changes"])
+
+    async def status(self) -> bool:
+        return b"leader" in self.run("status", "--once")
+
+
+class Etcdctl(Command):
+    def __init__(self, job: Job) -> None:
+        super().__init__(job, [job.etcdctl, "--endpoints", job.url])
+
+    async def get(self, key: str) -> bytes:
+        return self.run("get", key, "--print-value-only")
+
+    async def transaction(self, pairs: Pairs) -> bool:
+        puts = "".join(f"put {key} {value}\n" for key, value in pairs)
+        printed = self.run("txn", stdin=f'version("{pairs[0][0]}") > "0"\n\n{puts}\n\n')
+        return printed.startswith(b"SUCCESS")
+
+    async def lease(self, pairs: Pairs) -> None:
+        [(key, value)] = pairs
+        lease = self.run("lease", "grant", "60").decode().split()[1]
+        self.run("put", key, value, "--lease", lease)
+        self.run("lease", "revoke", lease)
+
+    async def names(self, prefix: str) -> int:
+        return self.run("get", prefix, "--prefix", "--keys-only").count(prefix.encode())
+
+    async def export(self, prefix: str) -> int:
+        self.file.write_bytes(self.run("get", prefix, "--prefix", "-w", "json"))
+        return self.file.read_bytes().count(_KEY)
+
+    def watch(self, prefix: str, revision: int) -> AsyncIterator[int]:
+        return self.count_keys("watch", prefix, "--prefix", f"--rev={revision}", "-wjson")
+
+    async def status(self) -> bool:
+        return b"true" in self.run("endpoint", "status", "--cluster")
