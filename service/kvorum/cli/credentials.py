@@ -71,6 +71,8 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     ) -> Self:
         """Read from the environment what no option has set. Raises InvalidRequest."""
         _reject_empty_variables(given, environ)
+        if given.as_user and given.token_file:
+            raise InvalidRequest("give --user or --token-file, not both")
         environment = Environment(environ)
         endpoints = given.endpoint or environment.endpoints()
         names_caller = given.as_user or given.token_file

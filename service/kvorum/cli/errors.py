@@ -22,6 +22,7 @@ from kvorum.util.reporting import (
     UnknownOutcome,
 )
 from kvorum.util.shell import option_text
+from kvorum.util.text import printable
 
 _TOOL_CODES: dict[type[ToolError], Exit] = {
     InvalidOption: Exit.USAGE,
@@ -62,6 +63,9 @@ def as_failure(error: ClientError | ToolError) -> CommandFailed:
     return CommandFailed(_TOOL_CODES.get(type(error), Exit.FAILED), str(error), hint=error.hint)
 
 
+_LINE_BREAK = frozenset("\n")
+
+
 def report_failure(error: ToolError, console: Console, *, as_json: bool, warning: str = "") -> int:
     """Print an error to stderr, as text or as one JSON line, and return its exit code.
 
@@ -75,9 +79,9 @@ def report_failure(error: ToolError, console: Console, *, as_json: bool, warning
             payload["warning"] = warning
         console.end_json_report(json_line(payload | error.fields))
     else:
-        console.warn(f"kvorum: {error}")
+        console.warn(printable(f"kvorum: {error}", keep=_LINE_BREAK))
         if error.hint:
-            console.warn(f"  {error.hint}")
+            console.warn(printable(f"  {error.hint}", keep=_LINE_BREAK))
     return error.code
 
 

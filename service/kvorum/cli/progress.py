@@ -1,7 +1,7 @@
 """Reports of progress and failures on stderr."""
 
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from importlib.util import find_spec
 from time import monotonic
@@ -25,7 +25,8 @@ def progress(console: Console, what: str, total: int | None) -> Iterator[Progres
     from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
     from rich.progress import Progress as RichProgress  # noqa: PLC0415
 
-    with RichProgress(console=RichConsole(file=console.stderr), transient=True) as bar:
+    bar = RichProgress(console=RichConsole(file=console.stderr), transient=True)
+    with console.showing_bar(), bar:
         task = bar.add_task(what, total=total)
         yield lambda done: bar.update(task, completed=done)
 
@@ -48,6 +49,7 @@ class ConsoleReporter:
 
     console: Console
     as_json: bool = False
+    shows_progress: bool = True
     _count = 0
 
     def warn(self, text: str) -> None:
@@ -61,6 +63,8 @@ class ConsoleReporter:
             self.warn(text)
 
     def progress(self, what: str, total: int | None) -> AbstractContextManager[Progress]:
+        if not self.shows_progress:
+            return nullcontext(lambda _done: None)
         return progress(self.console, what, total)
 
     def failure(self, key: str, reason: str, line: int = 0) -> None:

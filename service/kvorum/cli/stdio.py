@@ -47,6 +47,8 @@ _ESCAPING = {"strict": "kvorum.escaped", "surrogateescape": "kvorum.undecoded_or
 STANDARD_OUTPUTS = ("-", "/dev/stdout", "/dev/fd/1")
 """Names for stdout. The shell may have opened it for appending, so it is never replaced."""
 
+_ERASE_LINE = "\r\x1b[2K"
+
 
 class Unprintable(Exception):
     """Standard output cannot be written, for example because the disk is full."""
@@ -58,10 +60,11 @@ class _ErrorStream:
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
         self._is_object_open = False
+        self.has_bar = False
 
     def write_line(self, text: str) -> None:
         self.close_object()
-        self._write(f"{text}\n")
+        self._write(f"{_ERASE_LINE if self.has_bar else ''}{text}\n")
 
     def open_object(self, json_object: str) -> None:
         self.close_object()
@@ -176,6 +179,15 @@ class Console:
     def warn(self, text: str) -> None:
         """Print a line to stderr. Write errors are ignored."""
         self._errors.write_line(text)
+
+    @contextmanager
+    def showing_bar(self) -> Iterator[None]:
+        """Let each line on stderr replace a progress bar, which is then drawn again below it."""
+        self._errors.has_bar = True
+        try:
+            yield
+        finally:
+            self._errors.has_bar = False
 
     def start_json_report(self, json_object: str) -> None:
         """Print fields to stderr now, in the JSON object that will also hold any error.

@@ -111,6 +111,9 @@ def endpoints_with_ports(text: str) -> tuple[str, ...]:
     return urls
 
 
+_TOKEN_STARTS = ("kvt_", "eyJ")
+
+
 def read_secret(file: str | Path, shown: str = "") -> str:
     """Read a password from the first line of a file, or raise ``InvalidRequest``.
 
@@ -121,7 +124,9 @@ def read_secret(file: str | Path, shown: str = "") -> str:
 
 def read_token(file: str | Path) -> str:
     """Read a token from a file, without surrounding white space, or raise ``InvalidRequest``."""
-    return _first_line(_read_text(file).lstrip(), file).rstrip()
+    is_token = str(file).startswith(_TOKEN_STARTS)  # given by mistake in place of a path
+    shown = "the token file, whose name looks like a token," if is_token else str(file)
+    return _first_line(_read_text(file, shown).lstrip(), shown).rstrip()
 
 
 def _read_text(file: str | Path, shown: str = "") -> str:

@@ -46,7 +46,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import KeyRange, Row
-from kvorum.schemas.limits import PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
+from kvorum.schemas.limits import AUTH_BYTES_MAX, PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
 
 ROOT: Final = "root"
 """The name of the user that cannot be locked out, and of the role with all permissions."""
@@ -293,9 +293,6 @@ class Tokens:
 
 
 # --- The table ----------------------------------------------------------------------------
-
-BYTES_MAX: Final = 64 << 20
-"""The size limit of all users, roles and tokens, as encoded in a snapshot."""
 
 _MASK: Final = (1 << 64) - 1
 _encode: Final = msgspec.msgpack.Encoder().encode
@@ -568,8 +565,8 @@ class AuthChangeRejected(Exception):
 
 def limit_text(table: UsersTable, change: Change) -> str:
     """Name the limit behind ``AuthReason.FULL``, whose own text is replicated state."""
-    if table.size_bytes >= BYTES_MAX:
-        limit = f"{BYTES_MAX >> 20} MiB for all users, roles and tokens"
+    if table.size_bytes >= AUTH_BYTES_MAX:
+        limit = f"{AUTH_BYTES_MAX >> 20} MiB for all users, roles and tokens"
     elif isinstance(change, AddUser):
         limit = f"{USERS_MAX:,} users"
     elif isinstance(change, AddRole):
@@ -641,7 +638,7 @@ def _add_user(table: UsersTable, change: AddUser, index: int) -> None:
         raise AuthChangeRejected(AuthReason.USER_EXISTS)
     for role in change.roles:
         _check_role(table, role)
-    if len(table.users) >= USERS_MAX or table.size_bytes >= BYTES_MAX:
+    if len(table.users) >= USERS_MAX or table.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     number, roles = table.counters.last_number + 1, tuple(sorted(set(change.roles)))
     table.counters = replace(table.counters, last_number=number)
@@ -710,7 +707,7 @@ def _add_role(table: UsersTable, name: str, index: int) -> None:
         raise AuthChangeRejected(AuthReason.ROLE_EXISTS)
     if name.startswith(RESERVED_PREFIX):
         raise AuthChangeRejected(AuthReason.INVALID)
-    if len(table.roles) >= ROLES_MAX or table.size_bytes >= BYTES_MAX:
+    if len(table.roles) >= ROLES_MAX or table.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     table.put_role(Role(name, ()))
     table.changed(index)
@@ -720,7 +717,10 @@ def _grant_permission(table: UsersTable, role: Role, permission: Permission, ind
     """Grant a permission, replacing any for the same range, as etcd does."""
     permissions = list(role.permissions)
     slot = next((at for at, held in enumerate(permissions) if held.keys == permission.keys), None)
-    if len(permissions) - (slot is not None) >= PERMISSIONS_MAX or table.size_bytes >= BYTES_MAX:
+    if (
+        len(permissions) - (slot is not None) >= PERMISSIONS_MAX
+        or table.size_bytes >= AUTH_BYTES_MAX
+    ):
         raise AuthChangeRejected(AuthReason.FULL)
     revokes = False
     if slot is None:
@@ -807,7 +807,7 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
     elif table.tokens.count_of(user.number) - logins >= SERVICE_TOKENS_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
-    if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= BYTES_MAX:
+    if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     token = Token(
         id=change.id,

@@ -89,7 +89,7 @@ def _alias_pattern(value: str) -> str:
 
 def _https_url(value: str) -> str:
     if not re.fullmatch(r"https://[^\s/@]+(/\S*)?", value):
-        raise ValueError(f"{value!r} is not an https:// URL")
+        raise ValueError("is not an https:// URL without credentials")
     return value
 
 

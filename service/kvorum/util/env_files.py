@@ -99,11 +99,10 @@ def _assignment(line: int, name: str, parsed: str, statement: str) -> Assignment
     quote, typed = quoted[1][0], quoted[1][1:-1]
     value = _double_quoted(typed) if quote == '"' else _single_quoted(typed, parsed)
     if value is None:
-        raise InvalidLine(
-            line,
-            f"the backslashes in the value of {name} are ambiguous. Put it in double quotes, and "
-            "double each backslash that is part of it",
-        )
+        advice = "Put it in double quotes, and double each backslash that is part of it"
+        if quote == '"' and "\\r" in typed:
+            advice += ". If \\r is a carriage return, as in an export, write the character itself"
+        raise InvalidLine(line, f"the backslashes in the value of {name} are ambiguous. {advice}")
     return Assignment(line, name, value, quote, typed)
 
 

@@ -70,7 +70,7 @@ async def test_every_write_of_keys_continues_a_changeset(line: str, body: object
     ("headers", "complaint"),
     [
         ({"message": "é" * 129}, "258 bytes"),
-        ({"message": "%1b[2J"}, "must be UTF-8 text"),
+        ({"message": "%1b[2J"}, "without control characters"),
         ({"message": "50%de"}, "%25"),
         ({"changeset": "-1"}, "not a number"),
         ({"changeset": ""}, "not a number"),

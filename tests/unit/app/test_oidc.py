@@ -251,6 +251,7 @@ async def test_an_unexpected_error_is_a_failed_fetch(
         ({"OIDC_ISSUER": ISSUER}, "OIDC_AUDIENCE.* is missing"),
         ({"OIDC_AUDIENCE": "kvorum"}, "OIDC_ISSUER.* is missing"),
         ({"OIDC_AUDIENCE": "kvorum", "OIDC_ISSUER": "http://a.invalid"}, "not an https:// URL"),
+        ({"OIDC_ISSUER": "https://ann:secret@a.invalid"}, "OIDC_ISSUER is not an https:// URL"),
     ],
 )
 def test_incomplete_settings_are_rejected(given: dict[str, str], reason: str) -> None:

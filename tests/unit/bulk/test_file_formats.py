@@ -616,3 +616,24 @@ def test_only_a_line_without_a_value_deletes_its_key() -> None:
     deleted, written, invalid = read("".join(f'{{"key":"a",{f}}}\n' for f in fields), "jsonl")
     assert (deleted, written) == (Entry(1, "a", b"", is_delete=True), Entry(2, "a", b"1"))
     assert isinstance(invalid, InvalidEntry)
+
+
+@pytest.mark.parametrize("form", ["json", "jsonl"])
+def test_an_array_that_can_be_base64_or_text_is_rejected(form: str) -> None:
+    pairs: list[dict[str, object]] = [{"key": "a", "value": "MTAw"}, {"key": "b", "value": ""}]
+    assert "every value can be Base64" in error_of(json.dumps(pairs), form)
+    for other in ("a b", 5):
+        text = json.dumps([*pairs, {"key": "c", "value": other}])
+        assert read(text, form)[0] == Entry(0, "a", b'"MTAw"')
+
+
+def test_a_json_export_has_no_value_that_an_import_rejects() -> None:
+    items = [KeyValue("a", b'[{"x": 1, "x": 2}]', 1, 1, 1)]
+    with pytest.raises(ToolError, match=r"a cannot be written as json: .* Use --format jsonl"):
+        list(lines_of(items, "json"))
+    assert read("".join(lines_of(items, "jsonl")), "jsonl") == [Entry(1, "a", items[0].raw)]
+
+
+def test_the_advice_for_an_exported_carriage_return_restores_it() -> None:
+    assert "write the character itself" in error_of('A="a\\rb"\n', "env")
+    assert read('A="a\rb"\n', "env") == [Entry(1, "A", b'"a\\rb"')]

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.auth import BYTES_MAX
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
+from kvorum.schemas.limits import AUTH_BYTES_MAX
 from kvorum.storage.fs import SYNC_BYTES, OsFileSystem
 from kvorum.storage.segment import crc32c
 from kvorum.storage.snapshot_file import ForeignFile, snapshot_name
@@ -122,7 +122,7 @@ async def test_a_snapshot_may_have_no_blocks() -> None:
 async def test_a_block_can_hold_the_largest_role(tmp_path: Path, worker: Worker) -> None:
     """The last change that the users' limit allows may be as large as any command."""
     store = open_snapshots(OsFileSystem(), tmp_path / "snapshots", worker, CLUSTER)
-    role = bytes(BYTES_MAX + COMMAND_BYTES_MAX)
+    role = bytes(AUTH_BYTES_MAX + COMMAND_BYTES_MAX)
     assert await blocks_of(store, await taken(store, at(1), [role])) == [role]
     await store.close()
 

@@ -52,6 +52,10 @@ _NO_VALUES = (
     "no key has a value; was this printed with --keys-only? To store empty values, use `kvorum "
     "put KEY '' --allow-empty`"
 )
+_BASE64_OR_TEXT = (
+    "every value can be Base64, as Consul writes it, or text. To decode them, add flags with "
+    "`jq 'map(.flags = 0)'`. To store them as they are, make an object with `jq from_entries`"
+)
 _CONSUL_FIELDS = {"Key", "Flags", "Value", "ModifyIndex"}
 _ETCD_HEADER_FIELDS = {"cluster_id", "revision"}
 
@@ -85,6 +89,11 @@ class _ConsulPair(Struct, rename="pascal"):
     session: Any = None
 
 
+class _BarePair(Struct, forbid_unknown_fields=True):
+    key: str
+    value: bytes | None
+
+
 class _NodeResponse(Struct, rename="camel"):
     is_leader: Any
     leader_id: Any
@@ -104,6 +113,7 @@ class _EtcdResponse(Struct):
 
 
 _decode = msgspec.json.Decoder(_Fields).decode
+_decode_bare = msgspec.json.Decoder(_BarePair).decode
 
 
 # --- Documents -------------------------------------------------------------------------------
@@ -120,7 +130,17 @@ def read_document(text: str) -> list[Entry]:
         if found.keys() >= _RESPONSE_FIELDS:
             raise Unreadable(0, _API_RESPONSE_ERROR)
         return [Entry(0, key, bytes(raw)) for key, raw in found.items()]
+    if _may_be_base64(found):
+        raise Unreadable(0, _BASE64_OR_TEXT)
     return _all_valid(found)
+
+
+def _may_be_base64(items: Sequence[Raw]) -> bool:
+    """Return whether an array is also valid for `consul kv import`, where ``flags`` is optional."""
+    try:
+        return any([_decode_bare(raw).value for raw in items])  # noqa: C419  # All must be valid.
+    except ValueError:
+        return False
 
 
 def check_document(text: str) -> None:

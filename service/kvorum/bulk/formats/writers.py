@@ -5,6 +5,8 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from kvorum.bulk.formats.entries import Unreadable
+from kvorum.bulk.formats.json_files import check_document
 from kvorum.client.model import KeyValue
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_line, printable
@@ -61,9 +63,22 @@ def _object(items: Iterable[KeyValue]) -> Iterator[str]:
                 f"{printable(item.key)} cannot be written as json: its value is binary "
                 f"({item.content_type}). Use --format jsonl"
             )
+        if b"{" in item.raw:
+            _check_names(item)
         yield f"{between}  {json_line(item.key)}: {item.raw.decode()}"
         between = ",\n"
     yield "{}\n" if between == "{\n" else "\n}\n"
+
+
+def _check_names(item: KeyValue) -> None:
+    """Reject a value that an import of the file would reject."""
+    try:
+        check_document(item.raw.decode())
+    except Unreadable:
+        raise ToolError(
+            f"{printable(item.key)} cannot be written as json: its value has a name twice. Use "
+            "--format jsonl"
+        ) from None
 
 
 def _assignments(items: Iterable[KeyValue]) -> Iterator[str]:

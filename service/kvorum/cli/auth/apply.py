@@ -31,15 +31,27 @@ from kvorum.cli.stdio import Console
 from kvorum.client import Users
 from kvorum.client.environment import read_secret
 from kvorum.client.errors import InvalidRequest, NotSignedIn
-from kvorum.client.model import Permission, User
+from kvorum.client.model import Permission, Role, User
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.limits import DECLARATIONS_MAX, PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
+from kvorum.schemas.limits import (
+    AUTH_BYTES_MAX,
+    DECLARATIONS_MAX,
+    PERMISSIONS_MAX,
+    ROLES_MAX,
+    USERS_MAX,
+)
 from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import read_at_most
 from kvorum.util.shell import positionals, shell_line
+from kvorum.util.text import json_line
 
 _PASSWORD_CHARACTERS_MIN = 12
+_PREFIX_BYTES_MAX = 4000
+"""The request for a grant has at most 4,096 bytes."""
+_ROW_BYTES = 192
+_PERMISSION_BYTES = 16
+"""At most what a node stores for a user, role or token, and a permission, beside their names."""
 
 
 class Step(NamedTuple):
@@ -53,6 +65,7 @@ class Step(NamedTuple):
     readded: "Readded | None" = None
     added_users: int = 0
     added_roles: int = 0
+    added_bytes: int = 0
 
 
 class Readded(NamedTuple):
@@ -91,7 +104,16 @@ class Planner:
         stored = sum(not role.is_fixed for role in self._roles.values())
         roles = accumulate((step.added_roles for step in steps), initial=stored)
         _check_limit(max(roles), ROLES_MAX, "roles")
+        if any(step.added_bytes > 0 for step in steps):
+            sizes = accumulate((step.added_bytes for step in steps), initial=self._stored_bytes())
+            _check_limit(max(sizes), AUTH_BYTES_MAX, "bytes for all users, roles and tokens")
         return steps
+
+    def _stored_bytes(self) -> int:
+        """Return an upper bound on the size of the cluster's users, roles and tokens."""
+        users = (_row_bytes(user.name, *user.roles) for user in self._users.values())
+        tokens = (_row_bytes(token.name) for token in self._api.tokens.list())
+        return sum(users) + sum(tokens) + sum(map(_role_bytes, self._roles.values()))
 
     def _other_owners(self, name: str) -> list[str]:
         """Return the roles with which other files own a user."""
@@ -101,7 +123,8 @@ class Planner:
         ]
 
     def _role_deletion(self, role: str) -> Step:
-        return Step(f"- role {role}", partial(self._api.roles.delete, role), added_roles=-1)
+        delete, freed_bytes = partial(self._api.roles.delete, role), _role_bytes(self._roles[role])
+        return Step(f"- role {role}", delete, added_roles=-1, added_bytes=-freed_bytes)
 
     def _check(self, wanted: Mapping[str, Application]) -> None:
         if "root" not in self._users:  # A node ignores AUTH_SETUP_DIR once any user exists.
@@ -167,18 +190,25 @@ class Planner:
         wanted = application.access_by_prefix(user)
         for name in (role, application.oidc_role):
             if name and name not in self._roles:
-                yield Step(f"+ role {name}", partial(api.add, name), added_roles=1)
+                yield Step(
+                    f"+ role {name}",
+                    partial(api.add, name),
+                    added_roles=1,
+                    added_bytes=_row_bytes(name),
+                )
         held = self._roles[role].permissions if role in self._roles else ()
         revoked = sum(permission.prefix not in wanted for permission in held)
         _check_limit(len(wanted) + revoked, PERMISSIONS_MAX, f"permissions for {user}")
         for prefix, access in wanted.items():
+            _check_limit(len(json_line(prefix).encode()), _PREFIX_BYTES_MAX, "bytes for a prefix")
             if (permission := Permission(access, prefix=prefix)) not in held:
                 sign = "~" if any(permission.prefix == prefix for permission in held) else "+"
                 text = f"{sign} role {role}: {permission_text(permission)}"
                 grant = partial(
                     api.grant, role, access, prefix=prefix or None, everything=not prefix
                 )
-                yield Step(text, grant)
+                added_bytes = _permission_bytes(permission) if sign == "+" else 0
+                yield Step(text, grant, added_bytes=added_bytes)
         for granted in held:
             if granted.prefix not in wanted:
                 revoke = partial(
@@ -190,15 +220,15 @@ class Planner:
                     end=granted.end,
                     everything=granted.prefix == "",
                 )
-                yield Step(f"- role {role}: {permission_text(granted)}", revoke)
+                text = f"- role {role}: {permission_text(granted)}"
+                yield Step(text, revoke, added_bytes=-_permission_bytes(granted))
 
     def _user_changes(self, name: str, oidc_role: str, password: str | None) -> Iterator[Step]:
         api, user = self._api, self._owned.get(name)
         roles = [role for role in (self._prefix + name, oidc_role) if role]
         if user is None:
-            yield Step(
-                f"+ user {name}", partial(api.add, name, password, roles=roles), added_users=1
-            )
+            add = partial(api.add, name, password, roles=roles)
+            yield Step(f"+ user {name}", add, added_users=1, added_bytes=_row_bytes(name, *roles))
         elif password is None and user.has_password:
             kept = [role for role in user.roles if not role.startswith(OIDC)]
             others = [role for role in kept if not is_applied_role(role, name)]
@@ -220,6 +250,21 @@ class Planner:
             return False
         self._api.tokens.revoke(token.id)
         return True
+
+
+def _row_bytes(*names: str) -> int:
+    return _ROW_BYTES + sum(len(name.encode()) + 3 for name in names)
+
+
+def _role_bytes(role: Role) -> int:
+    return _row_bytes(role.name) + sum(map(_permission_bytes, role.permissions))
+
+
+def _permission_bytes(permission: Permission) -> int:
+    """Return the size of a permission, which a node stores as a start and an end."""
+    bound = permission.key or permission.prefix
+    bounds = (bound, bound) if bound else (permission.start, permission.end)
+    return _PERMISSION_BYTES + sum(len(text.encode()) for text in bounds if text)
 
 
 def _check_limit(needed: int, limit: int, what: str) -> None:

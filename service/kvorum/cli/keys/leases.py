@@ -151,6 +151,8 @@ class KeepAliveArguments(ClientArguments):
 @with_client
 def run_keepalive(client: ToolClient, arguments: KeepAliveArguments, console: Console) -> None:
     if not arguments.forever:
+        if arguments.revoke:
+            raise InvalidOption("--revoke requires --forever")
         _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
         return
     with signals.graceful_termination():

@@ -11,6 +11,7 @@ from kvorum.cli.auth.applications import Application
 from kvorum.cli.auth.apply import Planner
 from kvorum.client import Client, NotSignedIn, PermissionDenied
 from kvorum.schemas.verdicts import record_folder
+from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.oidc_issuer import (
     DISCOVERY,
@@ -258,6 +259,21 @@ def test_the_plan_counts_towards_the_limits(
     cluster.apply(file_of(count), "--dry-run")
     for options in ((), ("--dry-run",)):
         assert limit in cluster.apply(file_of(count + 1), *options, code=1).err
+    assert cluster.state() == before
+
+
+def test_the_plan_counts_the_size_of_all_roles(cluster: OidcNode) -> None:
+    long = Application(read=tuple(f"{'x' * 3000}{number}/" for number in range(100)))
+    planner = Planner(cluster.root.users)
+    assert planner.plan({f"a{number}": long for number in range(50)}, {})
+    with pytest.raises(ToolError, match="bytes for all users, roles and tokens, but the limit"):
+        planner.plan({f"a{number}": long for number in range(56)}, {})
+
+
+def test_a_prefix_that_is_too_long_changes_no_user(cluster: OidcNode) -> None:
+    before = cluster.state()
+    file = {"a": {"read": ["a/"]}, "b": {"read": ["b/" * 2500]}}
+    assert "bytes for a prefix, but the limit" in cluster.apply(file, code=1).err
     assert cluster.state() == before
 
 

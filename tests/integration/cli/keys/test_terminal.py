@@ -179,3 +179,27 @@ def test_a_rollback_shows_values_and_asks(kvorum: CommandLine, own: str) -> None
         shown.press(b"y\n")
         shown.read_until("To undo it")
     assert kvorum("get", own).out == "old\n"
+
+
+def test_a_message_replaces_the_bar(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
+    path = tmp_path / "a.jsonl"
+    path.write_text('{"key": "a", "value": 1}\nnonsense\n')
+    with terminal(kvorum, "import", str(path), "--prefix", own) as screen:
+        assert "\r\x1b[2Kkvorum: line 2: invalid entry" in screen.read_all()
+
+
+def test_an_error_escapes_a_file_name(kvorum: CommandLine) -> None:
+    assert "a\\x1b[2J.json cannot be read" in kvorum("import", "a\x1b[2J.json", code=1).err
+
+
+def test_a_token_in_place_of_its_file_is_not_shown(kvorum: CommandLine) -> None:
+    error = kvorum("whoami", "--token-file", "kvt_secret", code=2).err
+    assert "looks like a token" in error
+    assert "kvt_secret" not in error
+
+
+def test_no_option_is_ignored(kvorum: CommandLine, capsys: pytest.CaptureFixture[str]) -> None:
+    assert "requires --forever" in kvorum("lease", "keepalive", "1", "--revoke", code=2).err
+    with pytest.raises(SystemExit):
+        kvorum("whoami", "--user", "ann", "--token-file", "token")
+    assert "--user or --token-file, not both" in capsys.readouterr().err
