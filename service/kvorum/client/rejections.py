@@ -39,7 +39,7 @@ class Rejection(NamedTuple):
     path: FieldPath
     reason: str
     message: str = ""
-    """What a validator said."""
+    """What a validator or the library said."""
 
     @property
     def is_missing(self) -> bool:
@@ -109,7 +109,7 @@ def _of_msgspec(error: msgspec.ValidationError, value: object) -> list[Rejection
     elif message.startswith(("Invalid enum value", "Invalid value")):
         reason = "is not one of the allowed values"
     else:
-        return [Rejection(path, _IS_REJECTED, _unless_quoting(message, value))]
+        return [Rejection(path, "is invalid", _unless_quoting(message, value))]
     return [Rejection(path, reason)]
 
 

@@ -140,6 +140,12 @@ def test_no_traceback_shows_a_stored_value(method: str, wanted: Any, value: obje
     assert "hunter" not in f"{traceback.format_exception(caught.value)}{vars(caught.value)}"
 
 
+@pytest.mark.parametrize(("wanted", "text"), [(list[float], b"[1e400]"), (list[UUID], b'["x"]')])
+def test_an_error_of_the_library_blames_no_validator(wanted: Any, text: bytes) -> None:
+    with pytest.raises(TypeMismatch, match=r"\[0\] is invalid \("):
+        decode(stored(text), wanted)
+
+
 def test_binary_values_are_read_as_bytes_text_or_json() -> None:
     item = stored(b"[1]", "application/octet-stream")
     assert [decode(item, kind) for kind in (bytes, str, list[int])] == [b"[1]", "[1]", [1]]

@@ -11,10 +11,13 @@ import pytest
 from pydantic_settings import BaseSettings
 from typing_extensions import TypeAliasType
 
+from kvorum.client.settings import KvorumSettingsSource
+from tests.support.client.scripted import make_client
 from tests.support.client.settings_types import (
     PlainDatabase,
     check,
     imported,
+    node_with,
     stored,
     value_of,
 )
@@ -66,6 +69,30 @@ def test_a_model_that_was_incomplete_is_read_again(monkeypatch: pytest.MonkeyPat
     assert check(kind, imported("DB/HOST=a")).error
     monkeypatch.setitem(globals(), "NotYetDefined", Database)
     assert value_of(imported("DB/HOST=a"), kind).db.host == "a"
+
+
+def test_a_source_leaves_a_class_with_local_types_usable() -> None:
+    def local_settings() -> Any:
+        @dataclass
+        class Pool:
+            size: int
+
+        @dataclass
+        class Local:
+            pool: Pool
+
+        class LocalSettings(BaseSettings):
+            db: Local
+
+            @classmethod
+            def settings_customise_sources(cls, settings_cls: Any, **_others: Any) -> Any:
+                return (KvorumSettingsSource(settings_cls, "app/", client),)
+
+        return LocalSettings, Pool
+
+    with make_client("sync", node_with(imported("db/pool/size=2"))) as client:
+        kind, pool = local_settings()
+        assert kind().db.pool == pool(2)
 
 
 # --- Generic aliases -------------------------------------------------------------------------
