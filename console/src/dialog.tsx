@@ -17,6 +17,9 @@ interface Properties {
 export function Dialog({ title, onClose, isWide = false, children }: Properties) {
   const element = useRef<HTMLDialogElement>(null);
   const name = useId();
+  /** A click outside closes the dialog only if it also started outside, and discards no input. */
+  const isPressedOutside = useRef(false);
+  const hasInput = useRef(false);
   useEffect(() => {
     const before = document.activeElement;
     element.current?.showModal();
@@ -38,8 +41,10 @@ export function Dialog({ title, onClose, isWide = false, children }: Properties)
       // Browsers force the dialog closed on a second Escape. Reopen it: only `onClose` may close
       // it.
       onClose={(event) => event.currentTarget.isConnected && event.currentTarget.showModal()}
+      onInput={() => (hasInput.current = true)}
+      onPointerDown={(event) => (isPressedOutside.current = event.target === element.current)}
       onClick={(event) => {
-        if (event.target === element.current) onClose();
+        if (event.target === element.current && isPressedOutside.current && !hasInput.current) onClose();
       }}
     >
       <div class="sheet">

@@ -9,7 +9,7 @@ export function count(value: number): string {
 
 /** Format a size in the units of the command line, with at least two digits: 1.7 KiB, 33 MiB. */
 export function bytes(value: number): string {
-  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"];
+  const units = [value === 1 ? "byte" : "bytes", "KiB", "MiB", "GiB", "TiB"];
   let unit = 0;
   while (value >= 999.5 && unit < units.length - 1) {
     value /= 1024;

@@ -34,7 +34,19 @@ export interface Dictionary extends Place {
 export type Node = Scalar | List | Dictionary;
 
 const SPACE = /[ \t\n\r]*/y;
-const SCALAR = /"(?:[^"\\]+|\\.)*"|[^\s,:\]}"]+/y;
+const STRING = /"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*"/y;
+const SCALAR = new RegExp(`${STRING.source}|${/-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null/.source}`, "y");
+
+/** Invalid JSON. Unlike a browser's own error, it always has the position. */
+export class JsonError extends SyntaxError {
+  readonly line: number;
+
+  constructor(text: string, at: number) {
+    const lines = text.slice(0, at).split("\n");
+    super(`${at < text.length ? "unexpected character" : "unexpected end"} in line ${lines.length}, column ${lines.at(-1)!.length + 1}`);
+    this.line = lines.length;
+  }
+}
 
 class Reader {
   private readonly text: string;
@@ -51,26 +63,37 @@ class Reader {
     return this.text[this.at] ?? "";
   }
 
-  private token(): string {
-    SCALAR.lastIndex = this.at;
-    const [raw] = SCALAR.exec(this.text)!;
+  private token(pattern: RegExp): string {
+    pattern.lastIndex = this.at;
+    const [raw] = pattern.exec(this.text) ?? [];
+    if (raw === undefined) throw new JsonError(this.text, this.at);
     this.at += raw.length;
     return raw;
   }
 
-  node(): Node {
+  private expect(character: string): void {
+    if (this.skip() !== character) throw new JsonError(this.text, this.at);
+    this.at += 1;
+  }
+
+  document(): Node {
+    const node = this.node();
+    this.expect("");
+    return node;
+  }
+
+  private node(): Node {
     const first = this.skip();
     const start = this.at;
     if (first === "{") return { kind: "object", members: this.several("}", () => this.member()), start, end: this.at };
     if (first === "[") return { kind: "array", items: this.several("]", () => this.node()), start, end: this.at };
-    return { kind: "scalar", raw: this.token(), start, end: this.at };
+    return { kind: "scalar", raw: this.token(SCALAR), start, end: this.at };
   }
 
   private member(): Member {
     this.skip();
-    const rawName = this.token();
-    this.skip();
-    this.at += 1; // the colon
+    const rawName = this.token(STRING);
+    this.expect(":");
     return { name: JSON.parse(rawName) as string, rawName, node: this.node() };
   }
 
@@ -78,18 +101,21 @@ class Reader {
     const found: T[] = [];
     this.at += 1;
     while (this.skip() !== close) {
+      if (found.length) {
+        const comma = this.at;
+        this.expect(",");
+        if (this.skip() === close) throw new JsonError(this.text, comma);
+      }
       found.push(one());
-      if (this.skip() === ",") this.at += 1;
     }
     this.at += 1;
     return found;
   }
 }
 
-/** Parse JSON. Throws `SyntaxError`, with the position, if the text is invalid. */
+/** Parse JSON. Throws {@link JsonError} if the text is invalid. */
 export function parse(text: string): Node {
-  JSON.parse(text);
-  return new Reader(text).node();
+  return new Reader(text).document();
 }
 
 export function parseOrNull(text: string): Node | null {

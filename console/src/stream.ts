@@ -27,14 +27,19 @@ export interface Change extends Shown {
 
 export interface Listener {
   /**
-   * Called about four times per second at most. Changes up to `startRevision` predate the
+   * Called about four times per second, or more often in a burst. Changes up to `startRevision` predate the
    * connection.
    */
   changed(changes: Change[], startRevision: number): void;
   /**
    * Called when changes were missed or are not being watched. The listener must reload its data.
    */
-  missed(): void;
+  missed?(): void;
+  /**
+   * Called when the watch starts after `revision`. If it had to start again, `lostAfter` is the last
+   * revision that it had reached, and the changes between the two are never reported.
+   */
+  started?(revision: number, lostAfter: number | null): void;
 }
 
 const IDLE_TIMEOUT_MS = 12_000;
@@ -73,6 +78,7 @@ class Watcher {
   private readonly life = new AbortController();
   private connection: AbortController | null = null;
   private lastId = "";
+  private lostAfter: number | null = null;
   private startRevision = 0;
   private waiting: Change[] = [];
   private readonly timers: number[];
@@ -84,7 +90,7 @@ class Watcher {
     this.timers = [
       window.setInterval(() => this.draw(), DRAW_MS),
       window.setInterval(() => {
-        if (!isActiveTab.value && !document.hidden) listener.missed();
+        if (!isActiveTab.value && !document.hidden) listener.missed?.();
       }, POLL_MS),
     ];
     this.unsubscribe = isActiveTab.subscribe(() => this.check());
@@ -125,17 +131,18 @@ class Watcher {
 
   /** Restart the watch at the current revision, and make the listener reload. */
   private restart(): void {
+    this.draw();
+    if (this.lastId) this.lostAfter = Number(this.lastId);
     this.lastId = "";
     delete this.query.fromRevision;
-    this.waiting = [];
-    this.listener.missed();
+    this.listener.missed?.();
   }
 
   private async read(connection: AbortController): Promise<void> {
     const headers: Record<string, string> = this.lastId ? { "Last-Event-ID": this.lastId } : {};
     const response = await open("GET", "watch", { query: this.query, headers, signal: connection.signal });
     if (!response.ok || !response.body) throw await recordError(response);
-    if (!this.lastId) this.listener.missed(); // keys may have changed since the last read
+    if (!this.lastId) this.listener.missed?.(); // keys may have changed since the last read
     const take = messages((message) => this.take(message));
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
@@ -147,6 +154,7 @@ class Watcher {
   }
 
   private take({ event, id, data }: Message): void {
+    if (event === "opened" && !this.lastId) this.listener.started?.(Number(id), this.lostAfter);
     if (id) this.lastId = id;
     if (event === "cancelled") {
       const { reason } = JSON.parse(data) as { reason: string };
@@ -159,10 +167,7 @@ class Watcher {
     if (event !== "change") return;
     const { revision, events } = JSON.parse(data) as { revision: number; events: Change[] };
     for (const change of events) this.waiting.push({ ...change, revision });
-    if (this.waiting.length > WAITING_MAX) {
-      this.waiting = [];
-      this.listener.missed();
-    }
+    if (this.waiting.length > WAITING_MAX) this.draw();
   }
 
   private draw(): void {

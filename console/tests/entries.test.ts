@@ -52,6 +52,9 @@ test("parse errors include the line number", () => {
     }
   };
   equal(errorOf('{"key":"a","value":1}\nhello'), "Line 2 is not valid JSON.");
+  equal(errorOf('\n\n{"key":"a","value":1}\nhello'), "Line 4 is not valid JSON.");
+  equal(errorOf('{\n  "a": 1,\n  "b": 2,\n  "c": 3,\n}'), "Line 4 is not valid JSON.");
+  equal(errorOf('[\n  {"key": "a", "value": 1},\n  {"key": "b", "value": yes}\n]'), "Line 3 is not valid JSON.");
   equal(errorOf('{"key":"a","value":1}\n{"key":"b"}'), "Expected a key and a value in line 2.");
 });
 

@@ -53,7 +53,7 @@ test("an import's transactions have at most 512 keys and a megabyte", () => {
 test("only the last destination of an import is outside the folder", () => {
   const targets = (...keys: string[]): unknown => destinations(keys, "dev/").map(({ keyFor }) => keyFor(keys[0]!));
   deepEqual(targets("dev/a"), ["dev/a"]);
-  deepEqual(targets("prod/db/a", "prod/db/b"), [null, "dev/db/a", "dev/prod/db/a", "prod/db/a"]);
-  deepEqual(targets("device", "db/port"), [null, "dev/device", "device"]);
+  deepEqual(targets("prod/db/a", "prod/db/b"), ["dev/prod/db/a", "dev/db/a", "prod/db/a"]);
+  deepEqual(targets("device", "db/port"), ["dev/device", "device"]);
   deepEqual(targets("a", "dev/a"), [null, "a"]);
 });

@@ -13,6 +13,28 @@ test("displaying and saving a value preserves it", () => {
   }
 });
 
+test("the parser accepts the same texts as JSON.parse", () => {
+  const accepts = (read: (text: string) => unknown, text: string): boolean => {
+    try {
+      read(text);
+      return true;
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+      return false;
+    }
+  };
+  for (let at = 0; at <= EXACT.length; at += 1) {
+    for (const put of ["", "null", ...' \n\t\0\u00a0\u2028,:"\\{}[]0-+.eux/']) {
+      for (const rest of [EXACT.slice(at), EXACT.slice(at + 1), ""]) {
+        const text = EXACT.slice(0, at) + put + rest;
+        equal(accepts(parse, text), accepts(JSON.parse, text), text);
+      }
+    }
+  }
+  const large = JSON.stringify("a\n".repeat(700_000));
+  deepEqual([accepts(parse, large), accepts(parse, large.slice(0, -1))], [true, false]);
+});
+
 test("indenting preserves every token", () => {
   equal(indented(parse('{"a":[1,2.50],"b":{}}')), '{\n  "a": [\n    1,\n    2.50\n  ],\n  "b": {}\n}');
 });

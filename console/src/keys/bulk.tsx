@@ -2,13 +2,13 @@
 
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect, useMemo } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
 import { count, plural } from "../format.ts";
+import { useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
-import { guard } from "../route.ts";
 import { disabledReason, isLive } from "../status.ts";
 import { ChangeList, KeptList } from "./change_list.tsx";
 import { summary, totalOf } from "./changes.ts";
@@ -20,20 +20,6 @@ import { revertPreviewer } from "./revert.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
-
-/** Ask for confirmation before the user leaves the page while `isWriting`. */
-function useLeaveGuard(isWriting: boolean): void {
-  useEffect(() => {
-    if (!isWriting) return undefined;
-    const ask = (event: BeforeUnloadEvent): void => event.preventDefault();
-    addEventListener("beforeunload", ask);
-    const unguard = guard(() => confirm(LEAVE));
-    return () => {
-      removeEventListener("beforeunload", ask);
-      unguard();
-    };
-  }, [isWriting]);
-}
 
 function Previewed({ preview: { counts, changes, kept = [], note, isAtomic } }: { preview: Preview }) {
   const unlisted = totalOf(counts) - changes.length;
@@ -96,7 +82,7 @@ export function BulkChange({ title, previewer, isDanger = false, defaultMessage,
   const recording = useMemo(() => new Recording(once), []);
   const resume = recording.resume.value;
   const isWriting = phase.value === "started" && !resume;
-  useLeaveGuard(isWriting);
+  useLeaveGuard(() => isWriting, LEAVE);
   const changesets = recording.changesets.value;
   if (isUndoing.value) return <Revert changeset={changesets[0]!} onClose={onClose} />;
 

@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 
 import { Dialog } from "../dialog.tsx";
-import { secondsOf } from "../format.ts";
+import { UNSAVED, useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { go, to } from "../route.ts";
@@ -11,32 +11,38 @@ import { isLive } from "../status.ts";
 import { isEditable, type Item, type NewValue, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
 import { Source } from "./source.ts";
+import { INVALID_TTL, type Lease, TtlField, ttlOf, ttlText } from "./ttl.tsx";
 import { KindChoice } from "./value.tsx";
 
 interface Properties {
   prefix: string;
   like?: Item;
+  /** The lease of `like`, if it is known. */
+  lease?: Lease | null;
   title?: string;
   onClose: () => void;
 }
 
 export const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1);
 
-export function CreateKey({ prefix, like, title, onClose }: Properties) {
+export function CreateKey({ prefix, like, lease = null, title, onClose }: Properties) {
   const name = useSignal(like ? like.key : prefix);
   const isFixed = like !== undefined && !isEditable(like);
   const source = useSignal(new Source(isFixed ? undefined : like)).value;
   const { text } = source;
-  const ttl = useSignal("");
+  const ttl = { typed: useSignal<string | null>(null), original: like?.lease ? lease : undefined };
   const message = useSignal("");
   const once = useOnce();
+  const isCreated = useSignal(false);
+  const isUnsaved = (): boolean => source.isChanged() && !isCreated.value;
+  useLeaveGuard(isUnsaved, UNSAVED);
 
   const value = (): NewValue | string => {
     if (isFixed) return like.bytes ? { bytes: like.bytes, contentType: like.contentType } : { json: like.text! };
     try {
       return source.value();
-    } catch {
-      return "Invalid JSON. To store it as a string, choose Text.";
+    } catch (error) {
+      return `Invalid JSON: ${(error as Error).message}. To store it as a string, choose Text.`;
     }
   };
 
@@ -44,13 +50,14 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
     event.preventDefault();
     const key = name.value;
     const given = value();
-    const ttlSeconds = ttl.value.trim() ? secondsOf(ttl.value) : undefined;
+    const ttlSeconds = ttlOf(ttlText(ttl));
     if (!key) once.note.value = "Enter a key name.";
     else if (typeof given === "string") once.note.value = given;
-    else if (ttlSeconds === null) once.note.value = "Enter a time to live such as 30s, 5m or 2h, or leave it empty.";
+    else if (ttlSeconds === null) once.note.value = INVALID_TTL;
     else {
       const outcome = await once.do(prepare(key, { ...given, ttlSeconds }, 0, message.value));
       if (outcome?.isDone) {
+        isCreated.value = true;
         onClose();
         go(to("keys", folderOf(key), { key }));
       } else if (outcome) once.note.value = "This key already exists. Open it to edit its value.";
@@ -59,7 +66,7 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
 
   const canCreate = isLive.value && !once.isBusy.value;
   return (
-    <Dialog title={title ?? (like ? "Copy to another key" : "New key")} onClose={onClose}>
+    <Dialog title={title ?? (like ? "Copy to another key" : "New key")} onClose={() => (!isUnsaved() || confirm(UNSAVED)) && onClose()}>
       <form
         class="sheet-form"
         onSubmit={(event) => void create(event)}
@@ -92,16 +99,7 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
             </label>
           </>
         )}
-        <label class="field">
-          Time to live (optional)
-          <input
-            name="ttl"
-            placeholder="30s, 5m or 2h"
-            autocomplete="off"
-            value={ttl.value}
-            onInput={(event) => (ttl.value = event.currentTarget.value)}
-          />
-        </label>
+        <TtlField {...ttl} />
         <MessageField message={message} />
         <Problem text={once.note.value} />
         <div class="buttons">

@@ -13,19 +13,16 @@ export interface Destination {
 /** Return the choices for a file's keys. The first is the default, and only the last leaves the folder. */
 export function destinations(keys: string[], prefix: string): Destination[] {
   const isInside = (key: string): boolean => key.startsWith(prefix);
-  const found: Destination[] = [{ label: "Skip them", keyFor: (key) => (isInside(key) ? key : null) }];
-  if (keys.every(isInside)) return found;
-  if (!keys.some(isInside)) { // otherwise, a renamed key could collide with another key of the file
-    const depth = prefix.split("/").length - 1;
-    const folders = commonPrefix(keys).split("/").slice(0, -1).slice(0, depth);
-    const origin = folders.map((name) => `${name}/`).join("");
-    if (origin) {
-      const label = `Change their prefix from ${visible(origin)} to ${visible(prefix)}`;
-      found.push({ label, keyFor: (key) => prefix + key.slice(origin.length) });
-    }
-    found.push({ label: `Add the prefix ${visible(prefix)}`, keyFor: (key) => prefix + key });
-  }
-  return [...found, { label: "Write them outside this folder", keyFor: (key) => key }];
+  const skip = { label: "Skip them", keyFor: (key: string) => (isInside(key) ? key : null) };
+  const outside = { label: "Write them outside this folder", keyFor: (key: string) => key };
+  if (keys.every(isInside)) return [skip];
+  if (keys.some(isInside)) return [skip, outside]; // a renamed key could collide with another key of the file
+  const add = { label: `Add the prefix ${visible(prefix)}`, keyFor: (key: string) => prefix + key };
+  const depth = prefix.split("/").length - 1;
+  const folders = commonPrefix(keys).split("/").slice(0, -1).slice(0, depth);
+  const origin = folders.map((name) => `${name}/`).join("");
+  const label = `Change their prefix from ${visible(origin)} to ${visible(prefix)}`;
+  return origin ? [add, { label, keyFor: (key) => prefix + key.slice(origin.length) }, outside] : [add, outside];
 }
 
 /** Return the entries that a choice writes, under their new keys. */

@@ -2,12 +2,12 @@
 
 import { useSignal } from "@preact/signals";
 
-import { count, visible } from "../format.ts";
+import { count, duration, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { Problem } from "../problem.tsx";
 import { route, to } from "../route.ts";
 import { may, mayWriteBelow, single } from "../session.ts";
-import { isLive, disabledReason } from "../status.ts";
+import { isLive, disabledReason, now } from "../status.ts";
 import { Tabs } from "../tabs.tsx";
 import { CreateKey } from "./create.tsx";
 import { DeleteKey } from "./delete.tsx";
@@ -15,6 +15,7 @@ import { Editor } from "./editor.tsx";
 import { HistoryList } from "./history.tsx";
 import { isEditable, type Item } from "./item.ts";
 import type { Opened } from "./opened.ts";
+import { type Lease, useLease } from "./ttl.tsx";
 import { Value } from "./value.tsx";
 
 const TABS = [
@@ -22,7 +23,13 @@ const TABS = [
   ["history", "History"],
 ] as const;
 
-function Facts({ opened }: { opened: Opened }) {
+interface Properties {
+  opened: Opened;
+  /** The lease of the version that is shown, if it has one and that is known. */
+  lease: Lease | null;
+}
+
+function Facts({ opened, lease }: Properties) {
   const item = opened.past.value ?? opened.item.value;
   if (!item) return null;
   return (
@@ -41,16 +48,21 @@ function Facts({ opened }: { opened: Opened }) {
           lease <b>{visible(item.lease)}</b>
         </span>
       )}
+      {lease?.endsAt && (
+        <span>
+          expires in <b>{duration(lease.endsAt - now.value)}</b> unless renewed
+        </span>
+      )}
     </p>
   );
 }
 
-function Actions({ opened }: { opened: Opened }) {
+function Actions({ opened, lease }: Properties) {
   /**
    * The item as it was when the button was pressed. Later changes to the key must not affect an
    * open dialog.
    */
-  const copied = useSignal<Item | null>(null);
+  const copied = useSignal<{ like: Item; lease: Lease | null } | null>(null);
   const deleted = useSignal<Item | null>(null);
   const item = opened.item.value;
   const past = opened.past.value;
@@ -64,7 +76,7 @@ function Actions({ opened }: { opened: Opened }) {
               Edit
             </button>
           )}
-          <button type="button" disabled={!isLive.value} title={disabledReason()} onClick={() => (copied.value = past ?? item)}>
+          <button type="button" disabled={!isLive.value} title={disabledReason()} onClick={() => (copied.value = { like: past ?? item, lease })}>
             Copy to…
           </button>
           {mayChange && (
@@ -81,7 +93,7 @@ function Actions({ opened }: { opened: Opened }) {
         </div>
       )}
       {copied.value && (
-        <CreateKey prefix={route.value.path} like={copied.value} onClose={() => (copied.value = null)} />
+        <CreateKey prefix={route.value.path} {...copied.value} onClose={() => (copied.value = null)} />
       )}
       {deleted.value && (
         <DeleteKey
@@ -94,7 +106,7 @@ function Actions({ opened }: { opened: Opened }) {
   );
 }
 
-function Past({ opened }: { opened: Opened }) {
+function Past({ opened, lease }: Properties) {
   const past = opened.past.value!;
   const isCreating = useSignal(false);
   const mayChange = may("both", single(opened.key)) && isLive.value;
@@ -131,15 +143,15 @@ function Past({ opened }: { opened: Opened }) {
       </p>
       <Value item={past} />
       {isCreating.value && (
-        <CreateKey prefix={route.value.path} like={past} title="Recreate key" onClose={close} />
+        <CreateKey prefix={route.value.path} like={past} lease={lease} title="Recreate key" onClose={close} />
       )}
     </>
   );
 }
 
-function Panel({ opened }: { opened: Opened }) {
+function Panel({ opened, lease }: Properties) {
   const item = opened.item.value;
-  if (opened.past.value) return <Past opened={opened} />;
+  if (opened.past.value) return <Past opened={opened} lease={lease} />;
   if (route.value.query.tab === "history") {
     return (
       <HistoryList
@@ -157,6 +169,7 @@ function Panel({ opened }: { opened: Opened }) {
 export function Detail({ opened }: { opened: Opened }) {
   const draft = opened.draft.value;
   const { path } = route.value;
+  const lease = useLease((draft?.base ?? opened.past.value ?? opened.item.value)?.lease);
   return (
     <section class="card detail" aria-label={`Key ${opened.key}`}>
       <header>
@@ -166,17 +179,17 @@ export function Detail({ opened }: { opened: Opened }) {
         <h2>
           <bdi>{visible(opened.key)}</bdi>
         </h2>
-        <Facts opened={opened} />
+        <Facts opened={opened} lease={lease} />
       </header>
       {draft ? (
-        <Editor key={draft.base.modRevision} draft={draft} onDiscard={() => opened.discard()} />
+        <Editor key={draft.base.modRevision} draft={draft} lease={lease} onDiscard={() => opened.discard()} />
       ) : (
         <>
           <Problem text={opened.problem.value} />
           <Tabs label="Key views" tabs={TABS} panel="panel" onChoose={() => (opened.past.value = null)}>
-            <Panel opened={opened} />
+            <Panel opened={opened} lease={lease} />
           </Tabs>
-          <Actions opened={opened} />
+          <Actions opened={opened} lease={lease} />
         </>
       )}
     </section>

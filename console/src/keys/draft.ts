@@ -81,6 +81,11 @@ export class Draft {
     return this.put(text, this.theirs.peek()?.modRevision ?? 0);
   }
 
+  /** Create the key again, unless another client has. */
+  recreate(ttlSeconds: number | undefined): Promise<void> {
+    return this.put(this.text.peek(), 0, ttlSeconds);
+  }
+
   /**
    * Build the value to save. It takes the key's current lease, because the original lease may have
    * expired.
@@ -90,11 +95,11 @@ export class Draft {
     return { ...this.source.value(edited), lease: (theirs === undefined ? this.base : theirs)?.lease };
   }
 
-  private async put(text: string, seen: number): Promise<void> {
+  private async put(text: string, seen: number, ttlSeconds?: number): Promise<void> {
     if (this.phase.peek() !== "editing") return;
     let change: Write;
     try {
-      change = prepare(this.base.key, this.value(text), seen, this.message.peek());
+      change = prepare(this.base.key, { ...this.value(text), ttlSeconds }, seen, this.message.peek());
     } catch (error) {
       this.problem.value = `Invalid JSON: ${(error as Error).message}`;
       return;

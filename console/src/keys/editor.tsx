@@ -2,51 +2,78 @@
  * The value editor. It shows concurrent writes, and overwrites them only when the user chooses to.
  */
 
+import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
+import { json } from "../api.ts";
 import { Differences } from "../differences.tsx";
 import { count } from "../format.ts";
+import { UNSAVED, useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
-import { guard } from "../route.ts";
 import { isLive, disabledReason } from "../status.ts";
 import type { Draft } from "./draft.ts";
+import type { Item } from "./item.ts";
+import type { Stamp } from "./past.ts";
+import { INVALID_TTL, type Lease, TtlField, ttlOf, ttlText } from "./ttl.tsx";
 import { KindChoice } from "./value.tsx";
 
-const ASK = "You have unsaved changes. Discard them?";
 const UNKNOWN =
   "The outcome of the save is unknown. Retrying every second; the write is applied at most once.";
 
-/** Ask for confirmation before leaving the page with unsaved changes. */
-function useGuard(draft: Draft): void {
-  useEffect(() => {
-    const isDone = (): boolean => !draft.isDirty.peek();
-    const ask = (event: BeforeUnloadEvent): void => {
-      if (!isDone()) event.preventDefault();
-    };
-    addEventListener("beforeunload", ask);
-    const unguard = guard(() => isDone() || confirm(ASK));
-    return () => {
-      removeEventListener("beforeunload", ask);
-      unguard();
-      draft.end();
-    };
-  }, [draft]);
+interface Properties {
+  draft: Draft;
+  /** The key's lease, if it has one and that is known. */
+  lease: Lease | null;
+  onDiscard: () => void;
 }
 
-function Conflict({ draft, onDiscard }: { draft: Draft; onDiscard: () => void }) {
-  const theirs = draft.theirs.value;
-  if (theirs === undefined) return null;
+function Deleted({ draft, lease, onDiscard }: Properties) {
+  const cause = useSignal("This key no longer exists.");
+  const ttl = { typed: useSignal<string | null>(null), original: draft.base.lease ? lease : undefined };
+  useEffect(() => {
+    json<{ items: (Stamp & { deleted: boolean })[] }>("GET", "history", { query: { key: draft.base.key, limit: 1, preview: 1 } }).then(
+      ({ items: [last] }) => {
+        if (last?.deleted && last.author) cause.value = last.author === "expiry" ? "This key has expired." : "Another client deleted this key.";
+      },
+      () => undefined, // the notice is true without its cause
+    );
+  }, []);
+  const recreate = (): void => {
+    const seconds = ttlOf(ttlText(ttl));
+    if (seconds === null) draft.problem.value = INVALID_TTL;
+    else void draft.recreate(seconds);
+  };
+  const isBusy = draft.phase.value !== "editing";
+  return (
+    <div class="conflict" role="group" aria-label="Edit conflict">
+      <p>
+        <strong>{cause.value}</strong> Your edit is still here and has not been saved.
+      </p>
+      {draft.base.lease && <TtlField {...ttl} />}
+      <div class="buttons">
+        <button type="button" disabled={isBusy || !isLive.value} onClick={recreate}>
+          Recreate with my value
+        </button>
+        <button type="button" disabled={isBusy} onClick={onDiscard}>
+          Leave it deleted
+        </button>
+      </div>
+    </div>
+  );
+}
+
+function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { theirs: Item }) {
   const merged = draft.merged.value;
   const isBusy = draft.phase.value !== "editing" || !isLive.value;
   const both = merged?.text;
   return (
     <div class="conflict" role="group" aria-label="Edit conflict">
       <p>
-        <strong>{theirs ? "Another client changed this key while you were editing." : "Another client deleted this key."}</strong>{" "}
-        Your edit is still here and has not been saved.{theirs && " Their change:"}
+        <strong>Another client changed this key while you were editing.</strong> Your edit is still here and has not been saved. Their
+        change:
       </p>
-      {theirs && <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />}
+      <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />
       {merged && (
         <p>
           {both !== undefined
@@ -62,21 +89,23 @@ function Conflict({ draft, onDiscard }: { draft: Draft; onDiscard: () => void })
           </button>
         )}
         <button type="button" disabled={isBusy} onClick={() => void draft.saveOver()}>
-          {theirs ? "Overwrite with mine" : "Recreate with my value"}
+          Overwrite with mine
         </button>
         <button type="button" disabled={draft.phase.value !== "editing"} onClick={onDiscard}>
-          {theirs ? "Keep theirs" : "Leave it deleted"}
+          Keep theirs
         </button>
       </div>
     </div>
   );
 }
 
-export function Editor({ draft, onDiscard }: { draft: Draft; onDiscard: () => void }) {
+export function Editor({ draft, lease, onDiscard }: Properties) {
   const field = useRef<HTMLTextAreaElement>(null);
-  useGuard(draft);
+  useLeaveGuard(() => draft.isDirty.peek(), UNSAVED);
+  useEffect(() => () => draft.end(), [draft]);
   useEffect(() => field.current?.focus(), []);
-  const hasConflict = draft.theirs.value !== undefined;
+  const theirs = draft.theirs.value;
+  const hasConflict = theirs !== undefined;
   const isBusy = draft.phase.value !== "editing";
   const canSave = isLive.value && !isBusy && !hasConflict && draft.isDirty.value;
   return (
@@ -95,7 +124,8 @@ export function Editor({ draft, onDiscard }: { draft: Draft; onDiscard: () => vo
         }}
       />
       <MessageField message={draft.message} />
-      <Conflict draft={draft} onDiscard={onDiscard} />
+      {theirs && <Changed draft={draft} theirs={theirs} onDiscard={onDiscard} />}
+      {theirs === null && <Deleted draft={draft} lease={lease} onDiscard={onDiscard} />}
       <Problem text={draft.phase.value === "unknown" ? UNKNOWN : draft.problem.value} />
       {!hasConflict && (
         <div class="buttons actions">

@@ -1,7 +1,7 @@
 /** Reads and writes the file format of `kvorum export` and `kvorum import`. */
 
 import { visible } from "../format.ts";
-import { child, type Dictionary, joined, type Node, parse, parseOrNull, stringOf } from "../json_text.ts";
+import { child, type Dictionary, joined, JsonError, type Node, parse, parseOrNull, stringOf } from "../json_text.ts";
 import { isInternal } from "./internal.ts";
 import { type Entry, entryOf } from "./item.ts";
 
@@ -126,10 +126,21 @@ export function decoded(raw: Uint8Array): string {
 /** Return whether a whole file is one object that maps keys to values. */
 const isMap = (whole: Node | null): whole is Dictionary => whole?.kind === "object" && !isPrinted(whole);
 
+/** Parse a file that is one JSON document. Return null if it is JSON Lines: empty, or with a document in its first line. */
+function wholeOf(source: string): Node | null {
+  try {
+    return parse(source);
+  } catch (error) {
+    const [firstLine] = /\S[^\n]*/.exec(source) ?? [];
+    if (firstLine === undefined || parseOrNull(firstLine)) return null;
+    throw error instanceof JsonError ? new Error(`Line ${error.line} is not valid JSON.`) : error;
+  }
+}
+
 /** Parse an import file. Throws `Error` if the format is invalid. */
 export function imported(text: string): Imported {
-  const source = text.replace(/^\ufeff/, "").trim();
-  const whole = parseOrNull(source);
+  const source = text.replace(/^\ufeff/, "");
+  const whole = wholeOf(source);
   if (isMap(whole)) {
     if (child(whole, "isLeader") && child(whole, "leaderId")) {
       throw new Error("This file is an API response, not an export. Create a file with Export or kvorum export.");

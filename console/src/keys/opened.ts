@@ -17,6 +17,8 @@ export class Opened {
   readonly draft = signal<Draft | null>(null);
   /** The revision of the last known change to the key. */
   readonly revision = signal(0);
+  /** The current item when the earlier version replaced it on the page. */
+  private lastSeen: Item | null | undefined;
   private reading = 0;
 
   constructor(key: string) {
@@ -47,18 +49,22 @@ export class Opened {
 
   /** Show the value at `revision`, or the latest value. Throws if the read fails. */
   async show(revision?: number): Promise<Item | null> {
+    this.lastSeen = this.item.peek();
     return (this.past.value = await read(this.key, revision));
   }
 
-  /** Start editing, from an earlier version if `past` is given. */
+  /** Start editing, from an earlier version if `past` is given. A write that it has hidden is a conflict. */
   edit(past?: Item): void {
     const item = this.item.peek();
     if (!item) return;
-    this.draft.value = new Draft(item, (revision) => {
+    const base = past ? (this.lastSeen ?? { ...past }) : item;
+    const draft = new Draft(base, (revision) => {
       this.draft.value = null;
       this.revision.value = revision;
       void this.refresh();
     }, past);
+    if (base.modRevision !== item.modRevision) draft.theirs.value = item;
+    this.draft.value = draft;
   }
 
   discard(): void {

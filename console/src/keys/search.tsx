@@ -84,6 +84,7 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
   const found = useSignal<Hit[]>([]);
   const scanned = useSignal(0);
   const isOver = useSignal(false);
+  const isComplete = useSignal(false);
   const problem = useSignal("");
   const total = useSignal<number | null>(null);
 
@@ -100,6 +101,7 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
           });
           found.value = [...found.value, ...response.items];
           cursor = response.cursor;
+          isComplete.value = cursor === undefined;
           scanned.value = cursor === undefined ? total.value : Math.min(total.value, scanned.value + SCANNED_PER_REQUEST);
         } while (cursor !== undefined && !isOver.value && found.value.length < SHOWN_MAX);
       } catch (error) {
@@ -111,12 +113,16 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
   }, []);
 
   const where = prefix ? `under ${visible(prefix)}` : "in the store";
+  const status = (): string => {
+    const matches = `${plural(found.value.length, "match", "matches")} for "${visible(text)}" ${where}`;
+    if (isComplete.value && !found.value.length) return `No key ${where} contains "${visible(text)}" (${count(scanned.value)} searched).`;
+    if (!isComplete.value && found.value.length >= SHOWN_MAX) return `The first ${matches}. To see others, search for a longer text or in a subfolder.`;
+    return `${matches} (${count(scanned.value)} of ${count(total.value ?? 0)} keys searched).`;
+  };
   return (
     <>
       <p class="found" role="status">
-        {isOver.value && !found.value.length && !problem.value
-          ? `No key ${where} contains "${visible(text)}" (${count(scanned.value)} searched).`
-          : `${plural(found.value.length, "match", "matches")} for "${visible(text)}" ${where} (${count(scanned.value)} of ${count(total.value ?? 0)} keys searched).`}{" "}
+        {status()}{" "}
         {isOver.value ? (
           <a href={to("keys", prefix)}>Back to the folder</a>
         ) : (

@@ -11,19 +11,30 @@ import { go, route, to } from "../route.ts";
 import { below, may } from "../session.ts";
 import { cluster } from "../status.ts";
 import { type Change, follow, isActiveTab, type Shown } from "../stream.ts";
-import { type Entry, gather, type Several, sizeOf } from "./entries.ts";
+import { type Entry, type Gap, gather, KEPT, KEYS_MAX, matches, type Several } from "./entries.ts";
 
 const PREVIEW = 1000;
 const SHOWN = 200;
 /** How many past revisions are shown when the page opens. */
 const EARLIER = 20;
+const TYPES = ["put", "delete"] as const;
 
 class Changes {
   /** Newest first. */
   readonly entries = signal<Entry[]>([]);
   readonly pausedAt = signal(0);
   readonly waiting = signal(0);
+  /** The revision after which the list starts, or null until the node has responded. */
+  readonly since = signal<number | null>(null);
   private kept: Entry[] = [];
+
+  start(revision: number, lostAfter: number | null): void {
+    this.since.value ??= revision;
+    if (lostAfter === null) return;
+    const at = Date.now();
+    this.kept = [{ id: `gap ${at}`, at, lostAfter, revision }, ...this.kept].slice(0, KEPT);
+    if (!this.pausedAt.peek()) this.entries.value = this.kept;
+  }
 
   add(changes: Change[], startRevision: number): void {
     const known = changes.filter((change) => change.revision <= startRevision);
@@ -54,11 +65,13 @@ function textOf(shown: Shown | null | undefined): Text {
   return shown.preview === undefined || shown.preview.length >= PREVIEW ? null : shown.preview;
 }
 
+const timeOf = (at: number): string => (at ? clock(at) : "earlier");
+
 function One({ change, at }: { change: Change; at: number }) {
   const isPut = change.type === "put";
   return (
     <li>
-      <time>{at ? clock(at) : "earlier"}</time>
+      <time>{timeOf(at)}</time>
       <span class="revision">{count(change.revision)}</span>
       <span class={isPut ? "kind" : "kind gone"}>{isPut ? (change.previous ? "put" : "new") : "delete"}</span>
       <a href={to("keys", folderOf(change.key), { key: change.key })}>
@@ -71,13 +84,15 @@ function One({ change, at }: { change: Change; at: number }) {
 
 function Many({ entry }: { entry: Several }) {
   const keys = [...entry.keys].sort((a, b) => b[1] - a[1]);
+  const counts = TYPES.filter((type) => entry.counts[type]).map((type) => plural(entry.counts[type], type, `${type}s`));
   return (
     <li class="many">
-      <time>{clock(entry.at)}</time>
+      <time>{timeOf(entry.at)}</time>
       <span class="revision">{count(entry.revision)}</span>
       <span class="kind">many</span>
       <div>
-        {plural(entry.count, "change", "changes")} to {plural(keys.length, "key", "keys")}, too fast to list:{" "}
+        {counts.join(" and ")} of {keys.length === KEYS_MAX && "at least "}
+        {plural(keys.length, "key", "keys")}, too many to list:{" "}
         {keys.slice(0, 5).map(([key, times]) => (
           <span key={key} class="busy">
             <a href={to("keys", folderOf(key), { key })}>
@@ -89,6 +104,31 @@ function Many({ entry }: { entry: Several }) {
       </div>
     </li>
   );
+}
+
+function Skipped({ gap }: { gap: Gap }) {
+  return (
+    <li class="many waiting">
+      <time>{clock(gap.at)}</time>
+      <span class="revision">{count(gap.revision)}</span>
+      <span class="kind">gap</span>
+      <div>
+        Any changes after revision {count(gap.lostAfter)} were skipped, because the cluster's history no longer has them. The list
+        continues after revision {count(gap.revision)}.
+      </div>
+    </li>
+  );
+}
+
+function Row({ entry }: { entry: Entry }) {
+  if ("change" in entry) return <One change={entry.change} at={entry.at} />;
+  return "keys" in entry ? <Many entry={entry} /> : <Skipped gap={entry} />;
+}
+
+function emptyText(changes: Changes, prefix: string): string {
+  if (changes.since.value === null) return "Waiting for the node…";
+  if (changes.entries.value.length) return "The filter hides all changes.";
+  return `No changes${prefix && ` under ${visible(prefix)}`} since revision ${count(changes.since.value)}. Changes appear here.`;
 }
 
 function Controls({ changes }: { changes: Changes }) {
@@ -108,12 +148,12 @@ function Controls({ changes }: { changes: Changes }) {
           onChange={(event) => set({ prefix: event.currentTarget.value })}
         />
       </label>
-      {(["put", "delete"] as const).map((type) => (
+      {TYPES.map((type) => (
         <label key={type} class="tick">
           <input
             type="checkbox"
-            checked={query.without !== type}
-            onChange={(event) => set({ without: event.currentTarget.checked ? undefined : type })}
+            checked={query[type] !== "hidden"}
+            onChange={(event) => set({ [type]: event.currentTarget.checked ? undefined : "hidden" })}
           />
           {type}s
         </label>
@@ -141,19 +181,23 @@ export function LivePage() {
 }
 
 function Live() {
-  const { prefix = "", without } = route.value.query;
+  const { query } = route.value;
+  const { prefix = "" } = query;
   const changes = useMemo(() => new Changes(), [prefix]);
   const isAll = useSignal(false);
   useEffect(
     () =>
       follow(
         { prefix, previous: true, preview: PREVIEW, ...earlier() },
-        { changed: (some, startRevision) => changes.add(some, startRevision), missed: () => {} },
+        {
+          changed: (some, startRevision) => changes.add(some, startRevision),
+          started: (revision, lostAfter) => changes.start(revision, lostAfter),
+        },
       ),
     [changes],
   );
-  const fits = (entry: Entry): boolean => !("change" in entry) || entry.change.type !== without;
-  const entries = changes.entries.value.filter(fits);
+  const types = TYPES.filter((type) => query[type] !== "hidden");
+  const entries = changes.entries.value.filter((entry) => matches(entry, types));
   const shown = isAll.value ? entries : entries.slice(0, SHOWN);
   return (
     <section class="card">
@@ -167,22 +211,19 @@ function Live() {
           </button>
         </p>
       )}
-      {entries.length === 0 && (
-        <p class="empty">No changes{prefix && ` under ${visible(prefix)}`} since this page was opened. Changes appear here.</p>
-      )}
+      {entries.length === 0 && <p class="empty">{emptyText(changes, prefix)}</p>}
       <ol class="changes">
-        {shown.map((entry) =>
-          "change" in entry ? (
-            <One key={entry.id} change={entry.change} at={entry.at} />
-          ) : (
-            <Many key={entry.id} entry={entry} />
-          ),
-        )}
+        {shown.map((entry) => (
+          <Row key={entry.id} entry={entry} />
+        ))}
       </ol>
+      {shown.length === entries.length && changes.entries.value.length === KEPT && (
+        <p class="more muted">Only the newest {count(KEPT)} rows are kept.</p>
+      )}
       {shown.length < entries.length && (
         <p class="more">
           <button type="button" onClick={() => (isAll.value = true)}>
-            Show all {count(sizeOf(entries))} buffered changes
+            Show all {count(entries.length)} rows
           </button>
         </p>
       )}

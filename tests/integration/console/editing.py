@@ -23,6 +23,14 @@ def put(store: httpx.Client, key: str, text: str) -> int:
     return response.json()["revision"]
 
 
+def fill(store: httpx.Client, prefix: str, keys: int) -> None:
+    """Store keys that are numbered from 0."""
+    for first in range(0, keys, 500):
+        numbers = range(first, min(keys, first + 500))
+        puts = [{"put": {"key": f"{prefix}{number}", "value": 1}} for number in numbers]
+        store.post("/txn", json={"then": puts}).raise_for_status()
+
+
 def raw(store: httpx.Client, key: str) -> str:
     return store.get(f"/key/{key}", headers={"Accept": "application/octet-stream"}).text
 

@@ -3,6 +3,8 @@
 import json
 
 import httpx
+from selenium.webdriver import ActionChains
+from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, messages, put, raw, replace
@@ -51,12 +53,24 @@ def test_text_is_a_string_and_is_edited_as_lines(page: ConsolePage, store: httpx
     page.write("dialog input", "text/app.yaml")
     page.all("dialog [name=kind]")[1].click()
     page.write("dialog textarea", 'name: "web"\nport: 80\n')
-    page.write("dialog [name=ttl]", "soon")
+    # Neither a selection that ends outside, a click outside, nor Escape discards the input.
+    dragging = ActionChains(page.browser).click_and_hold(page.find("dialog textarea"))
+    dragging.move_by_offset(-400, 0).release().click().perform()
+    page.browser.execute_script("confirm = (text) => !(window.asked = text)")
+    page.find("dialog textarea").send_keys(Keys.ESCAPE)
+    assert "Discard them?" in page.browser.execute_script("return window.asked")
+    page.write("dialog [name=ttl]", "0.5s")
     page.click("Create")
-    page.sees("Enter a time to live")
+    page.sees("Enter a time to live from 1s to 365d")
     page.write("dialog [name=ttl]", "10m")
     page.click("Create")
     page.sees("version 1", 'name: "web"\nport: 80')
+    page.sees("expires in 10 min")
+    page.click("Copy to…")
+    assert page.value("dialog [name=ttl]") == "600s"
+    dragging = ActionChains(page.browser).click_and_hold(page.find("dialog textarea"))
+    dragging.move_by_offset(-400, 0).release().perform()
+    page.click("Cancel")
     page.click("Edit")
     replace(page, "80", "81")
     page.click("Save")
@@ -66,6 +80,7 @@ def test_text_is_a_string_and_is_edited_as_lines(page: ConsolePage, store: httpx
     assert store.get(f"/leases/{stored['lease']}").json()["ttlSeconds"] == 600
     page.click("History")
     page.sees("line 2 port: 80 port: 81")
+    page.open("cluster")
     store.delete(f"/leases/{stored['lease']}")
 
 
@@ -94,17 +109,27 @@ def test_the_user_resolves_conflicting_changes(page: ConsolePage, store: httpx.C
     assert json.loads(raw(store, "edit/touch")) == [2]
 
 
-def test_a_key_whose_lease_was_revoked_is_recreated(page: ConsolePage, store: httpx.Client) -> None:
+def test_a_key_is_recreated_with_its_time_to_live(page: ConsolePage, store: httpx.Client) -> None:
+    page.expects_failures = True  # The page reads leases that have ended.
     lease = store.post("/leases", json={"ttlSeconds": 600}).json()["id"]
-    assert store.put("/key/edit/ended", json={"value": 1, "lease": lease}).status_code == 200
+    store.put("/key/edit/ended", json={"value": 1, "lease": lease}).raise_for_status()
     page.open("keys", "edit/", key="edit/ended")
+    page.sees("expires in 10 min")
     page.click("Edit")
     replace(page, "1", "2")
-    assert store.delete(f"/leases/{lease}").status_code == 200
+    store.delete(f"/leases/{lease}").raise_for_status()
     page.sees("Another client deleted this key")
+    store.put("/key/edit/ended", json={"value": 3}).raise_for_status()
+    page.sees("Another client changed this key")
+    store.put("/key/edit/ended", json={"value": 3, "ttlSeconds": 1}).raise_for_status()
+    page.sees("This key has expired")
+    assert page.violations() == []
     page.click("Recreate with my value")
     page.button("Copy to…")
-    assert raw(store, "edit/ended") == "2"
+    stored = store.get("/key/edit/ended").json()
+    assert stored["value"] == 2
+    assert store.get(f"/leases/{stored['lease']}").json()["ttlSeconds"] == 600
+    store.delete(f"/leases/{stored['lease']}").raise_for_status()
 
 
 def test_a_deleted_key_is_created_again_from_its_history(
@@ -151,7 +176,9 @@ def test_a_copy_is_finished_although_its_key_was_deleted(
     assert raw(store, "edit/kept") == "[1]"
 
 
-def test_a_former_value_is_copied_as_it_was(page: ConsolePage, store: httpx.Client) -> None:
+def test_a_former_value_is_copied_as_it_was_and_hides_no_write(
+    page: ConsolePage, store: httpx.Client
+) -> None:
     put(store, "edit/former", "1")
     put(store, "edit/former", "2")
     page.open("keys", "edit/", key="edit/former", tab="history")
@@ -163,8 +190,13 @@ def test_a_former_value_is_copied_as_it_was(page: ConsolePage, store: httpx.Clie
     page.click("Copy to…")
     assert page.value("dialog textarea") == "1"
     page.click("Cancel")
-    page.click("Back")
+    put(store, "edit/former", '"theirs"')
+    page.wait("the list has the write", lambda: '"theirs"' in page.find(".rows").text)
+    page.click("Edit this version")
+    page.sees("Another client changed this key", '2 "theirs"')
+    page.click("Keep theirs")
     page.button("Edit")
+    assert raw(store, "edit/former") == '"theirs"'
 
 
 def test_keys_are_created_copied_and_deleted(page: ConsolePage, store: httpx.Client) -> None:
@@ -215,8 +247,10 @@ def test_a_key_is_not_deleted_for_another_that_differs_in_spaces(
 def test_bytes_are_shown_as_hex_and_text_as_text(page: ConsolePage, store: httpx.Client) -> None:
     store.put("/key/bytes/logo", content=b"\x89PNG\r\n", headers={"Content-Type": "image/png"})
     store.put("/key/bytes/note", content="Dear ©".encode(), headers={"Content-Type": "text/plain"})
+    store.put("/key/bytes/zero", content=b"\0", headers={"Content-Type": "image/png"})
     page.open("keys", "bytes/", key="bytes/logo")
-    page.sees("89 50 4e 47 0d 0a", "image/png", "6 bytes")
+    page.sees("89 50 4e 47 0d 0a", "image/png", "6 bytes", "1 byte")
+    assert "1 bytes" not in page.find(".rows").text
     page.find("#row-1").click()
     page.sees("Dear ©")
     page.click("Edit")

@@ -9,7 +9,7 @@ from selenium.webdriver import Chrome
 from kvorum.client import Client
 from kvorum.client.coordination.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import EXACT, messages, put, raw
+from tests.integration.console.editing import EXACT, fill, messages, put, raw
 from tests.support.browser import requested
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
@@ -88,6 +88,9 @@ def test_an_invalid_file_changes_nothing(page: ConsolePage, tmp_path: Path) -> N
     page.click("Export, import, delete…")
     page.find("dialog input[type=file]").send_keys(str(wrong))
     page.sees("Line 2 is not valid JSON")
+    wrong.write_text('{\n  "a": 1,\n  "b": 2,\n  "c": 3,\n}\n')
+    page.find("dialog input[type=file]").send_keys(str(wrong))
+    page.sees("Line 4 is not valid JSON")
     wrong.write_text('{"none/Müller": 1}', encoding="cp1252")
     page.find("dialog input[type=file]").send_keys(str(wrong))
     page.sees("This file is not valid UTF-8")
@@ -95,18 +98,13 @@ def test_an_invalid_file_changes_nothing(page: ConsolePage, tmp_path: Path) -> N
     page.sees("No keys start with none/")
 
 
-def test_live_changes_can_be_paused(page: ConsolePage, store: httpx.Client) -> None:
-    put(store, "run/limits", EXACT)
-    page.open("live", prefix="run/")
-    page.sees("earlier", "run/limits")
-    put(store, "run/limits", EXACT.replace("250", "400"))
-    page.sees("limits.burst 250 400")
-    page.click("Pause")
-    store.delete("/key/run/limits")
-    page.sees("Paused: 1 more")
-    assert page.text.count("delete") == 1, "only the label of the filter"
-    page.click("Resume")
-    page.wait("the deletion", lambda: page.text.count("delete") == 2)
+def test_a_search_says_that_its_list_is_cut(page: ConsolePage, store: httpx.Client) -> None:
+    fill(store, "found/user-", 1100)
+    page.open("keys", "found/", search="user-")
+    page.sees('The first 1 000 matches for "user-" under found/')
+    page.open("keys", "found/", search="user-109")
+    page.sees('11 matches for "user-109" under found/ (1 100 of 1 100 keys searched)')
+    store.delete("/keys?prefix=found/").raise_for_status()
 
 
 def test_the_next_waiter_gets_the_lock_when_the_lease_is_revoked(

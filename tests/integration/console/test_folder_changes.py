@@ -11,6 +11,7 @@ from tests.integration.console.editing import (
     EXACT,
     choose_changeset,
     choose_file,
+    fill,
     messages,
     put,
     raw,
@@ -43,13 +44,6 @@ window.fetch = async (url, options) => {
 def values(store: httpx.Client, prefix: str) -> dict[str, object]:
     items = store.get("/keys", params={"prefix": prefix, "limit": 10_000}).json()["items"]
     return {item["key"].removeprefix(prefix): item.get("value") for item in items}
-
-
-def fill(store: httpx.Client, prefix: str, keys: int) -> None:
-    for first in range(0, keys, 500):
-        numbers = range(first, min(keys, first + 500))
-        puts = [{"put": {"key": f"{prefix}{number}", "value": 1}} for number in numbers]
-        store.post("/txn", json={"then": puts}).raise_for_status()
 
 
 def undo_command(page: ConsolePage) -> str:
@@ -88,7 +82,7 @@ def test_an_import_leaves_its_folder_only_on_request(
     file = {"env/prod/rate": 999, "env/prod/<img src=x>": True}
     page.open("keys", "env/staging/")
     choose_file(page, tmp_path, file)
-    page.sees("2 keys outside env/staging/", "There is nothing to change")
+    page.sees("2 keys outside env/staging/", "Preview: 2 keys added", "env/staging/env/prod/rate")
     page.choose("Change their prefix from env/prod/ to env/staging/")
     page.sees("Preview: 1 key added, 1 key changed", "env/staging/<img src=x>", "1 999")
     assert page.violations() == []

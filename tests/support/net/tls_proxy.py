@@ -55,7 +55,7 @@ def tls_proxy(node_port: int, certificate: Path, key: Path) -> Iterator[int]:
         writers.extend((writer, ours))
         # Some versions of asyncio report a handler's cancellation as an error.
         with suppress(asyncio.CancelledError):
-            await asyncio.gather(_pump(reader, ours), _pump(theirs, writer))
+            await asyncio.gather(pump(reader, ours), pump(theirs, writer))
 
     server = loop.run_until_complete(asyncio.start_server(forward, LOCAL, 0, ssl=context))
     thread = threading.Thread(target=loop.run_forever)
@@ -65,11 +65,11 @@ def tls_proxy(node_port: int, certificate: Path, key: Path) -> Iterator[int]:
     finally:
         loop.call_soon_threadsafe(loop.stop)
         thread.join()
-        loop.run_until_complete(_end(server, writers))
+        loop.run_until_complete(end_proxy(server, writers))
         loop.close()
 
 
-async def _pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+async def pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
     try:
         while part := await source.read(1 << 16):
             sink.write(part)
@@ -81,7 +81,7 @@ async def _pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> Non
             sink.close()
 
 
-async def _end(server: asyncio.Server, writers: Sequence[asyncio.StreamWriter]) -> None:
+async def end_proxy(server: asyncio.Server, writers: Sequence[asyncio.StreamWriter]) -> None:
     server.close()
     others = asyncio.all_tasks() - {asyncio.current_task()}
     await cancel_and_join(*others)
