@@ -31,7 +31,7 @@ const SHOWN_MORE = 500;
 export function Differences({ before, after }: { before: Text; after: Text }) {
   const all = useMemo(() => changesOf(before, after), [before, after]);
   const shown = useSignal(SHOWN_FIRST);
-  if (!all) return <span class="muted">value changed (too large to compare)</span>;
+  if (!all) return <span class="muted">value changed (binary, or too large to compare)</span>;
   if (!all.length) return <span class="muted">value unchanged</span>;
   return (
     <ul class="differences">

@@ -1,7 +1,7 @@
 /** Messages that depend on the cluster state. Static labels are in their components. */
 
 import { HttpError } from "./api.ts";
-import { bytes, clock, count, duration, plural } from "./format.ts";
+import { clock, count, duration, plural } from "./format.ts";
 import type { ClusterStatus, HealthIssue, MemberStatus, Mode } from "./status.ts";
 
 /** Return the connection status for the top bar. */
@@ -134,8 +134,4 @@ export function failure(error: unknown): string {
     default:
       return `${error.title}: ${error.message}${error.requestId ? ` (request ${error.requestId})` : ""}`;
   }
-}
-
-export function storeShare(size: number, quota: number): string {
-  return quota ? `${bytes(size)} of ${bytes(quota)}` : bytes(size);
 }

@@ -90,21 +90,21 @@ test("a discarded edit is not retried, and its late response is ignored", async 
   const draft = new Draft(base, (revision) => saved.push(revision));
   const sent = changes();
   const { fetch } = globalThis;
-  let again = (): void => undefined;
+  const original = setTimeout;
   Object.assign(globalThis, {
     fetch: () => Promise.reject(new TypeError("no connection")),
-    window: { setTimeout: (next: () => void) => (again = next) },
+    setTimeout: (again: () => void) => {
+      draft.once.end();
+      Object.assign(globalThis, { fetch, setTimeout: original });
+      again();
+    },
   });
   await draft.save();
-  equal(draft.phase.value, "unknown");
-  draft.end();
-  Object.assign(globalThis, { fetch });
-  again();
-  deepEqual(sent, []);
+  deepEqual([sent, draft.once.isUnconfirmed], [[], true]);
 
   const late = new Draft(base, (revision) => saved.push(revision));
   const saving = late.save();
-  late.end();
+  late.once.end();
   await saving;
   deepEqual([sent.length, saved], [1, []]);
 });

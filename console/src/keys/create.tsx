@@ -19,13 +19,13 @@ interface Properties {
   like?: Item;
   /** The lease of `like`, if it is known. */
   lease?: Lease | null;
-  title?: string;
   onClose: () => void;
+  onCreated?: () => void;
 }
 
 export const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1);
 
-export function CreateKey({ prefix, like, lease = null, title, onClose }: Properties) {
+export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Properties) {
   const name = useSignal(like ? like.key : prefix);
   const isFixed = like !== undefined && !isEditable(like);
   const source = useSignal(new Source(isFixed ? undefined : like)).value;
@@ -59,6 +59,7 @@ export function CreateKey({ prefix, like, lease = null, title, onClose }: Proper
       if (outcome?.isDone) {
         isCreated.value = true;
         onClose();
+        onCreated?.();
         go(to("keys", folderOf(key), { key }));
       } else if (outcome) once.note.value = "This key already exists. Open it to edit its value.";
     }
@@ -66,7 +67,7 @@ export function CreateKey({ prefix, like, lease = null, title, onClose }: Proper
 
   const canCreate = isLive.value && !once.isBusy.value;
   return (
-    <Dialog title={title ?? (like ? "Copy to another key" : "New key")} onClose={() => (!isUnsaved() || confirm(UNSAVED)) && onClose()}>
+    <Dialog title={like ? "Copy to a new key" : "New key"} onClose={() => (!isUnsaved() || confirm(UNSAVED)) && onClose()}>
       <form
         class="sheet-form"
         onSubmit={(event) => void create(event)}

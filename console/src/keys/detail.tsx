@@ -66,17 +66,18 @@ function Actions({ opened, lease }: Properties) {
   const deleted = useSignal<Item | null>(null);
   const item = opened.item.value;
   const past = opened.past.value;
-  const mayChange = !past && may("both", single(opened.key));
+  const shown = past ?? item;
+  const mayChange = item && !past && may("both", single(opened.key));
   return (
     <>
-      {item && mayWriteBelow("") && (
+      {shown && mayWriteBelow("") && (
         <div class="buttons actions">
           {mayChange && isEditable(item) && (
             <button type="button" class="main" disabled={!isLive.value} title={disabledReason()} onClick={() => opened.edit()}>
               Edit
             </button>
           )}
-          <button type="button" disabled={!isLive.value} title={disabledReason()} onClick={() => (copied.value = { like: past ?? item, lease })}>
+          <button type="button" disabled={!isLive.value} title={disabledReason()} onClick={() => (copied.value = { like: shown, lease })}>
             Copy to…
           </button>
           {mayChange && (
@@ -93,7 +94,7 @@ function Actions({ opened, lease }: Properties) {
         </div>
       )}
       {copied.value && (
-        <CreateKey prefix={route.value.path} {...copied.value} onClose={() => (copied.value = null)} />
+        <CreateKey prefix={route.value.path} {...copied.value} onClose={() => (copied.value = null)} onCreated={() => (opened.past.value = null)} />
       )}
       {deleted.value && (
         <DeleteKey
@@ -106,16 +107,9 @@ function Actions({ opened, lease }: Properties) {
   );
 }
 
-function Past({ opened, lease }: Properties) {
+function Past({ opened }: { opened: Opened }) {
   const past = opened.past.value!;
-  const isCreating = useSignal(false);
-  const mayChange = may("both", single(opened.key)) && isLive.value;
-  const canEdit = mayChange && isEditable(past) && opened.item.value;
-  const close = (): void => {
-    isCreating.value = false;
-    opened.past.value = null;
-    void opened.refresh();
-  };
+  const canEdit = may("both", single(opened.key)) && isLive.value && isEditable(past) && opened.item.value;
   return (
     <>
       <p class="was">
@@ -123,11 +117,6 @@ function Past({ opened, lease }: Properties) {
         <button type="button" class="link" onClick={() => (opened.past.value = null)}>
           Back
         </button>{" "}
-        {mayChange && opened.item.value === null && (
-          <button type="button" class="link" onClick={() => (isCreating.value = true)}>
-            Recreate…
-          </button>
-        )}
         {canEdit && (
           <button
             type="button"
@@ -142,16 +131,13 @@ function Past({ opened, lease }: Properties) {
         )}
       </p>
       <Value item={past} />
-      {isCreating.value && (
-        <CreateKey prefix={route.value.path} like={past} lease={lease} title="Recreate key" onClose={close} />
-      )}
     </>
   );
 }
 
-function Panel({ opened, lease }: Properties) {
+function Panel({ opened }: { opened: Opened }) {
   const item = opened.item.value;
-  if (opened.past.value) return <Past opened={opened} lease={lease} />;
+  if (opened.past.value) return <Past opened={opened} />;
   if (route.value.query.tab === "history") {
     return (
       <HistoryList
@@ -187,7 +173,7 @@ export function Detail({ opened }: { opened: Opened }) {
         <>
           <Problem text={opened.problem.value} />
           <Tabs label="Key views" tabs={TABS} panel="panel" onChoose={() => (opened.past.value = null)}>
-            <Panel opened={opened} lease={lease} />
+            <Panel opened={opened} />
           </Tabs>
           <Actions opened={opened} lease={lease} />
         </>

@@ -5,19 +5,13 @@
 
 import { computed, signal } from "@preact/signals";
 
-import { HttpError } from "../api.ts";
 import { merge, type Merged } from "../json_text.ts";
-import { failure } from "../texts.ts";
-import { isRetryable, isUnknown, type Item, type NewValue, prepare, read, type Write, write } from "./item.ts";
+import { type Item, type NewValue, prepare, read, type Write } from "./item.ts";
+import { Once } from "./once.ts";
 import { Source } from "./source.ts";
 
-const RETRY_MS = 1000;
-
-export type Phase = "editing" | "saving" | "unknown";
-
 export class Draft {
-  readonly phase = signal<Phase>("editing");
-  readonly problem = signal("");
+  readonly once = new Once();
   readonly message = signal("");
   readonly source: Source;
   readonly text: Source["text"];
@@ -33,7 +27,6 @@ export class Draft {
    */
   private readonly origin: Item;
   private readonly onSaved: (revision: number) => void;
-  private isCancelled = false;
 
   /** Pass `past` to restore an earlier value. */
   constructor(base: Item, onSaved: (revision: number) => void, past?: Item) {
@@ -57,18 +50,13 @@ export class Draft {
     }
   });
 
-  /** Stop retrying, and ignore any late response. */
-  end(): void {
-    this.isCancelled = true;
-  }
-
   /** Handle a write to the key, so that a conflict is shown before the user saves. */
   async notice(revision: number): Promise<void> {
     const known = this.theirs.peek()?.modRevision ?? this.base.modRevision;
-    if (revision <= known || this.phase.peek() !== "editing") return;
+    if (revision <= known || this.once.isBusy.peek()) return;
     const now = await read(this.base.key).catch(() => undefined); // saving detects the conflict too
     if (now === undefined) return;
-    if (this.phase.peek() === "editing" && now?.modRevision !== this.base.modRevision) this.theirs.value = now;
+    if (!this.once.isBusy.peek() && now?.modRevision !== this.base.modRevision) this.theirs.value = now;
   }
 
   /** Save, if the key has not changed since editing started. */
@@ -96,36 +84,16 @@ export class Draft {
   }
 
   private async put(text: string, seen: number, ttlSeconds?: number): Promise<void> {
-    if (this.phase.peek() !== "editing") return;
+    if (this.once.isBusy.peek()) return;
     let change: Write;
     try {
       change = prepare(this.base.key, { ...this.value(text), ttlSeconds }, seen, this.message.peek());
     } catch (error) {
-      this.problem.value = `Invalid JSON: ${(error as Error).message}`;
+      this.once.note.value = `Invalid JSON: ${(error as Error).message}`;
       return;
     }
-    this.problem.value = "";
-    this.phase.value = "saving";
-    await this.send(change);
-  }
-
-  private async send(change: Write): Promise<void> {
-    if (this.isCancelled) return;
-    try {
-      const outcome = await write(change);
-      if (this.isCancelled) return;
-      if (outcome.isDone) this.onSaved(outcome.revision);
-      else this.theirs.value = outcome.theirs;
-      this.phase.value = "editing";
-    } catch (error) {
-      const wasUnknown = this.phase.peek() === "unknown";
-      if (isUnknown(error) || (wasUnknown && isRetryable(error))) {
-        this.phase.value = "unknown";
-        window.setTimeout(() => void this.send(change), RETRY_MS);
-        return;
-      }
-      this.phase.value = "editing";
-      this.problem.value = error instanceof HttpError ? failure(error) : String(error);
-    }
+    const outcome = await this.once.do(change);
+    if (outcome?.isDone) this.onSaved(outcome.revision);
+    else if (outcome) this.theirs.value = outcome.theirs;
   }
 }

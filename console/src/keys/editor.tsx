@@ -18,9 +18,6 @@ import type { Stamp } from "./past.ts";
 import { INVALID_TTL, type Lease, TtlField, ttlOf, ttlText } from "./ttl.tsx";
 import { KindChoice } from "./value.tsx";
 
-const UNKNOWN =
-  "The outcome of the save is unknown. Retrying every second; the write is applied at most once.";
-
 interface Properties {
   draft: Draft;
   /** The key's lease, if it has one and that is known. */
@@ -41,10 +38,10 @@ function Deleted({ draft, lease, onDiscard }: Properties) {
   }, []);
   const recreate = (): void => {
     const seconds = ttlOf(ttlText(ttl));
-    if (seconds === null) draft.problem.value = INVALID_TTL;
+    if (seconds === null) draft.once.note.value = INVALID_TTL;
     else void draft.recreate(seconds);
   };
-  const isBusy = draft.phase.value !== "editing";
+  const isBusy = draft.once.isBusy.value;
   return (
     <div class="conflict" role="group" aria-label="Edit conflict">
       <p>
@@ -65,7 +62,7 @@ function Deleted({ draft, lease, onDiscard }: Properties) {
 
 function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { theirs: Item }) {
   const merged = draft.merged.value;
-  const isBusy = draft.phase.value !== "editing" || !isLive.value;
+  const isBusy = draft.once.isBusy.value || !isLive.value;
   const both = merged?.text;
   return (
     <div class="conflict" role="group" aria-label="Edit conflict">
@@ -91,7 +88,7 @@ function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { the
         <button type="button" disabled={isBusy} onClick={() => void draft.saveOver()}>
           Overwrite with mine
         </button>
-        <button type="button" disabled={draft.phase.value !== "editing"} onClick={onDiscard}>
+        <button type="button" disabled={draft.once.isBusy.value} onClick={onDiscard}>
           Keep theirs
         </button>
       </div>
@@ -102,11 +99,11 @@ function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { the
 export function Editor({ draft, lease, onDiscard }: Properties) {
   const field = useRef<HTMLTextAreaElement>(null);
   useLeaveGuard(() => draft.isDirty.peek(), UNSAVED);
-  useEffect(() => () => draft.end(), [draft]);
+  useEffect(() => () => draft.once.end(), [draft]);
   useEffect(() => field.current?.focus(), []);
   const theirs = draft.theirs.value;
   const hasConflict = theirs !== undefined;
-  const isBusy = draft.phase.value !== "editing";
+  const isBusy = draft.once.isBusy.value;
   const canSave = isLive.value && !isBusy && !hasConflict && draft.isDirty.value;
   return (
     <>
@@ -126,7 +123,7 @@ export function Editor({ draft, lease, onDiscard }: Properties) {
       <MessageField message={draft.message} />
       {theirs && <Changed draft={draft} theirs={theirs} onDiscard={onDiscard} />}
       {theirs === null && <Deleted draft={draft} lease={lease} onDiscard={onDiscard} />}
-      <Problem text={draft.phase.value === "unknown" ? UNKNOWN : draft.problem.value} />
+      <Problem text={draft.once.note.value} />
       {!hasConflict && (
         <div class="buttons actions">
           <button
@@ -138,7 +135,7 @@ export function Editor({ draft, lease, onDiscard }: Properties) {
           >
             {isBusy ? "Saving…" : "Save"}
           </button>
-          <button type="button" disabled={draft.phase.value === "saving"} onClick={onDiscard}>
+          <button type="button" disabled={isBusy && !draft.once.note.value} onClick={onDiscard}>
             Discard
           </button>
         </div>

@@ -3,15 +3,16 @@
 import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
-import { json, type Options, HttpError, text as askText } from "../api.ts";
+import { HttpError, text as askText } from "../api.ts";
 import { type Text, Differences } from "../differences.tsx";
 import { count, duration, stampTime, visibleValue } from "../format.ts";
-import { child, joined, parse } from "../json_text.ts";
+import { parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { may, single } from "../session.ts";
 import { consistency } from "../status.ts";
 import { failure } from "../texts.ts";
 import { Revert, RevertButton } from "./bulk.tsx";
+import { elementsOf, entryOf } from "./item.ts";
 import { authorOf, type Reach, type Stamp } from "./past.ts";
 import { ReachNote } from "./reach_note.tsx";
 
@@ -22,46 +23,18 @@ interface Past extends Stamp {
   message: string | null;
   version?: number;
   deleted: boolean;
-  /** The full value, or null if it is too large to compare. */
-  text: string | null;
+  text: Text;
   ageMs: number | null;
 }
 
 const LIMIT = 20;
-const PREVIEW = 1000;
-/** Full values are fetched for comparison only if a page of history is smaller than this. */
-const COMPARED_BYTES = 1_000_000;
-
-interface Listed extends Reach {
-  items: (Omit<Past, "text"> & { preview?: string; sizeBytes?: number })[];
-  more: boolean;
-}
-
-const textOf = (past: Past | undefined): Text => (!past || past.deleted ? undefined : past.text);
 
 async function ask(key: string, before?: number): Promise<{ items: Past[]; more: boolean; reach: Reach }> {
-  const query = { key, limit: LIMIT, before, ...consistency() };
-  const { items, more, ...reach } = await json<Listed>("GET", "history", { query: { ...query, preview: PREVIEW } });
-  const isCut = (preview?: string): boolean => preview !== undefined && preview.length >= PREVIEW;
-  const size = items.reduce((sum, item) => sum + (item.sizeBytes ?? 0), 0);
-  const whole = items.some((item) => isCut(item.preview)) && size < COMPARED_BYTES ? await texts(query) : new Map();
-  const past = items.map(({ preview, ...item }) => ({
-    ...item,
-    text: whole.get(item.revision) ?? (isCut(preview) ? null : (preview ?? null)),
-  }));
-  return { items: past, more, reach };
-}
-
-/** Fetch the exact text of each value, by revision. */
-async function texts(query: NonNullable<Options["query"]>): Promise<Map<number, string>> {
-  const source = await askText("GET", "history", { query });
-  const items = child(parse(source), "items");
-  return new Map(
-    (items?.kind === "array" ? items.items : []).flatMap((item): [number, string][] => {
-      const value = child(item, "value");
-      return value ? [[Number(joined(child(item, "revision")!)), source.slice(value.start, value.end)]] : [];
-    }),
-  );
+  const source = await askText("GET", "history", { query: { key, limit: LIMIT, before, ...consistency() } });
+  const { items, more, ...reach } = JSON.parse(source) as Reach & { items: Past[]; more: boolean };
+  const nodes = elementsOf(parse(source), "items");
+  const textOf = (past: Past, index: number): Text => (past.deleted ? undefined : (entryOf(nodes[index]!, source).text ?? null));
+  return { items: items.map((past, index) => ({ ...past, text: textOf(past, index) })), more, reach };
 }
 
 class History {
@@ -180,5 +153,5 @@ function What({ past, older, isLast }: { past: Past; older: Past | undefined; is
   if (past.deleted) return <span>deleted</span>;
   if (past.version === 1) return <span>created</span>;
   if (!older) return <span class="muted">{isLast ? "…" : "updated"}</span>;
-  return <Differences before={textOf(older)} after={textOf(past)} />;
+  return <Differences before={older.text} after={past.text} />;
 }

@@ -68,7 +68,7 @@ export class Opened {
   }
 
   discard(): void {
-    this.draft.peek()?.end();
+    this.draft.peek()?.once.end();
     this.draft.value = null;
     void this.refresh();
   }

@@ -141,9 +141,9 @@ def test_a_deleted_key_is_created_again_from_its_history(
     page.sees("created")
     page.find(".past > li > button:not(:disabled)").click()
     page.sees("Value at revision")
-    page.click("Recreate…")
+    page.click("Copy to…")
     page.click("Create")
-    page.button("Copy to…")
+    page.button("Edit")
     assert raw(store, "edit/gone") == EXACT
 
 
