@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
+from math import ceil
 from pathlib import Path
 from statistics import median
 
@@ -114,7 +115,7 @@ class Secured:
 
 
 def _seconds(effort: Effort) -> int:
-    return max(effort.seconds, _STEADY_S)
+    return max(ceil(effort.seconds), _STEADY_S)
 
 
 def _secret_url(pair: ClusterPair, system: System, node: int) -> str:
