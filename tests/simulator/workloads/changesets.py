@@ -67,7 +67,13 @@ class Changesets(Workload):
             if outcome is not None and outcome.changeset and not label.changeset:
                 label = Label(outcome.changeset, label.message)
                 self._numbers.append(outcome.changeset)
+            elif label.changeset and self.random.random() < 0.15:
+                await self._compact(label.changeset)
             await asyncio.sleep(self.random.random() * 0.2)
+
+    async def _compact(self, number: int) -> None:
+        """Discard the start of a changeset, which may still be continued."""
+        await self.write(lambda service, id_: service.compact(id_, number))
 
     async def _continue_any(self) -> None:
         """Name a revision that may be old, in the future, another author's, or a continuation."""

@@ -20,8 +20,10 @@ class Upgrade(Workload):
     It applies the rules of old logs, and stands in for the upgrade to a future level.
     """
 
+    LEVELS: tuple[int, ...] = (FIRST_LEVEL, 6, 7, 7, 8, NEWEST_LEVEL - 1)
+
     def start(self) -> None:
-        level = self.random.choice((FIRST_LEVEL, 6, 7, 7, 8, NEWEST_LEVEL - 1))
+        level = self.random.choice(self.LEVELS)
         self._old = self.random.sample(self.cluster.machines, len(self.cluster.machines))
         for machine in self._old:
             machine.options = replace(machine.options, level_min=level, level_max=level)

@@ -227,7 +227,7 @@ async def test_without_a_leader_nothing_changes(
     service.failure = NoLeader("no leader is known", retry_after_s=2)
     reply = await call(app, method, target, body=body)
     assert (reply.status, reply.headers[b"retry-after"]) == (503, b"2")
-    assert reply.json["error"] == "no leader is known"
+    assert reply.json["summary"] == "no leader is known"
 
 
 class Unconfirmed(FakeService):
