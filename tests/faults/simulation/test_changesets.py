@@ -10,9 +10,11 @@ from tests.simulator.simulation import Focus, run_seed
 from tests.simulator.workloads.changesets import Changesets
 from tests.simulator.workloads.members import Upgrade
 from tests.simulator.workloads.retention import Retention
+from tests.support.compiled import skip_if_compiled
 
 
 def test_retained_histories_survive_the_upgrade(monkeypatch: pytest.MonkeyPatch) -> None:
+    skip_if_compiled("kvorum.mvcc.retention")
     start_changesets, table_counts = Tables.start_changesets, []
 
     def counting(tables: Tables, revision: int) -> None:

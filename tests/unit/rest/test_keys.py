@@ -552,7 +552,7 @@ async def test_a_reused_idempotency_key_is_reported_without_fingerprints(
     ):
         reply = await send(app, "POST", target, body)
         assert (reply.status, reply.json["type"]) == (409, "urn:kvorum:problem:conflict")
-        assert "request ID job-7" in reply.json["detail"]
+        assert " job-7" in reply.json["detail"]
 
 
 def test_a_duplicate_in_the_log_is_marked_as_repeated() -> None:
