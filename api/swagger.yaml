@@ -1077,7 +1077,6 @@ paths:
         in: query
         required: false
         description: Confirm that every key is to be deleted.
-        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -4756,7 +4755,6 @@ paths:
         in: query
         required: false
         description: Revoke the tokens of all users.
-        allowEmptyValue: true
         schema:
           type: boolean
           default: false
@@ -9347,8 +9345,9 @@ components:
           type: integer
           format: int64
         hasOpenPeers:
-          description: Whether the peer port accepts unauthenticated connections, which bypass all permissions.
-            To close it, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a `-` line.
+          description: Whether other machines can use this node's peer port without a secret or a certificate,
+            which bypasses all permissions. That needs ALLOW_ANONYMOUS. To close it, set PEER_TLS_MODE=required,
+            or a CLUSTER_SECRET_FILE without a `-` line.
           examples:
           - false
           type: boolean

@@ -38,6 +38,7 @@ from kvorum.rest.errors import (
 )
 from kvorum.rest.framework import declarations
 from kvorum.rest.schemas import AcceptedResponse, Problem, RequestBody
+from kvorum.rest.urls import SELECT_ALL
 from kvorum.version import VERSION
 
 Json = dict[str, Any]
@@ -377,7 +378,8 @@ def _parameter(generated: Json) -> Json:
         parameter["example"] = examples[0]
     if schema.get("type") == "array":
         parameter |= {"style": "form", "explode": False}
-    if not schema or schema["type"] == "boolean":  # A flag without a value is true.
+    # A flag without a value is true.
+    if not schema or (schema["type"] == "boolean" and parameter["name"] != SELECT_ALL):
         parameter["allowEmptyValue"] = True
     return parameter | {"schema": schema or {"title": "Anything"}}
 

@@ -24,6 +24,8 @@ _EMPTY_NAME: Final = re.compile(
     r"/(?:leases|locks|elections|cluster/members|auth/(?:users|roles|tokens))/"
 )
 _NO_ROUTE: Final = "/-/-/"
+SELECT_ALL: Final = "all"
+"""The flag that widens a delete to everything. An unset variable must not set it."""
 
 
 # --- Paths -----------------------------------------------------------------------------
@@ -146,11 +148,11 @@ class Query:
         return percent_decode(values[0], name)
 
     def flag(self, name: str) -> bool:
-        """Parse ``true`` or ``false``, in any case. A name without a value means true."""
+        """Parse ``true`` or ``false``, in any case. No value means true, except for ``all``."""
         value = self.take(name)
         if value is None or value.lower() == b"false":
             return False
-        if value.lower() in (b"", b"true"):
+        if value.lower() == b"true" or (not value and name != SELECT_ALL):
             return True
         raise InvalidRequest(f"{name}={excerpt(value)} must be true or false")
 

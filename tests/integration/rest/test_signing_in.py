@@ -258,6 +258,7 @@ async def test_a_revocation_returns_the_number_of_revoked_tokens(
         assert await ended(ids[1], root, again) == 1
         assert await ended(ids[1], root, again) is None, "it was this request that ended it"
         await ask("DELETE", f"/auth/tokens/{ids[3]}", None, ann, status=403)
+        await ask("DELETE", "/auth/tokens?all=", None, root, status=400)
         everybodys = await ask("DELETE", "/auth/tokens?all=true", None, root)
         assert everybodys.json["ended"] == 2
         made = (

@@ -329,6 +329,14 @@ async def test_the_whole_store_is_not_deleted_by_mistake(app: ASGIApp, query: by
     assert await names(app) == ["a"]
 
 
+@pytest.mark.parametrize("query", [b"?all=", b"?all"])
+async def test_all_needs_a_value(app: ASGIApp, query: bytes) -> None:
+    await fill(app, "a")
+    reply = await delete(app, query)
+    assert (reply.status, reply.json["detail"]) == (400, "all='' must be true or false")
+    assert await names(app) == ["a"]
+
+
 @pytest.mark.parametrize("query", [b"?start=b&end=", b"?start=b&end", b"?end=&start=b&limit=1"])
 async def test_a_delete_with_an_empty_end_is_rejected(app: ASGIApp, query: bytes) -> None:
     await fill(app, "a", "b", "c")

@@ -182,9 +182,9 @@ class ModeResponse(schemas.NodeResponse, frozen=True, kw_only=True):
     has_open_peers: Annotated[
         bool,
         doc(
-            "Whether the peer port accepts unauthenticated connections, which bypass all "
-            "permissions. To close it, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE "
-            "without a `-` line.",
+            "Whether other machines can use this node's peer port without a secret or a "
+            "certificate, which bypasses all permissions. That needs ALLOW_ANONYMOUS. To close "
+            "it, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a `-` line.",
             False,
         ),
     ]
