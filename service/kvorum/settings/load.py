@@ -156,6 +156,8 @@ _ETCD_SECURITY = re.compile(
     r"|TRUSTED_CA_FILE|CLIENT_CERT_AUTH)|.*_CRL_FILE|.*_ALLOWED_(CN|HOSTNAME))"
 )
 """The variables that restrict access to an etcd server. Ignoring one would leave a node open."""
+_ETCD_LISTENERS = re.compile(r"ETCD_(EXPERIMENTAL_)?LISTEN_(CLIENT|CLIENT_HTTP|METRICS|PEER)_URLS")
+_ETCD_TLS_URL = re.compile(r"\b(https|unixs)://")
 
 
 def _etcd_warnings(variables: Mapping[str, str], problems: list[Problem]) -> Iterator[str]:
@@ -165,9 +167,13 @@ def _etcd_warnings(variables: Mapping[str, str], problems: list[Problem]) -> Ite
     """
     for name in sorted(variables.keys() & ETCD_VARIABLES.keys()):
         value, advice = variables[name].strip().lower(), ETCD_VARIABLES[name]
-        if _ETCD_SECURITY.fullmatch(name) and value not in ("", "false", "f", "0", "*"):
-            what = "is a security setting of etcd, and would not protect this node"
-            problems.append(Problem(name, what, f"Remove it; {advice}."))
+        what = "is a security setting of etcd, and would not protect this node"
+        if _ETCD_SECURITY.fullmatch(name):
+            if value not in ("", "false", "f", "0", "*"):  # Otherwise it asks for nothing.
+                problems.append(Problem(name, what, f"Remove it; {advice}."))
+        elif _ETCD_LISTENERS.fullmatch(name) and _ETCD_TLS_URL.search(value):
+            ours = "PEER_TLS_CERT_FILE" if "PEER" in name else "TLS_CERT_FILE"
+            problems.append(Problem(name, what, f"Remove it; {advice}. For TLS, set {ours}."))
         elif value:
             yield f"{name} is a setting of etcd and has no effect: {advice}"
 

@@ -489,7 +489,6 @@ class TestVariablesOfEtcd:
         assert [
             text.split(" is a setting of etcd and has no effect: ") for text in settings.warnings
         ] == [
-            ["ETCD_CLIENT_CERT_AUTH", "use TLS_CLIENT_CERT_REQUIRED"],
             ["ETCD_DISCOVERY_PASSWORD", "kvorum has no such setting"],
             ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL", "use ETCD_PROGRESS_INTERVAL_S"],
             ["ETCD_INITIAL_CLUSTER", "use OTHER_NODES"],
@@ -514,6 +513,20 @@ class TestVariablesOfEtcd:
         with pytest.raises(ConfigurationError, match=f"(?s){name} is a security.*{ours}") as error:
             load(**{name: "hunter2"})
         assert "hunter2" not in str(error.value)
+
+    @pytest.mark.parametrize(
+        ("name", "ours"),
+        [
+            ("ETCD_LISTEN_CLIENT_URLS", "TLS_CERT_FILE"),
+            ("ETCD_LISTEN_CLIENT_HTTP_URLS", "TLS_CERT_FILE"),
+            ("ETCD_LISTEN_METRICS_URLS", "TLS_CERT_FILE"),
+            ("ETCD_LISTEN_PEER_URLS", "PEER_TLS_CERT_FILE"),
+        ],
+    )
+    def test_a_listener_with_tls_stops_the_start(self, name: str, ours: str) -> None:
+        with pytest.raises(ConfigurationError, match=f"(?s){name} is a security.*set {ours}"):
+            load(**{name: "http://localhost:2379,HTTPS://a:2379"})
+        assert len(load(**{name: "http://localhost:2379"}).warnings) == 1
 
     def test_one_in_the_env_file_is_a_warning_but_a_typo_is_an_error(
         self, write_env: WriteEnv
