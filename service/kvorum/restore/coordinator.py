@@ -43,6 +43,9 @@ class Nodes(Protocol):
     def load(self, survey: Survey) -> str:
         """Prepare the new cluster's first snapshot for ``stage``, and return its cluster ID."""
 
+    def have_users_changed(self, survey: Survey) -> bool:
+        """Return whether the cluster has other users than the snapshot was meant to keep."""
+
     def stage(self, node: str) -> None: ...
 
     def switch(self, node: str, cluster_id: str) -> None: ...
@@ -150,6 +153,9 @@ class Coordinator:
             case Stage(node):
                 self.nodes.stage(node)
                 self.report(f"staged the data on {node}")
+            case Switch() if self._is_snapshot_outdated():
+                self._progress = replace(self._progress, loaded="")
+                raise ParticipantUnavailable("users, roles or tokens have changed since the load")
             case Switch(node, cluster_id):
                 self._has_tried_switch = True
                 self.nodes.switch(node, cluster_id)
@@ -158,6 +164,11 @@ class Coordinator:
                 self.report(f"{node} sets its old data aside, and restarts with {what}")
             case Wait() | Repeated():
                 pass
+
+    def _is_snapshot_outdated(self) -> bool:
+        """Return whether passing the commit point now could revive a revoked credential."""
+        survey = self._survey
+        return not survey.restored(self.attempt.request) and self.nodes.have_users_changed(survey)
 
     def _wait(self, why: str, now_s: float) -> None:
         if now_s >= self.deadline_s:

@@ -180,6 +180,7 @@ class _Agents:
         self._report = report
         self._termination = termination
         self._snapshot: _Snapshot | None = None
+        self._replaced: KnownUsers | None = None  # as of the last load
 
     @contextmanager
     def renewing(self) -> Iterator[None]:
@@ -226,17 +227,30 @@ class _Agents:
     # --- The new cluster's first snapshot -----------------------------------------------------
 
     def load(self, survey: Survey) -> str:
+        with self._long_step():
+            keeps_users = self._options.keeps_newest_users
+            self._replaced = self._replaced_users(survey) if keeps_users else None
+            backup, highest_revision = self._source(survey)
+            if keeps_users:
+                backup = self._with_newest_users(backup, self._replaced)
+            self._snapshot = self._first_snapshot(backup, highest_revision, survey)
+        return self._snapshot.cluster_id
+
+    def have_users_changed(self, survey: Survey) -> bool:
+        if not self._options.keeps_newest_users:
+            return False
+        with self._long_step():
+            current = self._replaced_users(survey)
+        return current is not None and current.has_changed_since(self._replaced)
+
+    @contextmanager
+    def _long_step(self) -> Iterator[None]:
+        """Let a termination interrupt the block, and turn its errors into a failed restore."""
         try:
             with self._termination.interruptible():
-                keeps_users = self._options.keeps_newest_users
-                replaced = self._replaced_users(survey) if keeps_users else None
-                backup, highest_revision = self._source(survey)
-                if keeps_users:
-                    backup = self._with_newest_users(backup, replaced)
-                self._snapshot = self._first_snapshot(backup, highest_revision, survey)
+                yield
         except (OSError, KvorumError, AuthChangeRejected) as error:
             raise ToolError(str(error)) from error
-        return self._snapshot.cluster_id
 
     def _replaced_users(self, survey: Survey) -> KnownUsers | None:
         """Return the users of the most recent node that can read its data."""
@@ -305,6 +319,7 @@ class _Agents:
         revision = first_revision(highest, options.bump_revision, time.time_ns() // 1000)
         cluster_id = options.attempt.request.new_cluster_id()
         path = self._scratch / "snapshot"
+        path.unlink(missing_ok=True)  # of an earlier load
         record = Replacement(
             cluster_id=cluster_id,
             former_cluster_id=replaced_cluster(options.attempt.request, survey),

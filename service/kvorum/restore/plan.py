@@ -7,6 +7,7 @@ same point. Each node has a :mod:`~kvorum.restore.participant` that follows its 
    if it is closed, has expired or names other data (:mod:`kvorum.restore.consent`).
 2. Load the backup, and turn it into the first snapshot of a new cluster.
 3. Stage that snapshot on every voter. The old cluster still serves, and nothing is changed yet.
+   If its users have changed since step 2, go back there.
 4. Switch the first voter. This is the commit point: a Job that must stop cancels the restore before
    it, and finishes the restore after it.
 5. Switch the other voters. The old cluster loses its majority when the new one gains it.

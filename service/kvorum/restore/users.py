@@ -57,6 +57,13 @@ class KnownUsers(Struct, frozen=True):
         table.load(self.block.users, self.block.roles, self.block.tokens)
         return lasting_users(table)
 
+    def has_changed_since(self, earlier: "KnownUsers | None") -> bool:
+        """Return whether these users differ from ``earlier``, unless they are a lagging node's."""
+        if earlier is None:
+            return True
+        is_later = (self.revision, self.index) > (earlier.revision, earlier.index)
+        return is_later and not are_same_users(self.lasting(), earlier.lasting())
+
 
 def newer_users(
     backup: Backup, replaced: KnownUsers | None, *, has_setup_dir: bool

@@ -188,6 +188,9 @@ class Job:
         node, copy = world.program.copy(attempt.undoes, copies, VOTERS, self.report)
         return world.pods[node].directories[copy.directory].writes
 
+    def have_users_changed(self, _survey: Survey) -> bool:
+        return False
+
     def stage(self, node: str) -> None:
         self._participant(node).require_holder(self.request, self.options.attempt.name)
         pod = self.world.pods[node]

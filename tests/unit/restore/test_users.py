@@ -48,6 +48,15 @@ def test_the_end_of_a_continuous_backup_counts_instead_of_its_point() -> None:
     assert newer_users(backup, known(after_a_revocation()), has_setup_dir=False) is None
 
 
+def test_only_a_later_state_with_other_users_is_a_change() -> None:
+    before, after, used = known(secured()), known(after_a_revocation()), secured()
+    used.do(UseTokens(("leaked",)))
+    assert after.has_changed_since(before)
+    assert after.has_changed_since(None)
+    assert not before.has_changed_since(after)
+    assert not known(used).has_changed_since(before)
+
+
 def test_newer_users_make_a_doubt_about_the_backup_irrelevant() -> None:
     backup = replace(backup_of(secured()), users_doubt="a segment is missing")
     assert newer_users(backup, known(after_a_revocation()), has_setup_dir=False)

@@ -322,6 +322,30 @@ def test_a_majority_of_new_nodes_waits_for_the_rest(three: Release) -> None:
     three.pods.await_ready(range(3))
 
 
+def test_a_token_that_is_revoked_during_a_restore_stays_revoked(
+    single: Release, tmp_path: Path
+) -> None:
+    jobs, backup, stage = Jobs(single), tmp_path / "backup", job._Agents.stage
+    single.require_users(tmp_path / "users")
+    single.start(0)
+    with single.client(0, user="root", password=PASSWORDS["root"]) as root:
+        leaked = [root.users.tokens.create("leaked")]
+        with root.cluster.snapshot() as download:
+            backup.write_bytes(b"".join(download))
+
+        def revoke_and_stage(agents: job._Agents, node: str) -> None:
+            if leaked:
+                root.users.tokens.revoke(leaked.pop().id)
+            stage(agents, node)
+
+        with patch.object(job._Agents, "stage", revoke_and_stage):
+            log = jobs.restore(0, "--from", str(backup))
+
+    with single.client(0, user="root", password=PASSWORDS["root"]) as root:
+        assert "leaked" not in [token.name for token in root.users.tokens.list()]
+    assert log.count("loading the data") == 2
+
+
 @pytest.mark.parametrize("is_running", [True, False])
 def test_a_restore_keeps_the_users_of_the_cluster(
     single: Release, tmp_path: Path, is_running: bool
