@@ -348,9 +348,15 @@ class KeyValues:
         if not is_serializable:
             self._after(self._node.catch_up(), call, read)
         elif self._node.has_caught_up():
-            self._scheduler.start_later(call, read())
+            self._scheduler.start_later(call, self._stale(read))
         else:
-            self._after(asyncio.ensure_future(self._node.try_catch_up()), call, read)
+            caught_up = asyncio.ensure_future(self._node.try_catch_up())
+            self._after(caught_up, call, partial(self._stale, read))
+
+    def _stale(self, read: Callable[[], Steps]) -> Steps:
+        """Run a serializable read, unless this node's copy of the permissions may be outdated."""
+        self._node.check_age()
+        return (yield from read())
 
     def _get_response(self, key: bytes, result: ReadResult) -> bytes:
         if (record := result.record) is None:

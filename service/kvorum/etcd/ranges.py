@@ -339,8 +339,10 @@ class RangeStreams:
         state = LocalState(self._node.checked((Access.READ, keys)), self._leases)
         if not request.serializable:
             await self._node.catch_up()
-        elif not self._node.has_caught_up():
-            await self._node.try_catch_up()
+        else:
+            if not self._node.has_caught_up():
+                await self._node.try_catch_up()
+            self._node.check_age()
         header = self._headers.now()
         revision = request.revision if request.revision > 0 else header.revision
         state.check(revision)

@@ -11,8 +11,11 @@ import pytest
 from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.net.http2.calls import CallFailed, Handlers
+from kvorum.raft.messages import ReadIndexResponse
 from kvorum.raft.types import NodeId
+from tests.integration.etcd.secured_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.etcd.fake_calls import FakeStreamCall, ask
 from tests.support.etcd.node_services import authenticated_services
@@ -121,3 +124,58 @@ async def test_a_restarted_node_without_peers_holds_calls_until_they_return() ->
         await saved
         assert saving.sent(pb.SnapshotResponse)
         serving.cancel()
+
+
+@asynccontextmanager
+async def secured_follower() -> AsyncIterator[tuple[NodeCluster, SecuredNode]]:
+    """Yield a restarted follower of a secured cluster. It cannot measure its staleness yet."""
+    async with cluster_of(3, stale_rights_s_max=5) as cluster:
+        leader, *_ = await cluster.settled()
+        before = SecuredNode(cluster[leader].member.auth)
+        await before.add_user("root", role="root")
+        await write_twice(cluster, leader)
+        await before.auth.internal.users.change(SetMode(Mode.ON))
+        await cluster.level()
+        cluster.network.hold(lambda message: isinstance(message, ReadIndexResponse))
+        await cluster.restart()
+        member = cluster[(await cluster.roles())[1]].member
+        await cluster.until(lambda: member.machine.users.mode is Mode.ON)
+        follower = SecuredNode(member.auth)
+        follower.tokens = before.tokens
+        yield cluster, follower
+
+
+@in_virtual_time
+async def test_the_first_writes_after_a_start_return_the_previous_value() -> None:
+    async with secured_follower() as (cluster, follower):
+        put = pb.PutRequest(key=KEY, value=b'"new"', prev_kv=True)
+        assert (await follower.ask("Put", "root", put)).prev_kv.value == b'"old"'
+        txn = await follower.ask("Txn", "root", pb.TxnRequest(success=[{"request_put": put}]))
+        assert txn.responses[0].response_put.prev_kv.value == b'"new"'
+        cluster.network.release()
+
+
+SERIALIZABLE = pb.RangeRequest(key=KEY, serializable=True)
+
+
+@pytest.mark.parametrize(
+    ("method", "message"),
+    [
+        ("Range", SERIALIZABLE),
+        ("RangeStream", SERIALIZABLE),
+        ("Txn", pb.TxnRequest(success=[pb.RequestOp(request_range=SERIALIZABLE)])),
+    ],
+)
+@in_virtual_time
+async def test_an_isolated_node_stops_serving_serializable_reads(
+    method: str, message: Message
+) -> None:
+    async with secured_follower() as (cluster, follower):
+        cluster.network.release()
+        await asyncio.sleep(1)
+        await follower.ask(method, "root", message)
+        cluster.network.hold(lambda _: True)
+        await asyncio.sleep(7)
+        with pytest.raises(CallFailed, match="STALE_RIGHTS_S_MAX"):
+            await follower.ask(method, "root", message)
+        cluster.network.release()

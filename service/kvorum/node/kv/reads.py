@@ -557,10 +557,10 @@ class ReadService:
     def local_store(self) -> StoreReads:
         """Return the local store for synchronous reads. Call this again after every await.
 
-        Raises ``Stopped`` if the node has stopped serving.
+        A request that has neither written nor caught up must call :meth:`check_age` first. Raises
+        ``Stopped`` if the node has stopped serving.
         """
         self._restrictions.check()
-        self.check_age()
         self._permissions.check_keys(_READ, EVERYTHING)
         return self._machine.store
 

@@ -20,4 +20,4 @@ async def test_a_follower_reads_locally_after_its_first_request(first: str, seed
             await follower.write("after", (), (PutOp(b"b", b"2"),))
         else:
             await follower.catch_up()
-        assert follower.local_store().get_at(b"a", before.revision) is not None
+        assert follower.get_stale("", b"a").revision >= before.revision

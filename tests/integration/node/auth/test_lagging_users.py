@@ -239,7 +239,7 @@ async def test_a_starting_node_serves_no_data_from_before_authentication(has_lea
                 lambda: anonymous.get_stale("r", b"secret/0"),
                 lambda: anonymous.watch(prefix_range(b"secret/"), from_revision=1),
                 lambda: anonymous.cluster_log(1, 1000),
-                anonymous.local_store,
+                lambda: (anonymous.check_age(), anonymous.local_store()),
             ):
                 with pytest.raises((Rejected, Unauthenticated)):
                     read()
@@ -296,7 +296,7 @@ async def test_a_lagging_node_makes_root_retry_after_the_switch_to_optional_mode
         with pytest.raises(UsersCountNow):
             await looking
         assert await (await bench.service(ROOT, follower)).users.users()
-        with pytest.raises(Unauthenticated, match="Authorization"):
+        with pytest.raises(Unauthenticated, match="send a token"):
             await (await bench.service(Caller(), follower)).users.users()
 
 
