@@ -90,7 +90,8 @@ _REMEDIES: Final = (
     "ALLOW_ANONYMOUS=true on the nodes"
 )
 _ONLY_LOCAL: Final = (
-    "this node serves clients without credentials only from its own machine; there, " + _REMEDIES
+    "this node serves clients without credentials only from its own machine, at localhost; there, "
+    + _REMEDIES
 )
 _ONLY_CERTIFIED: Final = (
     "this node has TLS_CLIENT_CA_FILE, so it serves no client without credentials; send a client "

@@ -169,9 +169,9 @@ class LocalNodeState:
         """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
         self.member.restrictions.require(not is_excluded, otherwise=Cause.NOT_ADMITTED)
 
-    def on_refused(self, why: str) -> None:
+    def on_refused(self, why: str, *, is_untrusted: bool = False) -> None:
         """Record why a peer rejected this node. The text includes advice for the operator."""
-        self.member.leadership.on_rejected(why)
+        self.member.leadership.on_rejected(why, is_untrusted=is_untrusted)
 
     def on_removed(self, why: str) -> None:
         """Stop serving because a peer reports this node's removal, unless it still has a leader."""

@@ -339,8 +339,8 @@ class Handshake:
                     self.known.exclude(why, is_pause=is_pause)
                 case Include():
                     self.known.include()
-                case ReportRejection(text):
-                    self.own_node.on_refused(text)
+                case ReportRejection(text, is_untrusted):
+                    self.own_node.on_refused(text, is_untrusted=is_untrusted)
                 case ReplaceMember(member):
                     self.own_node.on_lost(member)
                 case StopAsRemoved(why):

@@ -31,8 +31,10 @@ from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.members import generation, how_to_join, is_successor, member_command, name
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 
+_UNTRUSTED: Final = frozenset({RejectionKind.BAD_SECRET, RejectionKind.BAD_CERTIFICATE})
 _PERSISTENT: Final = frozenset(
     {
+        *_UNTRUSTED,
         RejectionKind.PROTOCOL_VERSION,
         RejectionKind.BAD_IDENTITY,
         RejectionKind.OTHER_CLUSTER,
@@ -83,6 +85,7 @@ class ReportRejection(Struct, frozen=True):
     """Tell operators why this node may have no leader."""
 
     text: str
+    is_untrusted: bool = False  # the peer does not accept this node's secret or certificate
 
 
 class ReplaceMember(Struct, frozen=True):
@@ -119,7 +122,7 @@ def effects_of_reply(
         yield ReplaceMember(peer)
     is_late = own.leaderless_s > _REPORT_NOT_READY_AFTER_S
     if reply.refusal in _PERSISTENT or (reply.refusal == RejectionKind.NOT_READY and is_late):
-        yield ReportRejection(_rejection_text(own, peer, reply))
+        yield ReportRejection(_rejection_text(own, peer, reply), reply.refusal in _UNTRUSTED)
     if own.has_empty_log:
         yield from _effects_on_empty_node(own, peer, reply)
     elif reply.refusal == RejectionKind.REMOVED and is_ours:

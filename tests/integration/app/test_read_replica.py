@@ -34,6 +34,16 @@ def _metrics(nodes: PodCluster, number: int) -> str:
     return httpx.get(f"{nodes.url(number)}/metrics", timeout=10, verify=NO_TLS).text
 
 
+def _await_advice(nodes: PodCluster, advice: str) -> None:
+    def responses() -> list[str]:
+        urls = (f"{nodes.url(OTHER)}/{path}" for path in ("readyz", "key/a", "cluster/status"))
+        return [httpx.get(url, timeout=10, verify=NO_TLS).text for url in urls]
+
+    eventually("its log says why", lambda: advice in nodes[OTHER].log)
+    eventually("it tells clients why", lambda: all(advice in text for text in responses()))
+    assert "more members are running" not in "".join(responses())
+
+
 @pytest.mark.parametrize("mode", ["optional", "on"])
 def test_a_replica_needs_the_secret_once_there_are_users(
     nodes: PodCluster, tmp_path: Path, mode: UsersModeName
@@ -47,7 +57,12 @@ def test_a_replica_needs_the_secret_once_there_are_users(
         anonymous.users.add("root", password, roles=["root"])
         anonymous.users.set_mode(mode, root_password=password)
     nodes.start(OTHER, READ_REPLICA="true")
-    eventually("it is told why", lambda: "cannot add itself without a secret" in nodes[OTHER].log)
+    wrong = tmp_path / "wrong"
+    wrong.write_text("fedcba9876543210\n")
+    _await_advice(nodes, "cannot add itself without a secret")
+    nodes[OTHER].stop()
+    nodes.start(OTHER, READ_REPLICA="true", CLUSTER_SECRET_FILE=str(wrong))
+    _await_advice(nodes, "did not send a valid cluster secret")
     nodes[REPLICA].start(READ_REPLICA="true", CLUSTER_SECRET_FILE=str(secret))
     with Client(nodes.url(VOTER), user="root", password=password) as root:
         assert {member.name for member in root.cluster.members().members} == {"kv-0", "kv-5"}

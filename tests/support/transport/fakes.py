@@ -104,7 +104,7 @@ class FakeOwnFacts(LocalNodeState):
     def on_excluded(self, *, is_excluded: bool) -> None:
         self.is_excluded = is_excluded
 
-    def on_refused(self, why: str) -> None:
+    def on_refused(self, why: str, *, is_untrusted: bool = False) -> None:
         self.refused.append(why)
 
     def on_removed(self, why: str) -> None:

@@ -185,12 +185,14 @@ class KnownLeader:
         self._contact_term: Term | None = None
         self._rejection = ""
         self._rejected_s = 0.0
+        self._is_untrusted = False
         self.stalemate = ""
         """Why the running voters cannot elect a leader and which members to start, or ""."""
 
-    def on_rejected(self, why: str) -> None:
+    def on_rejected(self, why: str, *, is_untrusted: bool = False) -> None:
         """Record why a peer rejected this node's connection, which may explain a missing leader."""
         self._rejection, self._rejected_s = why, self._clock.monotonic_s()
+        self._is_untrusted = is_untrusted
 
     def on_leader_message(self, term: Term | None = None) -> None:
         """Record that a message from the leader of ``term`` has just arrived."""
@@ -255,6 +257,11 @@ class KnownLeader:
         """The reason for which a peer recently rejected this node, or ""."""
         is_fresh = self._clock.monotonic_s() - self._rejected_s < _REJECTION_S
         return self._rejection if is_fresh else ""
+
+    @property
+    def is_untrusted(self) -> bool:
+        """Whether :attr:`rejection` is about this node's secret or certificate."""
+        return self._is_untrusted and bool(self.rejection)
 
     @property
     def why_leaderless(self) -> str:

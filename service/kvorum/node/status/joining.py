@@ -67,9 +67,12 @@ class Joining:
         context = self._context
         if context.restrictions.reason is not None:
             return None
+        raft = context.raft
+        if context.leadership.is_untrusted:  # Peers that reject it only seem to be down.
+            waiting = [] if raft.log.last_index else [raft.node]
+            return Stalemate(tuple(waiting), context.leadership.rejection)
         if self._is_excluded():
             return self._find_from_outside()
-        raft = context.raft
         voters = raft.membership.voters
         needed = majority(len(voters))
         running = [v for v in voters if v == raft.node or context.peers.level_max_of(v)]
