@@ -72,10 +72,32 @@ def build_model(node: Node, shape: Shape, validate: _Validator | None = None) ->
 
 def source_values(node: Node, shape: Shape) -> Any:
     """Return the values for a settings class, which will validate them once."""
-    for scalar in _scalars(node, shape):
-        if len(readings_of(scalar.node.value, scalar.shape)) > 1:
-            _choose(scalar.node, scalar.shape, is_rejected=False)
+    _choose_beforehand(node, shape, is_rewritten=False)
     return current_reading(node, shape)
+
+
+def _choose_beforehand(node: Node, shape: Shape, *, is_rewritten: bool) -> None:
+    """Choose the readings of all scalars. ``is_rewritten`` means that a model validator runs first.
+
+    A field's validators then do not choose, because they get its result instead of the reading.
+    """
+    is_rewritten = is_rewritten or any(map(_rewrites_input, shape.origins))
+    for _, member, member_shape in members_of(node, shape):
+        _choose_beforehand(member, member_shape, is_rewritten=is_rewritten)
+    has_choice = node.members is None and len(readings_of(node.value, shape)) > 1
+    if has_choice and not (is_rewritten and _functions_of(shape)):
+        _choose(node, shape, is_rejected=False)
+
+
+def _rewrites_input(kind: Any) -> bool:
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    validators = () if decorators is None else decorators.model_validators.values()
+    return any(validator.info.mode != "after" for validator in validators)
+
+
+def _functions_of(shape: Shape) -> list[Any]:
+    """Return the application's validators in an annotation."""
+    return [marker for marker in shape.markers if hasattr(marker, "func")]
 
 
 def _scalars(node: Node, shape: Shape, path: FieldPath = ()) -> Iterator[_Part]:
@@ -153,7 +175,7 @@ def _field_validators(shape: Shape) -> tuple[list[_Validator], bool]:
 
     The list is needed because a ``TypeAdapter`` takes no ``config`` for a class.
     """
-    functions = [marker for marker in shape.markers if hasattr(marker, "func")]
+    functions = _functions_of(shape)
     is_alone = not any(map(_reads_other_fields, functions))
     annotations = shape.annotations if is_alone else [each.annotation for each in shape.variants]
     config: Any = shape.context.config

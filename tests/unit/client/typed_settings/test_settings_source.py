@@ -467,6 +467,36 @@ def test_a_model_validator_gets_the_number_that_it_rewrites_for_a_field(form: st
     ).read == 90
 
 
+@pytest.mark.parametrize("mode", ["before", "wrap"])
+def test_a_model_validator_gets_a_number_although_the_field_needs_text(mode: Any) -> None:
+    calls = []
+
+    def from_minutes(values: dict[str, Any]) -> dict[str, Any]:
+        calls.append(values["read"])
+        return {"read": f"{values['read'] * 60}s"}
+
+    def around(values: dict[str, Any], handler: Any) -> Any:
+        return handler(from_minutes(values))
+
+    class Old(Timeouts):
+        rewrite = model_validator(mode=mode)(
+            staticmethod(around if mode == "wrap" else from_minutes)
+        )
+
+    class Flat(Old, BaseSettings):
+        pass
+
+    class Nested(BaseSettings):
+        first: Old
+        second: Old
+        timeout: Annotated[int, BeforeValidator(seconds)]
+
+    assert from_source(Flat, stored(read="5")).read == 300
+    nested = from_source(Nested, stored(first='{"read": 1}', second='{"read": 2}', timeout="3"))
+    assert (nested.first.read, nested.second.read, nested.timeout) == (60, 120, 3)
+    assert calls == [5, 1, 2]
+
+
 def test_a_wrap_validator_that_needs_an_after_validator_gets_the_number() -> None:
     def total(value: Any, handler: Any) -> Any:
         return value if isinstance(value, str) else handler(value).total_seconds()
