@@ -79,6 +79,7 @@ def json_value(raw: Raw, name: str, value_bytes_max: int) -> bytes:
 
 def check_value_size(value: bytes, name: str, value_bytes_max: int) -> None:
     if len(value) > value_bytes_max:
+        name = "the value" if name in ("value", "valueBase64") else name  # The request has one.
         raise TooLarge(f"{name} has {len(value)} bytes; a value may have at most {value_bytes_max}")
 
 
