@@ -40,14 +40,11 @@ class Rejection(NamedTuple):
     reason: str
     message: str = ""
     """What a validator or the library said."""
+    is_from_validator: bool = False
 
     @property
     def is_missing(self) -> bool:
         return self.reason == IS_MISSING
-
-    @property
-    def is_from_validator(self) -> bool:
-        return self.reason.startswith(_IS_REJECTED)
 
     @property
     def text(self) -> str:
@@ -68,7 +65,7 @@ def rejections_in(error: Exception, value: object) -> list[Rejection]:
         return _of_msgspec(error, value)
     is_usual = type(error) in (TypeError, ValueError)
     reason = _IS_REJECTED if is_usual else f"{_IS_REJECTED} with {type(error).__name__}"
-    return [Rejection((), reason, _unless_quoting(str(error), value))]
+    return [Rejection((), reason, _unless_quoting(str(error), value), is_from_validator=True)]
 
 
 def is_from_validator(details: Mapping[str, Any]) -> bool:
@@ -84,7 +81,8 @@ def _of_pydantic(details: Mapping[str, Any]) -> Rejection:
     rule = re.fullmatch(r"[\w ]+? (should .*)", details["msg"])
     if rule is None or "url" not in details:  # Only pydantic's own errors have a URL.
         message = details["msg"].removeprefix("Value error, ")
-        return Rejection(path, _IS_REJECTED, _unless_quoting(message, details["input"]))
+        message = _unless_quoting(message, details["input"])
+        return Rejection(path, _IS_REJECTED, message, is_from_validator=True)
     if expected := re.match(r"should be (a valid [^,:]*)", rule[1]):
         return Rejection(path, f"is not {expected[1]}")
     return Rejection(path, rule[1].split(":")[0] if "error" in details.get("ctx", ()) else rule[1])
