@@ -1,7 +1,8 @@
 """Clients that acquire a lock without a lease, so that the node grants one for them.
 
 Some retry under the same request ID at other nodes, and some send only once. A request that was
-definitely rejected must not leave an entry in the lock's queue.
+definitely rejected, or was withdrawn as the Python client does it, must not leave an entry in the
+lock's queue.
 """
 
 import asyncio
@@ -10,7 +11,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from random import Random
 
-from kvorum.errors import KvorumError, OutcomeUnknown
+from kvorum.errors import KvorumError, OutcomeUnknown, RequestIdReused
 from kvorum.node.kv.locks import QueueEntry
 from kvorum.node.service import KvService
 from kvorum.schemas.leases import lease_id_for
@@ -54,7 +55,9 @@ class Newcomer(Actor):
             try:
                 claim = await self._call(ask)
             except OutcomeUnknown:
-                pass
+                if is_repeatable and self._random.random() < 0.3:
+                    await self._withdraw(request_id)
+                    return
             except KvorumError:
                 if not is_repeatable:
                     await self._look(_STEM + lease_id_for(request_id).encode())
@@ -67,10 +70,19 @@ class Newcomer(Actor):
                 return
             await asyncio.sleep(self._random.random() * 0.3)
 
+    async def _withdraw(self, request_id: str) -> None:
+        """Use up the ID of a request without a response, and then revoke its lease."""
+        lease = lease_id_for(request_id)
+        with suppress(KvorumError):
+            with suppress(RequestIdReused):
+                await self._call(lambda service: service.revoke_lease(request_id, lease))
+            await self._call(lambda service: service.revoke_lease(f"{request_id}-end", lease))
+            await self._look(_STEM + lease.encode())
+
     async def _look(self, key: bytes) -> None:
         """Read the current revision, and record that ``key`` must not exist at that revision.
 
-        ``key`` is the lock key of a request that was rejected.
+        ``key`` is the lock key of a request that was rejected or withdrawn.
         """
         with suppress(KvorumError):
             read = await self._call(lambda service: service.get("", key))

@@ -14,7 +14,6 @@ from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, overload
 from urllib.parse import quote, urlencode
-from uuid import uuid4
 
 import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
@@ -123,7 +122,7 @@ def write_id(chosen: str | None) -> str:
     Raises ``InvalidRequest`` if ``chosen`` is not a valid ``Idempotency-Key``.
     """
     if not chosen:
-        return uuid4().hex
+        return os.urandom(16).hex()
     if not _REQUEST_ID.fullmatch(chosen):
         raise InvalidRequest(
             "request_id must be 1 to 128 visible ASCII characters without spaces, "
