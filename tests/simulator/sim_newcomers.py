@@ -12,7 +12,7 @@ from contextlib import suppress
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown, RequestIdReused
-from kvorum.node.kv.locks import QueueEntry
+from kvorum.node.kv.locks import QueueEntry, enqueue_id_for
 from kvorum.node.service import KvService
 from kvorum.schemas.leases import lease_id_for
 from tests.simulator.sim_clients import Actor, Line, Machine
@@ -51,6 +51,8 @@ class Newcomer(Actor):
             )
             return asyncio.ensure_future(claiming)
 
+        if is_repeatable and self._random.random() < 0.3:
+            await self._overtake_grant(request_id, queue=queue)
         for _ in range(4 if is_repeatable else 1):
             try:
                 claim = await self._call(ask)
@@ -69,6 +71,18 @@ class Newcomer(Actor):
                 await self._leave(claim)
                 return
             await asyncio.sleep(self._random.random() * 0.3)
+
+    async def _overtake_grant(self, request_id: str, *, queue: bool) -> None:
+        """Imitate an attempt whose entry reached the log without its grant, which is rare."""
+        lease, enqueue_id = lease_id_for(request_id), enqueue_id_for(request_id)
+        with suppress(KvorumError):
+            await self._call(
+                lambda service: asyncio.ensure_future(
+                    service.locks.acquire(
+                        _NAME, lease, wait_s=0, queue=queue, request_id=enqueue_id
+                    )
+                )
+            )
 
     async def _withdraw(self, request_id: str) -> None:
         """Use up the ID of a request without a response, and then revoke its lease."""

@@ -252,17 +252,21 @@ def show_level(client: ToolClient, arguments: ListArguments, console: Console) -
         if arguments.output == "json":
             console.say(json_line(fields))
         else:
-            say_key(name, arguments, console)
+            say_keys([name], arguments, console)
 
 
-def say_key(key: str, arguments: CommandArguments, console: Console) -> None:
-    """Print a key on one line.
+def say_keys(keys: list[str], arguments: CommandArguments, console: Console) -> None:
+    """Print each key on one line.
 
     Keys written to a pipe are not escaped unless they contain a line break, because many scripts
     use unprintable characters such as zero-width joiners.
     """
-    is_plain = key.splitlines() == [key] and not console.stdout.isatty()
-    console.say(key if is_plain or arguments.output == "raw" else printable_key(key))
+    if arguments.output != "raw":
+        is_pipe = not console.stdout.isatty()
+        keys = [
+            key if is_pipe and key.splitlines() == [key] else printable_key(key) for key in keys
+        ]
+    console.say("\n".join(keys))
 
 
 def _visible_names(
@@ -454,8 +458,8 @@ def _list(
         for item in items:
             console.say(json_line(as_fields(item)))
     elif arguments.keys_only or arguments.output == "raw":
-        for item in items:
-            say_key(item.key, arguments, console)
+        while keys := [item.key for item in islice(items, _CHUNK)]:
+            say_keys(keys, arguments, console)
     else:
         _show_table(items, console)
 
@@ -471,8 +475,8 @@ def _show_table(items: Iterator[KeyValue], console: Console) -> None:
     width = shutil.get_terminal_size().columns if console.stdout.isatty() else 0
     widths, heading = [0] * len(_HEADINGS), [_HEADINGS]
     while chunk := list(islice(items, _CHUNK)):
-        for line in columns(heading + [_row(item) for item in chunk], widths):
-            console.say(shortened(line, width) if width else line)
+        lines = columns(heading + [_row(item) for item in chunk], widths)
+        console.say("\n".join([shortened(line, width) for line in lines] if width else lines))
         heading = []
 
 

@@ -171,6 +171,8 @@ class Router:
         if leader_id != self._leader_id:
             self._leader_id, self._excluded_endpoints = leader_id, frozenset()
         if is_leader and leader_id:
+            if self._endpoint_by_node.get(leader_id) == endpoint:
+                return
             others = {node: url for node, url in self._endpoint_by_node.items() if url != endpoint}
             self._endpoint_by_node = others | {leader_id: endpoint}
         else:

@@ -456,6 +456,11 @@ _RETRY_S_MAX = 1800.0
 """The delay between cleanup attempts doubles until it exceeds this."""
 
 
+def enqueue_id_for(request_id: str) -> str:
+    """Derive the ID of an entry's write from its request's, so a retry does not enqueue again."""
+    return "claim-" + sha256(request_id.encode()).hexdigest()[:32]
+
+
 async def _grant_lease(
     store: WriteService,
     request_id: str,
@@ -744,8 +749,7 @@ class LockService:
             self._key(name, lease),
             partial(self._enqueue, name, lease, value, queue=queue),
         )
-        # The id is derived from the request's, so a retry does not enqueue again.
-        enqueue_id = "claim-" + sha256(request_id.encode()).hexdigest()[:32]
+        enqueue_id = enqueue_id_for(request_id)
         try:
             started_s = asyncio.get_running_loop().time()
             granted, writing = await _grant_lease(
