@@ -32,15 +32,18 @@ def columns(rows: Iterable[Sequence[str]], widths: list[int] | None = None) -> l
 
     ``widths`` has the minimum width of each column, and is updated for the next rows of the table.
     """
-    table = [[printable(cell) for cell in row] for row in rows]
-    wide = [max(map(width_of, column)) for column in zip(*table, strict=True)]
-    if widths:
-        wide = widths[:] = list(map(max, wide, widths))
-    return ["  ".join(map(_padded, row, wide)).rstrip() for row in table]
-
-
-def _padded(cell: str, width: int) -> str:
-    return cell + " " * (width - width_of(cell))
+    padded = []
+    for number, column in enumerate(zip(*rows, strict=True)):
+        text = "".join(column)
+        cells = column if text.isprintable() else list(map(printable, column))
+        sizes = list(map(len if text.isascii() else width_of, cells))
+        width = max(sizes)
+        if widths:
+            width = widths[number] = max(width, widths[number])
+        padded.append(
+            [cell + " " * (width - size) for cell, size in zip(cells, sizes, strict=True)]
+        )
+    return ["  ".join(row).rstrip() for row in zip(*padded, strict=True)]
 
 
 def json_line(value: object) -> str:

@@ -270,9 +270,9 @@ async def test_a_range_is_read_page_by_page_at_one_revision(kind: str) -> None:
 
 @pytest.mark.parametrize(
     ("value_bytes", "page_size", "later"),
-    [(1, None, 5000), (900, None, 1000), (9000, None, 500), (1, 700, 700)],
+    [(1, None, 5000), (900, None, 800), (9000, None, 500), (1, 700, 700)],
 )
-async def test_pages_of_small_keys_grow_to_about_a_mebibyte(
+async def test_pages_of_small_keys_grow_up_to_a_size_in_bytes(
     kind: str, value_bytes: int, page_size: int | None, later: int
 ) -> None:
     items = [kv("k", "x" * value_bytes)] * 50

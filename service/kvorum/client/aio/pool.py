@@ -103,24 +103,28 @@ class ConnectionPool:
         request = http.build_request(step, headers)
         clock = asyncio.get_running_loop().time
         started_s = clock()
-        host_pool = self._host_pools.setdefault(step.endpoint, _HostPool())
+        if (host_pool := self._host_pools.get(step.endpoint)) is None:
+            host_pool = self._host_pools[step.endpoint] = _HostPool()
 
         def extend_timeout() -> None:
             if not limit.expired():
                 limit.reschedule(min(clock() + step.read_timeout_s, started_s + step.total_s))
 
-        try:
-            async with asyncio.timeout(step.read_timeout_s) as limit:
-                connection = await self._acquire(host_pool, step, extend_timeout)
-        except OSError as error:
-            return self._connect_failure(step, error)
+        due_s: float | None = started_s + step.read_timeout_s
+        if (connection := self._take(host_pool, http.idle_limit_s(step.call))) is None:
+            try:
+                async with asyncio.timeout_at(due_s) as limit:
+                    connection = await self._acquire(host_pool, step, extend_timeout)
+            except OSError as error:
+                return self._connect_failure(step, error)
+            due_s = limit.when()
         self._busy.add(connection)
         if self._is_closed:
             connection.close()
         reader = ResponseReader(is_stream=step.call.is_stream)
         stream = None
         try:
-            async with asyncio.timeout_at(limit.when()) as limit:
+            async with asyncio.timeout_at(due_s) as limit:
                 await connection.roundtrip(request, reader, extend_timeout)
             if reader.is_streaming:
                 stream = _Stream(step, connection, reader, self._busy)

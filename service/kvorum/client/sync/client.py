@@ -41,7 +41,7 @@ from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Range
-from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
+from kvorum.client.wire.feeds import HEARTBEAT_S, Pager, WatchFeed, WatchOptions
 from kvorum.client.wire.http import Identity, RenewToken, authorization, short_socket_path
 from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
@@ -493,7 +493,7 @@ class Client:
         keys_only: bool = False,
         revision: int = 0,
         stale: bool = False,
-        page_size: int = PAGE_SIZE,
+        page_size: int | None = None,
         timeout_s: Duration | None = None,
     ) -> RangeItems:
         """Iterate over keys in order. All keys are read at the same revision.
@@ -510,7 +510,8 @@ class Client:
             keys_only: Do not fetch the values.
             revision: Read at this revision. 0 means the current revision.
             stale: Read one node's local state, which may lag but needs no quorum.
-            page_size: The maximum number of keys per request.
+            page_size: The maximum number of keys per request. By default, that is 500 at first,
+                and then up to 5,000 if they fit into about 768 KiB.
             timeout_s: Overrides the client's timeout, for each page.
 
         Raises:

@@ -126,8 +126,9 @@ class ConnectionPool:
         """
         request = http.build_request(step, headers)
         deadline = _Deadline(step)
-        with self._lock:
-            host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
+        if (host_pool := self._host_pools.get(step.endpoint)) is None:
+            with self._lock:
+                host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
         try:
             connection = self._acquire(host_pool, step, deadline)
         except OSError as error:

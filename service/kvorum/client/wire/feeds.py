@@ -239,7 +239,8 @@ T = TypeVar("T")
 PAGE_SIZE = 500
 _GROWN_PAGE_SIZE = 5000
 """The most items in a page that has grown. It bounds the pauses of event loops."""
-_GROWN_PAGE_BYTES = 1 << 20
+_GROWN_PAGE_BYTES = 768 << 10
+"""The size that pages grow to. By default, a node logs a response of 1 MiB as large."""
 
 PageCall = Callable[[str, int], Call[Page[T]]]
 """A function that builds the call for a page from a cursor ("" for the first) and a page size."""
