@@ -4,7 +4,7 @@ import asyncio
 import os
 import ssl
 from asyncio import Future
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing, closing, suppress
 from typing import Any, cast
@@ -86,7 +86,7 @@ class ConnectionPool:
         self._cluster = cluster
         self._tls = tls
         self._socket_file = socket_file
-        self._host_pools: dict[str, _HostPool] = {}
+        self._host_pools: defaultdict[str, _HostPool] = defaultdict(_HostPool)
         self._busy: set[_Connection] = set()
         self._families: dict[str, int] = {}
         """The address family that last worked, per host."""
@@ -103,8 +103,7 @@ class ConnectionPool:
         request = http.build_request(step, headers)
         clock = asyncio.get_running_loop().time
         started_s = clock()
-        if (host_pool := self._host_pools.get(step.endpoint)) is None:
-            host_pool = self._host_pools[step.endpoint] = _HostPool()
+        host_pool = self._host_pools[step.endpoint]
 
         def extend_timeout() -> None:
             if not limit.expired():
