@@ -1076,7 +1076,7 @@ paths:
       - name: all
         in: query
         required: false
-        description: Confirm that every key is to be deleted.
+        description: Select every key.
         schema:
           type: boolean
           default: false
@@ -4480,8 +4480,8 @@ paths:
       tags:
       - users
       summary: Revoke a permission from a role
-      description: 'Returns 409 unless the role has a permission on exactly these keys. Name them as the
-        role lists them: the permission on every key has an empty `prefix`.'
+      description: Returns 409 unless the role has a permission on exactly these keys, selected as in
+        a grant.
       operationId: revokePermission
       parameters:
       - name: name
@@ -4502,22 +4502,28 @@ paths:
       - name: prefix
         in: query
         required: false
-        description: Select keys with this prefix, or all if empty.
-        example: config/
+        description: Select keys with this prefix; it cannot be empty.
         schema:
           type: string
       - name: start
         in: query
         required: false
-        description: First key of the range, inclusive.
+        description: First key of the range. Omit it to select all earlier keys; it cannot be empty.
         schema:
           type: string
       - name: end
         in: query
         required: false
-        description: End of the range, exclusive.
+        description: End of the range, exclusive. Omit it to select all later keys; it cannot be empty.
         schema:
           type: string
+      - name: all
+        in: query
+        required: false
+        description: Select every key.
+        schema:
+          type: boolean
+          default: false
       - name: Idempotency-Key
         in: header
         required: false

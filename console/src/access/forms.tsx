@@ -202,7 +202,8 @@ export const revoke = ({ name }: Role, permission: Permission): Form =>
     "DELETE",
     pathOf("roles", name, "permissions"),
     undefined,
-    { ...permission, access: undefined },
+    // A role lists an open bound as an empty string, which a request must not send.
+    permission.prefix === "" ? { all: true } : { ...permission, access: undefined, start: permission.start || undefined },
   ]);
 
 export const deleteRole = ({ name }: Role): Form =>

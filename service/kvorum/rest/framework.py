@@ -335,6 +335,18 @@ SelectPrefix = Annotated[
 ]
 SelectStart = Annotated[str | None, in_query("First key of the range, inclusive.")]
 SelectEnd = Annotated[str | None, in_query("End of the range, exclusive.")]
+ExplicitPrefix = Annotated[
+    str | None, in_query("Select keys with this prefix; it cannot be empty.")
+]
+ExplicitStart = Annotated[
+    str | None,
+    in_query("First key of the range. Omit it to select all earlier keys; it cannot be empty."),
+]
+ExplicitEnd = Annotated[
+    str | None,
+    in_query("End of the range, exclusive. Omit it to select all later keys; it cannot be empty."),
+]
+AllKeys = Annotated[bool, in_query("Select every key.", "all")]
 Limit = Annotated[int, in_query("Maximum number of items to return.", ge=1, le=1000)]
 ReadConsistency = Literal["linearizable", "stale"]
 Consistency = Annotated[

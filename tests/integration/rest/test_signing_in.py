@@ -188,6 +188,19 @@ async def test_a_cached_password_does_not_exempt_another_address_from_throttling
 
 
 @in_virtual_time
+async def test_a_permission_is_revoked_as_it_is_granted() -> None:
+    async with cluster_of(1) as cluster:
+        ask, path = await client_of(cluster), "/auth/roles/r/permissions"
+        await ask("PUT", "/auth/roles/r", status=201)
+        await ask("POST", path, {"access": "read", "all": True})
+        await ask("POST", path, {"access": "read", "end": "b"})
+        for query in ("prefix=", "start=", "start=&end=b", "start=a&end=", "all=", ""):
+            await ask("DELETE", f"{path}?{query}", status=400)
+        await ask("DELETE", f"{path}?end=b")
+        assert (await ask("DELETE", f"{path}?all=true")).json["permissions"] == []
+
+
+@in_virtual_time
 async def test_names_may_hold_any_printable_character() -> None:
     """Clients of etcd create such users and roles, and operators must be able to delete them."""
     async with cluster_of(1) as cluster:

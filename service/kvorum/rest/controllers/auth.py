@@ -29,14 +29,15 @@ from kvorum.rest import schemas
 from kvorum.rest.browser import login_cookie
 from kvorum.rest.errors import UNAUTHENTICATED, USER_CHANGE_REJECTED
 from kvorum.rest.framework import (
+    AllKeys,
+    ExplicitEnd,
+    ExplicitPrefix,
+    ExplicitStart,
     Kv,
     Request,
     RequestId,
     Response,
-    SelectEnd,
     SelectKey,
-    SelectPrefix,
-    SelectStart,
     in_path,
     in_query,
 )
@@ -45,6 +46,7 @@ from kvorum.rest.middleware import caller_of
 from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, WRITE_ERRORS, Json, errors, header
 from kvorum.rest.schemas import IdentifiedResponse, Model, RequestBody, common_fields, doc
 from kvorum.rest.txn import select_explicit_fields
+from kvorum.rest.urls import select_explicitly
 
 LASTS_S_MAX = 100 * 366 * 86_400
 _View = TypeVar("_View")
@@ -541,16 +543,19 @@ class RoleController(Controller):
         request_id: RequestId,
         name: RoleInPath,
         key: SelectKey = None,
-        prefix: SelectPrefix = None,
-        start: SelectStart = None,
-        end: SelectEnd = None,
+        prefix: ExplicitPrefix = None,
+        start: ExplicitStart = None,
+        end: ExplicitEnd = None,
+        everything: AllKeys = False,
     ) -> RoleResponse:
         """Revoke a permission from a role.
 
-        Returns 409 unless the role has a permission on exactly these keys. Name them as the role
-        lists them: the permission on every key has an empty `prefix`.
+        Returns 409 unless the role has a permission on exactly these keys, selected as in a grant.
         """
-        change = commands.RevokePermission(name, request.key_range(key, prefix, start, end))
+        selection = select_explicitly(
+            key, prefix, start, end, request.options.key_bytes_max, everything=everything
+        )
+        change = commands.RevokePermission(name, selection.range)
         return await _change_role(kv, request_id, name, change)
 
 

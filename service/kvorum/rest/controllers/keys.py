@@ -43,7 +43,11 @@ from kvorum.rest.errors import (
     replay_headers,
 )
 from kvorum.rest.framework import (
+    AllKeys,
     Consistency,
+    ExplicitEnd,
+    ExplicitPrefix,
+    ExplicitStart,
     Kv,
     PreviewLength,
     Previous,
@@ -504,15 +508,6 @@ Contains = Annotated[
     ),
 ]
 IgnoreCase = Annotated[bool, in_query("Ignore case when matching `contains`.", "ignoreCase")]
-DeletePrefix = Annotated[str | None, in_query("Select keys with this prefix; it cannot be empty.")]
-DeleteStart = Annotated[
-    str | None,
-    in_query("First key of the range. Omit it to select all earlier keys; it cannot be empty."),
-]
-DeleteEnd = Annotated[
-    str | None,
-    in_query("End of the range, exclusive. Omit it to select all later keys; it cannot be empty."),
-]
 DeleteLimit = Annotated[
     int | None,
     in_query(
@@ -521,7 +516,6 @@ DeleteLimit = Annotated[
         le=RANGE_KEYS_MAX,
     ),
 ]
-DeleteAll = Annotated[bool, in_query("Confirm that every key is to be deleted.", "all")]
 
 
 class RangeController(Controller):
@@ -602,11 +596,11 @@ class RangeController(Controller):
         request_id: RequestId,
         label: WriteLabel,
         key: SelectKey = None,
-        prefix: DeletePrefix = None,
-        start: DeleteStart = None,
-        end: DeleteEnd = None,
+        prefix: ExplicitPrefix = None,
+        start: ExplicitStart = None,
+        end: ExplicitEnd = None,
         limit: DeleteLimit = None,
-        everything: DeleteAll = False,
+        everything: AllKeys = False,
     ) -> Response[schemas.KeysDeletedResponse]:
         """Delete a range of keys.
 
