@@ -42,6 +42,7 @@ class Reader:
         self._environ = {
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
             "PYTHONUNBUFFERED": "1",  # as on a terminal
+            "KVORUM_ENDPOINT": cluster[1].url,  # the default, on a free port
         }
         self.job: subprocess.Popen[bytes] | None = None
 

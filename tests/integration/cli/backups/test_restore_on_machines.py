@@ -421,10 +421,8 @@ def test_keys_are_rolled_back_with_and_without_the_newer_ones(tmp_path, monkeypa
         node.start()
         write(node, **accounts)
         write(node, **{"acct/0": None, "acct/new": 1})
-        for page, heading, expected in (
-            ("roll-back.md", "Keep newer keys", accounts | {"acct/new": 1}),
-            ("restore.md", "Roll keys back", accounts),
-        ):
-            for command in kvorum_commands(page, heading):
-                CommandLine(node.url)(*shlex.split(command))
-            assert served(node) == expected
+        for command in kvorum_commands("roll-back.md", "Keep newer keys"):
+            CommandLine(node.url)(*shlex.split(command))
+        assert served(node) == accounts | {"acct/new": 1}
+        CommandLine(node.url)("rollback", "--prefix", "acct/", "--to", "5")
+        assert served(node) == accounts
