@@ -21,8 +21,10 @@ _PACKAGE_FOLDERS = ("node_modules", "site-packages", "dist-packages")
 _PLUGIN = Path(__file__).with_name("pytest_plugin.py")
 
 
-def search_project(root: Path, test_patterns: Sequence[str]) -> str:
-    """Return why a file below ``root`` may use a fixture, or "" if none does."""
+def search_path(root: Path, test_patterns: Sequence[str]) -> str:
+    """Return why ``root`` or a file below it may use a fixture, or "" if none does."""
+    if os.path.isfile(root):  # noqa: PTH113  # Path.is_file() raises if access is denied.
+        return search_file(root, is_test=True)
     for file in _python_files(root):
         is_in_tests = not {"test", "tests"}.isdisjoint(file.relative_to(root).parts)
         is_test = is_in_tests or any(map(file.match, (*_TEST_FILES, *test_patterns)))

@@ -78,9 +78,9 @@ class _Nodes:
         if self._mode == "on":
             self._turn_on("kvorum_redirect is on")
         self.check_fixtures("the option usefixtures", config.getini("usefixtures"))
-        if self._is_searching:
-            root, patterns = config.rootpath, config.getini("python_files")
-            self._turn_on(fixture_search.search_project(root, patterns))
+        for path in _searched_paths(config):
+            if self._is_searching:
+                self._turn_on(fixture_search.search_path(path, config.getini("python_files")))
         for _, plugin in config.pluginmanager.list_name_plugin():
             self.check_plugin(plugin)
 
@@ -292,6 +292,13 @@ def _read_mode(config: pytest.Config) -> str:
     if mode not in _MODES:
         raise pytest.UsageError(f"kvorum_redirect must be auto, on or off, not {mode!r}")
     return mode
+
+
+def _searched_paths(config: pytest.Config) -> list[Path]:
+    """Return the root directory, and the tests that the command line names outside it."""
+    names = (name.partition("::")[0] for name in config.known_args_namespace.file_or_dir)
+    paths = (Path(os.path.normpath(config.invocation_params.dir / name)) for name in names)
+    return [config.rootpath, *(path for path in paths if not path.is_relative_to(config.rootpath))]
 
 
 def _user_of(request: pytest.FixtureRequest) -> tuple[str, Path | None]:

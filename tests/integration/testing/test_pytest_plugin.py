@@ -227,6 +227,17 @@ def test_tests_that_are_not_collected_count(
     assert "--kvorum-redirect=off" in printed
 
 
+@pytest.mark.parametrize("paths", ["../tests", "../tests/test_a.py ../tests/test_b.py"])
+def test_tests_outside_the_root_directory_count(
+    run_pytest: RunPytest, tmp_path: Path, paths: str
+) -> None:
+    for folder in ("root", "tests"):
+        (tmp_path / folder).mkdir()
+    writes = VIEWS + "    kv.put('on import', 1); kv.close()"
+    write_files(tmp_path / "tests", test_a=writes, test_b=WITH_A_FIXTURE)
+    assert "1 passed" in run_pytest("--rootdir=.", *paths.split(), cwd=tmp_path / "root")
+
+
 def test_the_decision_runs_no_code_of_the_project(run_pytest: RunPytest, tmp_path: Path) -> None:
     record = "import pathlib; pathlib.Path('{}').touch(exist_ok=False)\n".format
     write_files(
