@@ -13,6 +13,7 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from decimal import Decimal
+from math import isinf
 from typing import Any, NamedTuple
 
 import msgspec
@@ -33,19 +34,29 @@ class Floats:
 
     def __init__(self) -> None:
         self._texts: dict[int, tuple[float, str]] = {}  # By id(), which the reference keeps unique.
+        self._has_overflow = False
 
     def decode(self, text: bytes) -> Any:
         return json.loads(text, parse_float=self._float)
 
     def encode(self, value: object) -> Raw:
-        text = json_text(value)
+        text = json_text(self._in_range(value) if self._has_overflow else value)
         return Raw(_encode(self._restored(value, _parse(text))) if self._texts else text)
 
     def _float(self, text: str) -> float:
         number = float(text)
+        self._has_overflow |= isinf(number)
         if repr(number) != text:
             self._texts[id(number)] = number, text
         return number
+
+    def _in_range(self, value: object) -> object:
+        """Replace the stored floats, because JSON cannot encode what ``1e400`` is read as."""
+        if isinstance(value, dict):
+            return {name: self._in_range(member) for name, member in value.items()}
+        if isinstance(value, list | tuple):
+            return list(map(self._in_range, value))
+        return 0.0 if id(value) in self._texts else value
 
     def _restored(self, value: object, parsed: Any) -> Any:
         """Return ``parsed``, the JSON form of ``value``, with the stored text of its floats."""

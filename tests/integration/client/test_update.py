@@ -80,6 +80,7 @@ async def test_a_json_string_stays_one(client: Any) -> None:
     ("stored", "function", "expected"),
     [
         (LONG, lambda same: same, LONG),
+        ('{"a":[1e400,-1E999]}', lambda old: old | {"b": 1}, '{"a":[1e400,-1E999],"b":1}'),
         ('{"a":1e3,"b":1.50}', lambda old: old | {"c": 1.5}, '{"a":1e3,"b":1.50,"c":1.5}'),
         (f'{{"a":{LONG}}}', lambda old: {"b": (old["a"],), "a": 1.0}, f'{{"b":[{LONG}],"a":1.0}}'),
         (f"[{LONG},{LONGER},2.50]", lambda old: [old[2] * 2, old[1]], f"[5.0,{LONGER}]"),
