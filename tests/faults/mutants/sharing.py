@@ -40,7 +40,7 @@ SHARING = (
         "unknown-caller-means-the-holder",
         "a former holder that acquired through wait_for passes its successor's fence",
         Edit(Acquisitions, "meant_by", "if self._has_several_callers:", "if False:"),
-        Edit(Acquisitions, "end", "self._releasers.add(caller)", "pass"),
+        Edit(Acquisitions, "fenced_by", "if caller not in self._latest_of:", "if False:"),
     ),
     _mutant(
         "any-block-exits",

@@ -148,12 +148,20 @@ async def test_a_mirror_starts_from_its_cache_file(
         _ = (await call(mirror("another").start, wait_s=0)).current
 
 
-async def test_start_raises_a_missing_permission(client: Any, link: Link, name: str) -> None:
+async def test_start_raises_a_missing_permission(
+    client: Any, link: Link, name: str, caplog: pytest.LogCaptureFixture
+) -> None:
     link.fault = "permission-denied"
     job = client.leader_job(name, until_lost)
     for recipe in (client.mirror(name), client.register(name, 1), job):
         with pytest.raises(PermissionDenied):
             await call(recipe.start, wait_s=60)
+    assert "Retrying" not in caplog.text
+
+
+async def test_a_class_is_no_default_of_a_mirror(client: Any, name: str) -> None:
+    with pytest.raises(TypeError, match=r"such as Settings\(\)"):
+        client.mirror(name, type=Settings, default=Settings)
 
 
 async def test_start_returns_once_the_job_is_a_candidate(

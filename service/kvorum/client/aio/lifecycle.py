@@ -32,8 +32,9 @@ from kvorum.client.aio.runtime import (
     wait_for,
 )
 from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.errors import LeaseNotFound
 from kvorum.client.model import Duration
-from kvorum.client.recipes import current_worker
+from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import fork_lock, to_seconds
 from kvorum.client.wire.http import WaitingCaller
 
@@ -100,6 +101,13 @@ class Worker(ABC):
         if self.is_awaited and not self.settled.is_set():
             self.failure = error
             self.settled.set()
+
+    def _retry_delay_s(self, retries: Retries, error: Exception) -> float:
+        """Report a failed attempt to ``start`` or else to the log, and return how long to wait."""
+        if not (is_outage(error) or isinstance(error, LeaseNotFound)):
+            self._fail_start(error)
+        # start() stops the worker long before that time has passed.
+        return START_WAIT_S if error is self.failure else retries.delay_s(error)
 
 
 W = TypeVar("W", bound=Worker)

@@ -162,10 +162,8 @@ class _MirrorWorker(Worker):
                 self.pulse.end()
                 if self._executor.is_closed:
                     return
-                if not is_outage(error):
-                    self._fail_start(error)
                 if not self.background.stopped.is_set():
-                    await self.background.pause(retries.delay_s(error))
+                    await self.background.pause(self._retry_delay_s(retries, error))
 
     async def _load(self) -> list[Callback]:
         if self.preloaded is not None:

@@ -20,7 +20,7 @@ from kvorum.client.aio.connections import run_until_lost
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import Recipe, Worker
-from kvorum.client.aio.runtime import current_caller, delays_exit, wait_for
+from kvorum.client.aio.runtime import delays_exit, wait_for
 from kvorum.client.coordination.leasing import RESPONSE_S, ClaimPlan, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
@@ -117,9 +117,7 @@ class _Registrant(Worker):
             except Exception as error:  # noqa: BLE001 - the registration must keep running
                 if self.is_stopped:
                     return
-                if not (is_outage(error) or isinstance(error, LeaseNotFound)):
-                    self._fail_start(error)
-                delay_s = retries.delay_s(error)
+                delay_s = self._retry_delay_s(retries, error)
             else:
                 delay_s = self._ttl_s / 3
                 retries.succeeded()
@@ -237,7 +235,7 @@ class _Candidacy(Leadership):
         """
         has_left, self._has_left = self._has_left, True
         acquisition, own = self._acquisitions.latest, None
-        if acquisition is not None and self._acquisitions.end(acquisition, current_caller()):
+        if acquisition is not None and self._acquisitions.end(acquisition):
             own = acquisition.own_lease
         if own or not (has_left or self.plan.keeper is None):
             await self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
@@ -328,11 +326,9 @@ class Campaign(Worker, Generic[T]):
                     break
                 if not (in_background or (is_outage(error) and self._has_queued)):
                     raise
-                if not is_outage(error):
-                    self._fail_start(error)
                 if lease_clock() - started_s > self._ttl_s:
                     retries.succeeded()
-                await self.background.pause(retries.delay_s(error))
+                await self.background.pause(self._retry_delay_s(retries, error))
         return None
 
     async def _contained_term(self) -> Any:

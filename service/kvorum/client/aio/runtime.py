@@ -58,8 +58,8 @@ def current_caller() -> object:
     return threading.current_thread()
 
 
-def is_pooled() -> bool:
-    """Return False, because a task is never reused for another caller's work."""
+def may_be_pooled() -> bool:
+    """Return False, because asyncio runs each job in a task of its own."""
     return False
 
 

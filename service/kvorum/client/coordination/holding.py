@@ -5,14 +5,15 @@ Each ``acquire()`` queues in the cluster, and gets an acquisition with its own t
 On the shared object, a task or thread that has called ``acquire()`` means its own acquisition, even
 after that has ended, and an ``on_lost`` callback means the lost one. Any other caller means the
 latest acquisition if only one task or thread has ever acquired, or if all are released, and
-otherwise gets a ``RuntimeError``. It also gets that error instead of a token or fence if it could
-be a former holder: it has released before, an earlier acquisition was lost, or a pool's thread,
-which works for many callers, has made this one after another.
+otherwise gets a ``RuntimeError``. A token or fence must never reach a former holder, so from the
+object's second acquisition on, only the caller that acquired gets one, and a thread that may belong
+to a pool only within its ``with`` block.
 """
 
 import os
 import weakref
 from collections.abc import Callable
+from itertools import count
 from typing import Any, Generic, TypeVar
 
 from kvorum.client.coordination.leasing import ClaimPlan, HeldEntry, Holder
@@ -39,8 +40,6 @@ class Acquisition:
         self.token = token
         self.fence = key(plan.key).create_revision == token
         self.entry = HeldEntry(plan, holder.lost, on_lost)
-        self.is_pooled_successor = False
-        """Whether it follows another, and was made by a pool's thread."""
         self._pid = os.getpid()
 
     @property
@@ -71,27 +70,24 @@ class Acquisitions(Generic[A]):
         self._latest_of: weakref.WeakKeyDictionary[Caller, A | None] = weakref.WeakKeyDictionary()
         self._first_caller: dict[int, weakref.ref[Caller]] = {}  # Keyed by process ID.
         self._has_several_callers = False
-        self._releasers: weakref.WeakSet[Caller] = weakref.WeakSet()
-        self._has_released_a_lost_one = False
+        self._numbers = count()
+        self._has_several_acquisitions = False
 
     def begin(self, caller: Caller) -> None:
         """Record a call of ``acquire()``. If it fails, its caller cannot release another's."""
         self._latest_of.setdefault(caller, None)
 
-    def add(self, acquisition: A, caller: Caller, *, is_pooled: bool) -> None:
-        acquisition.is_pooled_successor = is_pooled and bool(self._first_caller)
+    def add(self, acquisition: A, caller: Caller) -> None:
+        if next(self._numbers):
+            self._has_several_acquisitions = True
         first = self._first_caller.setdefault(os.getpid(), acquisition.caller)
         if first() is not caller:
             self._has_several_callers = True
         self._unreleased[acquisition] = True
         self._latest_of[caller] = self.latest = acquisition
 
-    def end(self, acquisition: A, caller: Caller) -> bool:
+    def end(self, acquisition: A) -> bool:
         """Record a release. Return whether the caller has to remove the entry from the queue."""
-        if acquisition in self._unreleased:
-            self._releasers.add(caller)
-            if not acquisition.holder.is_held:
-                self._has_released_a_lost_one = True
         if not self._unreleased.pop(acquisition, False):
             return False
         acquisition.holder.claim = None
@@ -106,7 +102,7 @@ class Acquisitions(Generic[A]):
         """Return the unreleased acquisitions that this task or thread has made itself."""
         return [each for each in self.unreleased() if each.caller() is caller]
 
-    def meant_by(self, caller: Caller, *, is_fence: bool = False) -> A | None:
+    def meant_by(self, caller: Caller) -> A | None:
         """Return the acquisition that a call on the shared object refers to, if there is one.
 
         Of several, such as a semaphore's permits, that is a lost one, or else the latest.
@@ -120,15 +116,18 @@ class Acquisitions(Generic[A]):
                 return self.latest
             if self._has_several_callers:
                 raise self._ambiguous("several tasks or threads have acquired it, but not this one")
-            is_former = caller in self._releasers or self._has_released_a_lost_one
-            if is_fence and (is_former or len(candidates) > 1):
-                raise self._ambiguous("this task or thread may have worked for an earlier one")
-        meant = next((each for each in candidates if not each.holder.is_held), candidates[-1])
-        if is_fence and meant.is_pooled_successor:
-            # While a job is in a block, its thread runs no other job.
-            is_own_block = meant.caller() is caller and self.is_in_block(meant)
-            if not is_own_block:
-                raise self._ambiguous("a thread pool may also work for an earlier one")
+        return next((each for each in candidates if not each.holder.is_held), candidates[-1])
+
+    def fenced_by(self, caller: Caller, *, may_be_pooled: bool) -> A | None:
+        """Like :meth:`meant_by`, but raise if a former holder could be the one that asks."""
+        meant = self.meant_by(caller)
+        if meant is None or meant.is_released or not self._has_several_acquisitions:
+            return meant
+        if caller not in self._latest_of:
+            raise self._ambiguous("this task or thread may work for a former holder")
+        # While a job is in a block, its thread runs no other job.
+        if may_be_pooled and meant.caller() is caller and not self.is_in_block(meant):
+            raise self._ambiguous("a pool's thread may also work for a former holder")
         return meant
 
     def bind(self, caller: Caller, token: int) -> None:

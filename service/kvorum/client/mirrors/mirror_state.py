@@ -108,6 +108,8 @@ class MirrorState(Generic[T]):
         self._other_keys: dict[str, list[KeyValue]] = {}
         self._unchecked_cache: SavedKeys | None = None  # It needs the keys of another prefix.
         self._warned: set[Remark] = set()
+        if isinstance(default, type):
+            raise TypeError(f"default must be a value, such as {default.__name__}(), not a class")
         if application is not None and kind is None:
             raise InvalidRequest("application requires a type, which validates the settings")
         self.record = None if application is None else MirrorRecord(self.prefix, application, kind)

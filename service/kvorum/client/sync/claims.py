@@ -34,7 +34,7 @@ from kvorum.client.request import to_seconds
 from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor, Namespace
 from kvorum.client.sync.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
-from kvorum.client.sync.runtime import current_caller, is_pooled, wait_for
+from kvorum.client.sync.runtime import current_caller, may_be_pooled, wait_for
 from kvorum.client.sync.streams import Items, Stream
 from kvorum.client.txn import Comparison
 from kvorum.client.wire import calls
@@ -124,8 +124,10 @@ class _Held:
     ) -> None:
         wait_s = to_seconds(wait_s)
         calls.claim_path(self._kind, name)  # Rejects an invalid name early.
-        if wait_s is not None and wait_s < 0:
+        if wait_s is not None and not wait_s >= 0:  # This includes NaN.
             raise InvalidRequest("wait_s must not be negative; use None to wait indefinitely")
+        if not (on_lost is None or callable(on_lost)):
+            raise TypeError(f"pass the on_lost function without calling it, not {on_lost!r}")
         self.name = name
         self.wait_s = wait_s
         self.value = value
@@ -150,11 +152,14 @@ class _Held:
             self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock
         )
 
-    def _meant(self, *, is_fence: bool = False) -> _Acquisition | None:
-        return self._tied_to or self._acquisitions.meant_by(current_caller(), is_fence=is_fence)
+    def _meant(self) -> _Acquisition | None:
+        return self._tied_to or self._acquisitions.meant_by(current_caller())
 
-    def _unreleased(self, *, is_fence: bool = False) -> _Acquisition:
-        acquisition = self._meant(is_fence=is_fence)
+    def _fenced(self) -> _Acquisition | None:
+        acquisitions, caller = self._acquisitions, current_caller()
+        return self._tied_to or acquisitions.fenced_by(caller, may_be_pooled=may_be_pooled())
+
+    def _unreleased(self, acquisition: _Acquisition | None) -> _Acquisition:
         if acquisition is None or acquisition.is_released:
             raise self._not_held()
         return acquisition
@@ -174,7 +179,7 @@ class _Held:
 
         Raises ``RuntimeError`` if it is not held.
         """
-        return self._unreleased(is_fence=True).token
+        return self._unreleased(self._fenced()).token
 
     @property
     def lease_id(self) -> str:
@@ -182,7 +187,7 @@ class _Held:
 
         Attach keys to this lease to have them deleted when it expires or is revoked.
         """
-        return self._unreleased().plan.lease
+        return self._unreleased(self._meant()).plan.lease
 
     @property
     def still_held(self) -> Comparison:
@@ -191,7 +196,7 @@ class _Held:
         The cluster evaluates it when it applies the transaction, so a holder that was paused or
         partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
         """
-        if (acquisition := self._meant(is_fence=True)) is None:
+        if (acquisition := self._fenced()) is None:
             raise self._not_held()
         return acquisition.fence
 
@@ -218,7 +223,7 @@ class _Held:
         started_s = lease_clock()
         while True:
             acquisition = self._acquire(caller, started_s)
-            self._acquisitions.add(acquisition, caller, is_pooled=is_pooled())
+            self._acquisitions.add(acquisition, caller)
             self._mark_superseded()
             held = copy(self)
             held._tied_to, held._shared = acquisition, self  # noqa: SLF001  # of this class
@@ -239,7 +244,7 @@ class _Held:
                 "acquire again through the object that the client returned"
             )
         own = [] if self._kind is Kind.SEMAPHORE else self._acquisitions.own(caller)
-        if own and (self._acquisitions.is_in_block(own[-1]) or not is_pooled()):
+        if own and (self._acquisitions.is_in_block(own[-1]) or not may_be_pooled()):
             raise RuntimeError(f"this thread already holds {self._description}: release it first")
         if own:  # A pool may have acquired it for another caller, which will release it.
             _log.info("waiting for %s, which this thread has acquired before", self._description)
@@ -362,7 +367,7 @@ class _Held:
 
     def _end(self, acquisition: _Acquisition | None, *, is_exit: bool) -> None:
         """End an acquisition and remove its queue entry, unless it has already ended."""
-        if acquisition is None or not self._acquisitions.end(acquisition, current_caller()):
+        if acquisition is None or not self._acquisitions.end(acquisition):
             return
         entry = acquisition.plan.entry
         own_lease, checks = acquisition.own_lease, acquisition.checks
@@ -374,7 +379,8 @@ class _Held:
             run(partial(self._release, acquisition, checks, is_exit), entry)
 
     def __enter__(self) -> Self:
-        held = self.acquire()
+        is_acquired = self._tied_to is not None and not self._tied_to.is_released
+        held = self if is_acquired else self.acquire()
         self._acquisitions.enter_block(cast("_Acquisition", held._tied_to))  # noqa: SLF001
         return held
 
@@ -440,7 +446,7 @@ class Leadership(_Held):
 
     def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
-        call = calls.proclaim(self.name, self._unreleased(is_fence=True).plan.lease, value)
+        call = calls.proclaim(self.name, self._unreleased(self._fenced()).plan.lease, value)
         if self._given_lease_id and self.lost.is_set():  # Its successor may have the same lease.
             raise Conflict(f"the leadership of {self.name!r} was lost")
         self._executor.run(call)

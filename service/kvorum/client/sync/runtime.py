@@ -85,16 +85,12 @@ def current_caller() -> object:
     return caller
 
 
-def is_pooled() -> bool:
-    """Return whether a pool of the standard library runs this thread, for the jobs of many callers.
+def may_be_pooled() -> bool:
+    """Return whether a pool could run the jobs of many callers in this thread.
 
-    Only a thread's private target shows that. Nothing shows which job it is running.
+    Nothing shows which threads belong to a pool, so only the main thread is known not to.
     """
-    target = getattr(threading.current_thread(), "_target", None)
-    return getattr(target, "__module__", "") in (
-        "concurrent.futures.thread",
-        "multiprocessing.pool",
-    )
+    return threading.current_thread() is not threading.main_thread()
 
 
 def wait_for(event: threading.Event, within_s: float) -> bool:

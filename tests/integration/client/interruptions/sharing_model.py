@@ -5,7 +5,7 @@ acquisition each worker really has, and checks that:
 
 - no write is applied whose worker had lost its acquisition, or had released it;
 - a valid holder is never fenced off, so no release has ended another worker's acquisition;
-- the shared object works for the worker that acquired;
+- the shared object works for the worker that acquired, but a thread's fence only in a block;
 - no more workers hold a valid acquisition than the limit, and nothing stays held at the end.
 """
 
@@ -111,7 +111,8 @@ class Model:
             is_own = how == "directly"
             held = await (settled(self.shared.acquire()) if is_own else self._acquire_elsewhere())
             try:
-                await self._write(lock := self.shared if uses_shared else held)
+                lock = self.shared if uses_shared else held
+                await self._write(lock if isinstance(self.app.client, AsyncClient) else held)
                 await settled(lock.release())
                 assert not held.is_held, "the release has left its acquisition held"
             finally:

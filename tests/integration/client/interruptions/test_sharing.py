@@ -178,35 +178,38 @@ def test_a_former_holder_does_not_pass_for_the_caller_that_it_has_started(app: A
 def test_helpers_of_the_only_caller_can_use_the_shared_object(app: Application) -> None:
     lock = app.client.lock("l")
 
-    async def finish() -> None:
-        assert (lock.is_held, await passes(app, lock)) == (True, True)
+    async def finish(is_first: bool) -> None:
+        assert lock.is_held
+        assert not is_first or await passes(app, lock)
         await settled(lock.release())
 
     async def main() -> None:
-        for _ in range(3):
+        for number in range(3):
             await settled(lock.acquire())
-            await join(app.spawn(finish))
+            await join(app.spawn(partial(finish, number == 0)))
             assert not app.node.leased_keys
         await app.close()
 
     app.run(main)
 
 
-@pytest.mark.parametrize("ending", ["released", "lost"])
+@pytest.mark.parametrize("ending", ["released", "lost", "exited"])
 def test_a_helper_of_an_earlier_acquisition_gets_no_fence(ending: str, app: Application) -> None:
     lock = app.client.lock("l", ttl_s=TTL_S)
 
     async def work_too_long() -> None:
-        await (settled(lock.release()) if ending == "released" else revoke(app, lock))
+        if ending != "exited":
+            await (settled(lock.release()) if ending == "released" else revoke(app, lock))
         await app.sleep(2 * TTL_S)
         for member in ("still_held", "token"):
-            with pytest.raises(RuntimeError, match="an earlier one"):
+            with pytest.raises(RuntimeError, match="a former holder"):
                 getattr(lock, member)
 
     async def main() -> None:
         async with app.block(lock):
             helper = app.spawn(work_too_long)
-            await app.until("it has ended", lambda: not lock.is_held, TTL_S)
+            if ending != "exited":
+                await app.until("it has ended", lambda: not lock.is_held, TTL_S)
         async with app.block(lock):
             await join(helper)
             assert await passes(app, lock)
@@ -244,9 +247,8 @@ def test_a_pool_thread_can_acquire_for_several_callers(app: Application) -> None
             await app.until("it waits", lambda: len(app.node.leased_keys) == 2, 1)
             await revoke(app, former)
             successor = waiting.result()
-            assert not app.client.txn(when=pool.submit(lambda: lock.still_held).result()).succeeded
             pool.submit(lock.release).result()
-            with pytest.raises(RuntimeError, match="an earlier one"):
+            with pytest.raises(RuntimeError, match="a former holder"):
                 await passes(app, lock)
         assert await passes(app, successor)
         successor.release()
@@ -290,7 +292,40 @@ def test_a_former_holder_gets_no_fence_through_a_pool(ending: str, app: Applicat
     app.run(main)
 
 
-def test_a_thread_or_task_gets_the_fence_of_each_of_its_acquisitions(app: Application) -> None:
+@pytest.mark.parametrize("kind", ["sync"])
+@pytest.mark.parametrize("name", ["lock", "semaphore"])
+def test_any_thread_may_run_the_job_of_a_former_holder(name: str, app: Application) -> None:
+    shared = getattr(app.client, name)("l")
+
+    async def run_jobs() -> None:
+        """Do what a pool of the application's own would do for two callers."""
+        shared.acquire().release()
+        successor = shared.acquire()
+        with pytest.raises(RuntimeError, match="a former holder"):
+            await passes(app, shared)
+        shared.release()
+        assert not successor.is_held
+
+    async def main() -> None:
+        await join(app.spawn(run_jobs))
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_block_releases_what_acquire_has_returned(app: Application) -> None:
+    semaphore = app.client.semaphore("s", 2)
+
+    async def main() -> None:
+        async with app.block(await settled(semaphore.acquire())) as permit:
+            assert (await passes(app, permit), len(app.node.leased_keys)) == (True, 1)
+        assert not app.node.leased_keys
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_task_or_the_main_thread_gets_the_fence_of_each_acquisition(app: Application) -> None:
     lock = app.client.lock("l", wait_s=1)
 
     async def work() -> None:
@@ -302,7 +337,8 @@ def test_a_thread_or_task_gets_the_fence_of_each_of_its_acquisitions(app: Applic
             await settled(lock.release())
 
     async def main() -> None:
-        await join(app.spawn(work), app.spawn(work))
+        await settled((await acquire_elsewhere(app, lock)).release())
+        await work()
         await app.close()
 
     app.run(main)
@@ -355,9 +391,9 @@ def test_a_block_that_has_released_early_leaves_the_next_holder_alone(app: Appli
     lock = app.client.lock("l")
 
     async def succeed() -> None:
-        await settled(lock.acquire())
+        held = await settled(lock.acquire())
         await app.sleep(1)
-        assert await passes(app, lock)
+        assert await passes(app, held)
         await settled(lock.release())
 
     async def main() -> None:
@@ -385,9 +421,9 @@ def test_a_former_holder_stays_fenced_after_its_acquisition_has_ended(app: Appli
     lock = app.client.lock("l", ttl_s=TTL_S, on_lost=app.callback(release))
 
     async def succeed() -> None:
-        await settled(lock.acquire())
+        held = await settled(lock.acquire())
         await app.sleep(2 * TTL_S)
-        assert await passes(app, lock)
+        assert await passes(app, held)
         await settled(lock.release())
 
     async def main() -> None:

@@ -462,8 +462,11 @@ def test_impossible_locks_are_rejected_at_once(kind: str, cluster: FakeCluster) 
     client = make_client(kind, cluster)
     with pytest.raises(InvalidRequest):
         client.lock("")
-    with pytest.raises(InvalidRequest):
-        client.lock("l", wait_s=-1)
+    for wait_s in (-1, float("nan")):
+        with pytest.raises(InvalidRequest):
+            client.lock("l", wait_s=wait_s)
+    with pytest.raises(TypeError, match="without calling it"):
+        client.lock("l", on_lost=True)
 
 
 async def test_a_leader_proclaims_and_resigns(client: Any, cluster: FakeCluster) -> None:
