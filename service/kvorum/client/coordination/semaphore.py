@@ -4,20 +4,20 @@ Each caller writes an entry, a key with its own lease. An entry holds a permit o
 ``limit`` older entries exist, and their number can only fall. A node cannot sort keys by age, so
 the rules below keep each waiter from reading the whole queue:
 
-- The first two waiters know how many entries are ahead of them, and watch for deletions. A waiter
-  writes that count into its entry when it becomes the first, and again when it gets its permit.
-- Any other waiter watches only its predecessor, which it finds in the history, and continues from
-  the count that this one writes.
+- The waiters at the *front* know how many entries are ahead of them, and watch for deletions.
+- Any other waiter watches only its predecessor, which it finds in the history. A waiter that has
+  arrived at the back writes its count into its entry as it enters the front, and its successor
+  continues from that count.
 - To find its place, a waiter reads entries until enough older ones prove that it is further back.
   Keys are random, so position ``p`` of ``n`` reads about ``n * limit / p``. It does so on arrival,
   after a change that brings no count, and now and then, in case its predecessor is paused.
 
-For example, with one permit::
+For example, with one permit and a front of two waiters::
 
-    event         a        b                 c                d
-    all arrive    holds    writes 1          reads: 2 ahead   watches c
-    a releases             writes 0, holds   writes 1         knows of 2
-    b releases                               writes 0, holds  writes 1
+    event         a        b             c             d            e
+    all arrive    holds    reads 1       reads 2       watches c    watches d
+    a releases             holds         writes 1      knows of 2   watches d
+    b releases                           holds         writes 1     knows of 2
 """
 
 from collections.abc import Callable
@@ -37,14 +37,17 @@ from kvorum.client.wire.calls import Kind
 from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, WatchFeed, WatchOptions
 from kvorum.client.wire.retry import Pause
 
+_FRONT = 64
+"""How many waiters behind the first one count deletions. Each release sends an event to each."""
+
 _SPARE_KEYS = 16
-"""How many keys the first page has beyond the limit. A shorter queue takes one request."""
+"""How many keys the first page has beyond the front. A shorter queue takes one request."""
 
 _HISTORY_PAGES = (2, 8, 32)
 """The sizes of the pages of changes to search for a predecessor, before the whole queue is read."""
 
 _REREAD_S = 30.0
-"""How often a waiter in a long queue finds its place again. In a short one, each poll does."""
+"""How often a waiter behind the front finds its place again."""
 
 _HEARTBEAT_S_MAX = 5
 
@@ -60,15 +63,13 @@ class _Place(Struct, frozen=True):
     """What a waiter knows of the queue at a revision.
 
     Attributes:
-        ahead: The number of older entries, or None if there are more than ``limit + 1``.
+        ahead: The number of older entries, or None behind the front.
         predecessor: The key of the next older entry, if ``ahead`` is None.
-        is_last: Whether there is no newer entry. One that comes later reads the queue itself.
     """
 
     revision: int
     ahead: int | None = None
     predecessor: str = ""
-    is_last: bool = False
 
 
 class SemaphorePlan(ClaimPlan):
@@ -79,11 +80,12 @@ class SemaphorePlan(ClaimPlan):
             Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock, grants_first=True
         )
         self._limit = limit
+        self._front = limit + _FRONT  # The most older entries that a waiter counts itself.
         self._prefix = self.key.removesuffix(self.lease)
         self._queued_lease = ""
         self._token = 0
         self._searched_to = 0  # The entries from this revision up to its own are gone.
-        self._written: int | None = None
+        self._owes_count = True  # Whether its successor may be behind the front.
         self._place: _Place | None = None
         self._reread_s = 0.0
         self._feed: WatchFeed | None = None  # The open watch, if it outlasts a poll.
@@ -93,14 +95,14 @@ class SemaphorePlan(ClaimPlan):
 
     def _poll(self, value: Json, wait_s: float, timeout_s: float, _queue: bool, /) -> Flow[Claim]:
         until_s, self._call_s = self._clock() + wait_s, timeout_s
-        if self._queued_lease != self.lease:
-            yield from self._enqueue(value)
         try:
+            if self._queued_lease != self.lease:
+                yield from self._enqueue(value)
             ahead = yield from self._advance(value, until_s)
         except (Compacted, FutureRevision):  # The next poll reads the entries again.
             self._move(None)
             ahead = None
-        position = self._limit + 2 if ahead is None else ahead
+        position = self._front + 1 if ahead is None else ahead
         if position < self._limit:
             yield Pause(0.0)  # Closes the watch now, so that the lease is checked after that wait.
         return Claim(self.lease, self._token, position=position, held=position < self._limit)
@@ -113,8 +115,10 @@ class SemaphorePlan(ClaimPlan):
         if token is None:
             raise self._removed()
         self._token = self._searched_to = token
-        self._queued_lease, self._written = self.lease, None
+        self._queued_lease, self._owes_count = self.lease, True
         self._move(None)
+        place = self._place = yield from self._locate(token)  # It was never further back than then.
+        self._owes_count = place.ahead is None or place.ahead == self._front
 
     def _advance(self, holder: Json, until_s: float) -> Flow[int | None]:
         """Follow the queue until there is a permit or time is up. Return the count, if known."""
@@ -122,8 +126,8 @@ class SemaphorePlan(ClaimPlan):
             self._move((yield from self._locate()))
         while True:
             place = self._place = self._place or (yield from self._locate())
-            if place.ahead is not None and place.ahead <= self._limit:
-                if not place.is_last:
+            if place.ahead is not None and place.ahead < self._front:
+                if self._owes_count:
                     yield from self._write(holder, _Ahead(place.ahead, place.revision))
                 if place.ahead < self._limit:
                     return place.ahead
@@ -145,8 +149,6 @@ class SemaphorePlan(ClaimPlan):
 
     def _write(self, holder: Json, known: _Ahead) -> Flow[None]:
         """Pass the count on to the successor. This also confirms that the entry still exists."""
-        if known.ahead == self._written:
-            return
         exists, entry = key(self.key).exists, self._entry(holder, **asdict(known))
         try:
             result = yield self._step(calls.txn(exists, entry, ()))
@@ -154,20 +156,21 @@ class SemaphorePlan(ClaimPlan):
             result = yield self._step(calls.txn(exists, self._entry(holder), ()))
         if not result.succeeded:
             raise self._removed()
-        self._written = known.ahead
+        self._owes_count = False
 
-    def _locate(self) -> Flow[_Place]:
-        """Read as little of the queue as shows the place."""
-        entries = calls.Range(prefix=self._prefix, keys_only=True)
-        size = min(self._limit + _SPARE_KEYS, PAGE_SIZE)
+    def _locate(self, revision: int = 0) -> Flow[_Place]:
+        """Read as little of the queue as shows the place at ``revision`` (0: now)."""
+        entries = calls.Range(prefix=self._prefix, keys_only=True, revision=revision)
+        size = min(self._front + _SPARE_KEYS, PAGE_SIZE)
         page: Page[KeyValue] = yield self._step(entries.page("", size))
-        self._reread_s = self._clock() + (_REREAD_S if page.cursor else 0.0)
+        revision = revision or page.revision
+        self._reread_s = self._clock() + _REREAD_S
         tokens = {item.key: item.create_revision for item in page.items if item.lease}
         token, may_stop = self._token, True
         while page.cursor:
-            if may_stop and sum(other < token for other in tokens.values()) > self._limit + 1:
-                if predecessor := (yield from self._predecessor(page.revision)):
-                    return _Place(page.revision, predecessor=predecessor)
+            if may_stop and sum(other < token for other in tokens.values()) > self._front:
+                if predecessor := (yield from self._predecessor(revision)):
+                    return _Place(revision, predecessor=predecessor)
                 may_stop = False
             size = min(2 * size, PAGE_SIZE)
             page = yield self._step(entries.page(page.cursor, size))
@@ -175,10 +178,10 @@ class SemaphorePlan(ClaimPlan):
         if tokens.get(self.key) != token:
             raise self._removed()
         older = sorted((name for name in tokens if tokens[name] < token), key=tokens.__getitem__)
-        if len(older) > self._limit + 1:
+        if len(older) > self._front:
             self._searched_to = tokens[older[-1]] + 1
-            return _Place(page.revision, predecessor=older[-1])
-        return _Place(page.revision, len(older), is_last=len(older) + 1 == len(tokens))
+            return _Place(revision, predecessor=older[-1])
+        return _Place(revision, len(older))
 
     def _predecessor(self, revision: int) -> Flow[str]:
         """Return the key of the next older entry at ``revision``, or "" if it is hard to find."""

@@ -20,13 +20,15 @@ from tests.support.client.scripted import settled
 
 PREFIX = "_locks/s:semaphore/"
 LIMIT = 2
+FRONT = semaphore._FRONT
 
 only_async = pytest.mark.parametrize("kind", ["async"])
 
 
 @pytest.fixture(autouse=True)
-def _short_first_page(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(semaphore, "_SPARE_KEYS", 2)
+def _short_front(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(semaphore, "_FRONT", 1)
+    monkeypatch.setattr(semaphore, "_SPARE_KEYS", 1)
 
 
 @pytest.fixture
@@ -107,6 +109,27 @@ def test_the_cost_per_waiter_is_small(
     assert cost.pop("keys") < waiters * waiters / 4
     assert cost["watch"] <= 2 * waiters
     assert cost.total() < 15 * waiters
+
+
+@only_async
+def test_a_short_queue_takes_one_write_one_read_and_one_watch_per_waiter(
+    app: Application, cost: Counter[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waiters, shared = 20, app.client.semaphore("s", LIMIT)
+    monkeypatch.setattr(semaphore, "_FRONT", FRONT)
+
+    async def use() -> None:
+        async with shared:
+            await app.sleep(0.01)
+
+    async def main() -> None:
+        await asyncio.gather(*(use() for _ in range(waiters)))
+        await app.close()
+
+    app.run(main)
+    del cost["keys"]
+    assert (cost["txn"], cost["range"], cost["watch"]) == (waiters, waiters, waiters - LIMIT)
+    assert cost.total() <= 5 * waiters  # The other two grant and revoke its lease.
 
 
 @pytest.mark.parametrize("ending", ["release", "close"])
