@@ -1,5 +1,6 @@
 """Build the two Python packages for an index, and upload them to PyPI."""
 
+import json
 import shutil
 import sys
 import tempfile
@@ -9,6 +10,7 @@ from tools.release.common import BIN, ROOT, ReleaseError, git, is_development, r
 from tools.release.markdown import relink
 
 PACKAGES = ("kvorum", "kvorum-client")
+PROJECTS = ("pyproject.toml", "client/pyproject.toml")
 SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "service", "client")
 INSTALL_SERVER = """\
 ## Install
@@ -43,7 +45,10 @@ def build_packages(destination: Path, source_url: str) -> None:
 
 
 def copy_sources(copy: Path, source_url: str) -> None:
-    """Copy both projects. Their READMEs get instructions for pip, and lose their relative links."""
+    """Copy both projects, and add their URLs.
+
+    Their READMEs get instructions for pip, and lose their relative links.
+    """
     listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard", *SOURCES)
     for name in listed.split("\0"):
         if (ROOT / name).is_file():  # A development build may have uncommitted deletions.
@@ -54,6 +59,23 @@ def copy_sources(copy: Path, source_url: str) -> None:
         text = f"{title}\n\n{summary}\n\n{instructions}\n{rest}"
         text = relink(text, name, root=ROOT, kept=(), source_url=source_url)
         (copy / name).write_text(text, encoding="utf-8")
+    if source_url:
+        for name in PROJECTS:
+            with (copy / name).open("a", encoding="utf-8") as project:
+                project.write(project_urls(source_url))
+
+
+def project_urls(source_url: str) -> str:
+    """Return the TOML table of the links that an index shows beside a package."""
+    repository = source_url.rsplit("/blob/", 1)[0]
+    urls = {
+        "Source": repository,
+        "Documentation": f"{source_url}/docs/README.md",
+        "Changelog": f"{source_url}/CHANGELOG.md",
+        "Issues": f"{repository}/issues",
+    }
+    lines = (f"{label} = {json.dumps(url)}\n" for label, url in urls.items())
+    return f"\n[project.urls]\n{''.join(lines)}"
 
 
 def upload(dist: Path, package: str, version: str) -> None:

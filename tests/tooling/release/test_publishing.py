@@ -2,6 +2,7 @@
 
 import re
 import tarfile
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -116,3 +117,20 @@ def test_the_pages_on_pypi_say_how_to_install_and_have_no_relative_links(tmp_pat
         addresses = re.findall(r"\]\(([^)]*)\)", page)
         assert addresses
         assert [address for address in addresses if not address.startswith(("https:", "#"))] == []
+
+
+def test_both_packages_link_to_the_repository_if_it_is_known(tmp_path: Path) -> None:
+    def urls(name: str) -> dict[str, str] | None:
+        return tomllib.loads((tmp_path / name).read_text(encoding="utf-8"))["project"].get("urls")
+
+    repository = "https://source.example/team/kvorum"
+    packages.copy_sources(tmp_path, f"{repository}/blob/1a2b")
+    assert urls("pyproject.toml") == urls("client/pyproject.toml")
+    assert urls("pyproject.toml") == {
+        "Source": repository,
+        "Documentation": f"{repository}/blob/1a2b/docs/README.md",
+        "Changelog": f"{repository}/blob/1a2b/CHANGELOG.md",
+        "Issues": f"{repository}/issues",
+    }
+    packages.copy_sources(tmp_path, "")
+    assert urls("pyproject.toml") is None
