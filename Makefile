@@ -205,8 +205,8 @@ release-image-test: ## start a node from the image's archive in dist/ (needs pod
 site: ## build the manual as a static site in build/site; fails on broken links
 	@$(RELEASE) site
 
-check-unpublished: ## fail if this version has a GitHub release or, with PYPI=1, is on PyPI (needs gh)
-	@$(RELEASE) unpublished $(if $(filter 1,$(PYPI)),--pypi)
+check-unpublished: ## fail if this version is on GitHub, in REGISTRY or, with PYPI=1, on PyPI (needs gh; PLAIN_HTTP=1)
+	@$(RELEASE) unpublished $(if $(filter 1,$(PYPI)),--pypi) $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)
 
 publish: setup $(filter release,$(MAKECMDGOALS)) ## push the image and the chart in dist/ to REGISTRY=host/path (SIGN=1, PLAIN_HTTP=1)
 	@$(RELEASE) publish $(if $(filter 1,$(SIGN)),--sign) $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)

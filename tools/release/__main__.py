@@ -95,7 +95,10 @@ def run_site(_arguments: argparse.Namespace, version: str) -> None:
 
 
 def run_unpublished(arguments: argparse.Namespace, version: str) -> None:
-    check_unpublished(version, uses_pypi=arguments.pypi)
+    registry = parse_registry(arguments.registry) if arguments.registry else ""
+    check_unpublished(
+        version, uses_pypi=arguments.pypi, registry=registry, plain_http=arguments.plain_http
+    )
     say(f"{version} is not published yet")
 
 

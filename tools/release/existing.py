@@ -10,12 +10,15 @@ from urllib.request import urlopen
 
 from tools.release.common import ReleaseError, output
 from tools.release.packages import PACKAGES
+from tools.release.registry import has_tag
 
 PYPI_URL = "https://pypi.org"
 ADVICE = 'Nothing was pushed. See "If the workflow fails" in RELEASING.md'
 
 
-def check_unpublished(version: str, *, uses_pypi: bool) -> None:
+def check_unpublished(
+    version: str, *, uses_pypi: bool, registry: str = "", plain_http: bool = False
+) -> None:
     """Raise ReleaseError if the version is published, or if that cannot be determined."""
     if is_on_github(version):
         raise ReleaseError(f"the release v{version} already exists on GitHub. {ADVICE}")
@@ -23,6 +26,10 @@ def check_unpublished(version: str, *, uses_pypi: bool) -> None:
         for package in PACKAGES:
             if is_on_pypi(package, version):
                 raise ReleaseError(f"{package} {version} is already on PyPI. {ADVICE}")
+    if registry:
+        for repository in (f"{registry}/kvorum", f"{registry}/charts/kvorum"):
+            if has_tag(repository, version, plain_http=plain_http):
+                raise ReleaseError(f"{repository}:{version} already exists. {ADVICE}")
 
 
 def is_on_github(version: str) -> bool:
