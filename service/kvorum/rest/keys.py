@@ -87,7 +87,9 @@ def valid_lease(lease: str, name: str) -> str:
 def valid_ttl_ms(ttl_seconds: float, name: str) -> int:
     """Validate a TTL and convert it to milliseconds."""
     if not 1 <= ttl_seconds <= TTL_S_MAX:
-        raise InvalidRequest(f"{name} must be 1 to {TTL_S_MAX} seconds, not {ttl_seconds:g}")
+        raise InvalidRequest(
+            f"the TTL must be 1 to {TTL_S_MAX} seconds, but {name} is {ttl_seconds:g}"
+        )
     return round(ttl_seconds * 1000)
 
 

@@ -306,7 +306,7 @@ WRONG: list[tuple[Any, str]] = [
     ({"then": [{"put": {"key": "a"}}]}, "then[0].put is missing 'value'"),
     ({"then": [put("a", valueBase64="")]}, "then[0].put.value and then[0].put.valueBase64"),
     ({"then": [put("a"), put("b", ttlSeconds="x")]}, "then[1].put.ttlSeconds must be a number"),
-    ({"then": [put("a", ttlSeconds=0.5)]}, "then[0].put.ttlSeconds must be 1 to 31536000"),
+    ({"then": [put("a", ttlSeconds=0.5)]}, "31536000 seconds, but then[0].put.ttlSeconds is 0.5"),
     ({"then": [put("a", lease="a b")]}, "then[0].put.lease"),
     ({"then": [put("a", lease="a", ttlSeconds=5)]}, "then[0].put.lease and then[0].put.ttl"),
     ({"then": [{"put": {"key": "a", "valueBase64": "?"}}]}, "then[0].put.valueBase64"),

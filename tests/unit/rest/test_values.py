@@ -155,7 +155,7 @@ async def test_bytes_in_base64_are_bytes(app: ASGIApp) -> None:
         (b'{"value":1,"lease":""}', "lease"),
         (b'{"value":1,"ttlSeconds":"7"}', "ttlSeconds must be a number, not a string"),
         (b'{"value":1,"ttlSeconds":true}', "ttlSeconds must be a number"),
-        (b'{"value":1,"ttlSeconds":31536001}', "ttlSeconds must be 1 to 31536000"),
+        (b'{"value":1,"ttlSeconds":31536001}', "must be 1 to 31536000 seconds, but ttlSeconds is"),
         (b'{"value":1,"ttlSeconds":1e999}', "ttlSeconds"),
         (b'{"value":1,"ttlSeconds":5,"lease":"a"}', "mutually exclusive"),
         (b'{"value":1,"ttl":5}', "unknown 'ttl'"),

@@ -510,8 +510,8 @@ def _is_new_grant(request_id: str, outcome: Outcome) -> bool:
         raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
     if outcome.changed:  # a grant never changes keys
         raise Conflict(
-            f"the Idempotency-Key {request_id} was already used by a different kind of request; "
-            "nothing was applied, so retry with a new key"
+            f"the request ID {request_id} was already used by a different kind of request; "
+            "nothing was applied, so retry with a new one"
         )
     if outcome.status is not Status.SUCCESS:
         raise Conflict(f"cannot grant a lease for this request: {outcome.message}")
@@ -638,7 +638,7 @@ _POLL_S = 3.0
 """How often a waiter rereads its queue, to notice that its own lease has expired."""
 _GONE_AT_ONCE = (
     "this request was already applied and the entry was released since, or the lease has just "
-    "expired; retry with a new Idempotency-Key"
+    "expired; retry with a new request ID"
 )
 
 
@@ -915,7 +915,7 @@ class LockService:
         if holder is None:
             return Conflict(
                 f"{name!r} was taken when this request was applied, but is free now; retry with a "
-                "new Idempotency-Key"
+                "new request ID"
             )
         return Conflict(f"{name!r} is taken by lease {holder.lease} (token {holder.token})")
 

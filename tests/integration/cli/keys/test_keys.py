@@ -55,7 +55,7 @@ class TestPutAndGet:
         ran = kvorum("put", own + "a", "--file", str(large), code=1)
         assert ran.err.startswith("kvorum: the value has 1572865 bytes; ")
         ran = kvorum("put", own + "a", "1", "--ttl", "100ms", code=1)
-        assert ran.err.startswith("kvorum: ttlSeconds must be 1 to ")
+        assert ran.err.startswith("kvorum: the TTL must be 1 to ")
         assert "reserved" in kvorum("put", "_executed", "1", code=1).err
 
     def test_the_json_option_rejects_invalid_json(self, kvorum: CommandLine, own: str) -> None:

@@ -193,7 +193,7 @@ async def test_a_waiter_on_an_isolated_node_is_removed_soon_afterwards() -> None
         cluster.network.heal()
         await asyncio.sleep(8)
         assert await queue(cluster, leader) == 0
-        with pytest.raises(Conflict, match="new Idempotency-Key"):
+        with pytest.raises(Conflict, match="new request ID"):
             await ask(cluster, leader, ttl_s=600, is_repeatable=True)
 
 
