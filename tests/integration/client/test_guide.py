@@ -59,6 +59,7 @@ def dev_node(directory: Path) -> Iterator[NodeProcess]:
     [
         "reference/cli.md",
         "reference/python.md",
+        "reference/python-behaviour.md",
         "../examples/recipes.md",
     ],
 )
