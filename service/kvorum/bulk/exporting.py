@@ -50,21 +50,6 @@ def list_prefix(client: Client, prefix: str, revision: int, timeout_s: float) ->
     )
 
 
-def list_ranges(
-    client: Client, ranges: Sequence[tuple[str | None, str | None]], revision: int, timeout_s: float
-) -> Listing:
-    """List several ranges, each given by its start and end, at the same revision."""
-    first = client.range(start=ranges[0][0], end=ranges[0][1], limit=1, keys_only=True)
-    list(first)  # Its revision is known after it was read.
-    revision = revision or first.revision or 0
-    total = sum(client.count(start=start, end=end, revision=revision) for start, end in ranges)
-    parts = (
-        client.range(start=start, end=end, revision=revision, timeout_s=timeout_s)
-        for start, end in ranges
-    )
-    return Listing(revision, total, chain.from_iterable(parts))
-
-
 @dataclass
 class FileExport:
     """One export. It counts the keys that it writes and skips."""

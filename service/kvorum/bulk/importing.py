@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,6 +20,7 @@ from kvorum.bulk.planning.replacing import Entries, first_overlap, replace
 from kvorum.bulk.resuming import CannotResume, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import validate_each
+from kvorum.bulk.writing.acceptance import check_accepted
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, batches
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
@@ -36,14 +37,12 @@ from kvorum.bulk.writing.journal import Journal
 from kvorum.client.errors import (
     ClientError,
     Conflict,
-    InvalidRequest,
     Refused,
-    TooLarge,
 )
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
-from kvorum.util.text import ends_in_separator, printable, shortened
+from kvorum.util.text import ends_in_separator, printable
 
 PARALLEL_MAX = 64
 
@@ -148,11 +147,13 @@ class FileImport:
         # Read the whole file first, so that nothing is written if it has a fatal error.
         total = None if source.is_stream else sum(1 for _ in source.entries())
         with self._connect() as client:
+            entries = source.entries()
+            first = list(islice(entries, 1))  # Only this shows that a stream has an array.
             if source.is_document:
-                self._check_limits(client)
+                self._check_accepted(client)
             if source.is_settings and (source.flattens or source.prefix):
                 self._check_overlaps(client)
-            return self._load(client, total)
+            return self._load(client, chain(first, entries), total)
 
     def _validate(self, settings_types: Mapping[str, type]) -> None:
         """Raise ``ToolError`` unless each type accepts the keys that the import would leave."""
@@ -197,26 +198,14 @@ class FileImport:
             changes=preview, lost_leases=preview.lost_leases, rewritten=preview.rewritten
         )
 
-    def _check_limits(self, client: ToolClient) -> None:
-        """Let the node check the entries nearest to its limits, in a branch that never runs."""
-        entries = [
-            entry
+    def _check_accepted(self, client: ToolClient) -> None:
+        """Raise unless the node accepts every entry of a document."""
+        changes = [
+            KeyChange(entry.key, None, None if entry.is_delete else entry)
             for entry in self._source.entries()
-            if isinstance(entry, Entry) and not (entry.is_delete or _is_skipped(entry))
+            if isinstance(entry, Entry) and not _is_skipped(entry)
         ]
-        if not entries:
-            return
-        extremes = {
-            max(entries, key=lambda entry: len(entry.key.encode())),
-            max(entries, key=lambda entry: len(entry.raw)),
-            max(entries, key=lambda entry: entry.raw.count(b"[") + entry.raw.count(b"{")),
-        }
-        for entry in extremes:
-            try:
-                client.txn(otherwise=KeyChange(entry.key, None, entry).operation)
-            except (InvalidRequest, TooLarge) as error:
-                key = printable(shortened(entry.key, 80))
-                raise ToolError(f"{key}: {error}; nothing was changed") from error
+        check_accepted(client, changes)
 
     def _check_overlaps(self, client: ToolClient) -> None:
         """Reject settings that a mirror would not show, because of keys of an earlier import."""
@@ -342,7 +331,9 @@ class FileImport:
             else:
                 yield entry
 
-    def _load(self, client: ToolClient, total: int | None) -> ImportResult:
+    def _load(
+        self, client: ToolClient, entries: Iterable[Entry | InvalidEntry], total: int | None
+    ) -> ImportResult:
         state, written = self._start(client)
         # Only the complete result was validated, so it is one transaction if it fits.
         batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
@@ -356,7 +347,7 @@ class FileImport:
             self._journal.begin(client, state.changeset),
             last_written=max(written, default=-1),
         )
-        remaining = self._marked(state, batches(self._remaining(importer, written), batch))
+        remaining = self._marked(state, batches(self._remaining(entries, importer, written), batch))
         try:
             with self._reporter.progress("importing", total) as on_progress:
                 importer.run(remaining, on_progress)
@@ -387,10 +378,12 @@ class FileImport:
         yield first
         yield from remaining
 
-    def _remaining(self, importer: Importer, written: set[int]) -> Iterator[tuple[int, Entry]]:
+    def _remaining(
+        self, entries: Iterable[Entry | InvalidEntry], importer: Importer, written: set[int]
+    ) -> Iterator[tuple[int, Entry]]:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
         done = importer.state.done
-        for number, entry in enumerate(self._source.entries()):
+        for number, entry in enumerate(entries):
             if isinstance(entry, Entry) and _is_skipped(entry):
                 self._count_skipped(entry)  # Also before ``done``: the state file lacks the count.
                 continue

@@ -23,6 +23,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
         (
             ok(items=[], more=False, revision=1),
             ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
+            *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks
             first,
             problem_response(507, "full", "the store is full"),
         )

@@ -8,6 +8,7 @@ import sys
 import textwrap
 import time
 from contextlib import suppress
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -637,3 +638,15 @@ def test_a_json_export_has_no_value_that_an_import_rejects() -> None:
 def test_the_advice_for_an_exported_carriage_return_restores_it() -> None:
     assert "write the character itself" in error_of('A="a\\rb"\n', "env")
     assert read('A="a\rb"\n', "env") == [Entry(1, "A", b'"a\\rb"')]
+
+
+def test_an_exported_json_file_has_a_higher_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "a.json"
+    path.write_text("".join(lines_of([KeyValue("a", b"1" * 2000, 1, 1, 1)], "json")))
+    monkeypatch.setattr(source, "JSON_BYTES_MAX", 1024)
+    assert len(list(Source(str(path), SourceOptions(), sys.stdin).entries())) == 1
+    monkeypatch.setattr(source, "EXPORT_BYTES_MAX", 1536)
+    with pytest.raises(ToolError, match=r"larger than the limit of 1\.5 KiB"):
+        Source(str(path), SourceOptions(), sys.stdin).keep()

@@ -40,6 +40,8 @@ READ_BYTES = 1 << 20
 JSON_BYTES_MAX = 256 << 20
 SETTINGS_BYTES_MAX = 32 << 20
 """The limits of a JSON document, and of the other formats that are read whole."""
+EXPORT_BYTES_MAX = 2 << 30
+"""The limit of a JSON file that starts as an export does. It is a store's default quota."""
 KEY_CHARS_MAX = 65_535
 """No node accepts a longer key."""
 PREFIXED_KEYS_MAX = 1000
@@ -233,7 +235,7 @@ class Source:
             is_known = not self._is_guessed or self.is_stream or named_format(self.name)
             return read_lines(text) if is_known else _first_is_valid(read_lines(text))
         is_json = self.form in ("json", "jsonl")
-        whole = self._read_whole(text, JSON_BYTES_MAX if is_json else SETTINGS_BYTES_MAX)
+        whole = self._read_whole(text, self._json_limit(start) if is_json else SETTINGS_BYTES_MAX)
         if is_json and not is_array and self._is_guessed and _has_lines(whole):
             return read_lines(StringIO(whole, newline=""))
         self.is_document = True
@@ -241,6 +243,12 @@ class Source:
         if self.form == "yaml":
             return read_yaml(whole, self._options.document)
         return {"env": read_env, "toml": read_toml}.get(self.form, read_document)(whole)
+
+    def _json_limit(self, start: str) -> int:
+        if self.is_stream or not start.startswith('{\n  "'):
+            return JSON_BYTES_MAX
+        # A read allocates as much as it asks for, so the limit is no higher than necessary.
+        return max(JSON_BYTES_MAX, min(self.path.stat().st_size, EXPORT_BYTES_MAX))
 
     def _read_whole(self, text: TextIO, bytes_max: int) -> str:
         if self.is_stream or os.fstat(text.fileno()).st_size <= bytes_max:

@@ -30,6 +30,7 @@ from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.planning.lookups import stored_keys
 from kvorum.bulk.planning.space import Space, growth_bytes
 from kvorum.bulk.selection import Selection
+from kvorum.bulk.writing.acceptance import check_accepted
 from kvorum.bulk.writing.batching import (
     OPERATIONS_MAX,
     change_batches,
@@ -37,16 +38,15 @@ from kvorum.bulk.writing.batching import (
 from kvorum.bulk.writing.journal import (
     Journal,
     StepRejected,
-    changing_nothing,
     current_revision,
 )
 from kvorum.client.errors import ClientError, Full, TooLarge
 from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.txn import Comparison, key, keys, put
+from kvorum.client.txn import Comparison, key, keys
 from kvorum.client.wire import calls
-from kvorum.util.text import printable, shortened
+from kvorum.util.text import printable
 
 CHANGES_MAX = OPERATIONS_MAX - 1
 """The most keys that one transaction changes. Each needs a comparison, and so does the range."""
@@ -204,7 +204,7 @@ class Reconciler:
 
         Raises ``DoesNotFit`` if the plan needs several transactions, unless ``may_split`` is set.
         """
-        # The largest value goes first, so that nothing has changed if the nodes reject it.
+        # The puts go first, so that readers miss no key.
         changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
         if not may_split:
             return self._write_atomically(plan, changes)
@@ -216,6 +216,7 @@ class Reconciler:
         try:
             return self._write_atomically(plan, changes)
         except DoesNotFit:
+            check_accepted(self._client, changes)
             return self._write_batches(plan, self._in_fitting_order(changes, space))
 
     def shortage(self, plan: Plan) -> str:
@@ -234,23 +235,8 @@ class Reconciler:
         """Return ``changes``, whose largest value is first, in an order that the quota allows."""
         if space.has_alarm or space.accepts(change_batches(changes)):
             return changes
-        self._check_limits(changes)  # No delete may precede a put that the nodes reject.
         self._warn("the store has room only for the result, so the deletes come first")
         return sorted(changes, key=growth_bytes)
-
-    def _check_limits(self, changes: list[KeyChange]) -> None:
-        """Let the node check the longest key and the largest value, in a branch that never runs."""
-        longest = max(changes, key=lambda change: len(change.key.encode()))
-        largest = max(changes, key=_size_bytes)
-        for change, operation, size in (
-            (longest, put(longest.key, None), f"the key has {len(longest.key.encode())} bytes"),
-            (largest, largest.operation, f"the value has {_size_bytes(largest)} bytes"),
-        ):
-            try:
-                with changing_nothing():
-                    self._client.txn(otherwise=operation)
-            except TooLarge as error:
-                raise _rejected(change, f"{size}, and is rejected ({error})") from error
 
     def _write_atomically(self, plan: Plan, changes: list[KeyChange]) -> int | None:
         plan.check_fits()
@@ -267,7 +253,7 @@ class Reconciler:
                 if done.succeeded:
                     self._record(changes, done.revision)
         except TooLarge as error:
-            self._check_limits(changes)
+            check_accepted(self._client, changes)
             raise DoesNotFit(str(error)) from error
         if not done.succeeded:
             return None
@@ -325,9 +311,3 @@ def _fits(space: Space, changes: list[KeyChange]) -> bool:
     return space.accepts([changes]) or space.accepts(
         change_batches(sorted(changes, key=growth_bytes))
     )
-
-
-def _rejected(change: KeyChange, reason: str) -> StepRejected:
-    line = change.new.line if isinstance(change.new, Spooled) else 0
-    name = shortened(printable(change.key), 80)
-    return StepRejected(f"line {line}: {name}: {reason}" if line else f"{name}: {reason}")

@@ -20,6 +20,11 @@ class MigrationArguments(ClientArguments):
     replace: bool
 
 
+def has_etcd_options(arguments: MigrationArguments) -> bool:
+    files = arguments.etcd_cacert, arguments.etcd_cert, arguments.etcd_key
+    return any((*files, arguments.etcd_user, arguments.etcd_password_file))
+
+
 class ImportArguments(MigrationArguments, MessageArguments, ValuesArguments):
     file: str | None
     format: str | None

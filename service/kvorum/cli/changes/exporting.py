@@ -13,7 +13,6 @@ from kvorum.bulk.exporting import (
     FileExport,
     Listing,
     list_prefix,
-    list_ranges,
     marking_failure,
     write_file,
 )
@@ -23,9 +22,9 @@ from kvorum.bulk.recovery.merging import Merge
 from kvorum.bulk.selection import Scope
 from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.changes.change_set import change_counts, shows_values
-from kvorum.cli.changes.declarations import ExportArguments
+from kvorum.cli.changes.declarations import ExportArguments, has_etcd_options
 from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
-from kvorum.cli.keys.commands import own_ranges
+from kvorum.cli.errors import as_failure
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.changes import Everything
 from kvorum.cli.progress import ConsoleReporter
@@ -62,8 +61,8 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
         from kvorum.cli.changes.migration import run_to_etcd  # noqa: PLC0415  # needs gRPC
 
         return run_to_etcd(arguments.etcd, arguments, console)
-    if arguments.once or arguments.replace:
-        raise InvalidOption("--once and --replace require --to-etcd")
+    if arguments.once or arguments.replace or has_etcd_options(arguments):
+        raise InvalidOption("--once, --replace and the --etcd-… options require --to-etcd")
     if arguments.strip and not arguments.prefix:
         raise InvalidOption("--strip requires --prefix")
     suffix = Path(arguments.file).suffix
@@ -72,7 +71,15 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
             f"an export cannot write {printable(suffix)} files. Use a name that ends in .jsonl, "
             ".json or .env, or set --format"
         )
-    reporter = ConsoleReporter(console, as_json=arguments.output == "json")
+    # A bar would be drawn into the keys, also if a pager or filter shows them.
+    is_shown = arguments.file in STANDARD_OUTPUTS and (
+        console.stdout.isatty() or _is_pipe(arguments.file, console)
+    )
+    reporter = ConsoleReporter(
+        console,
+        as_json=arguments.output == "json",
+        shows_progress=not (is_shown and console.stderr.isatty()),
+    )
     export = FileExport(
         reporter, form, arguments.prefix, strip=arguments.strip, leased=arguments.leased
     )
@@ -81,7 +88,7 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
     with graceful_termination(), _marking_failure(arguments.file, console):
         if arguments.source is None:
             with connect(arguments.connection, options_of(arguments.connection)) as client:
-                return _export(export, _listing(client, arguments, console), arguments, console)
+                return _export(export, _listing(client, arguments), arguments, console)
         selection = BackupSelection.at_point(arguments.source, arguments)
         return _export_backup(export, selection, arguments, console)
 
@@ -175,17 +182,16 @@ def _page_timeout_s(arguments: ExportArguments) -> float:
     return PAGE_S if arguments.connection.timeout_s is None else arguments.connection.timeout_s
 
 
-def _listing(client: ToolClient, arguments: ExportArguments, console: Console) -> Listing:
+def _listing(client: ToolClient, arguments: ExportArguments) -> Listing:
     prefix = arguments.prefix
-    revision = arguments.revision or 0
-    timeout_s = _page_timeout_s(arguments)
     try:
-        return list_prefix(client, prefix, revision, timeout_s)
+        return list_prefix(client, prefix, arguments.revision or 0, _page_timeout_s(arguments))
     except PermissionDenied as denied:
-        if prefix or arguments.output == "json":  # JSON output has no warning for a partial export.
+        if prefix:
             raise
-        ranges = [(start, end) for _, start, end in own_ranges(client, denied, arguments, console)]
-        return list_ranges(client, ranges, revision, timeout_s)
+        failure = as_failure(denied)
+        failure.hint = "Or use --prefix to export a part that you may read; see `kvorum whoami`."
+        raise failure from denied
 
 
 def _is_pipe(file: str, console: Console) -> bool:
@@ -204,11 +210,16 @@ def _write(export: FileExport, file: str, console: Console, parts: Iterable[byte
         parts = chain(parts, [INCOMPLETE_LINE])
     if file in STANDARD_OUTPUTS:
         if console.stdout.isatty():  # Elsewhere, an import must get each value's exact bytes.
-            parts = (printable_json(part.decode()).encode() for part in parts)
+            escaped = _printable_lines if export.form == "env" else printable_json
+            parts = (escaped(part.decode()).encode() for part in parts)
         for part in gathered(parts):
             console.write(part)
     else:
         write_file(Path(file), parts)
+
+
+def _printable_lines(text: str) -> str:
+    return "\n".join(map(printable, text.split("\n")))
 
 
 def _print_result(

@@ -13,7 +13,7 @@ from kvorum.bulk.importing import (
 )
 from kvorum.bulk.settings_types.validating import load_type
 from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
-from kvorum.cli.changes.declarations import ImportArguments
+from kvorum.cli.changes.declarations import ImportArguments, has_etcd_options
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
@@ -68,6 +68,8 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
         raise InvalidOption("give a FILE, - for standard input, or --from-etcd HOST:PORT")
     if arguments.once:
         raise InvalidOption("--once requires --from-etcd")
+    if has_etcd_options(arguments):
+        raise InvalidOption("the --etcd-… options require --from-etcd")
     return _import_file(arguments.file, arguments, console)
 
 

@@ -209,6 +209,13 @@ def contradicting_option(given: Sequence[GivenArgument]) -> str | None:
     return None
 
 
+def _without_value(word: str) -> str:
+    """Return the name of an option, or a mask for a word that can be a password or a value."""
+    name = word.partition("=")[0]
+    is_option = name.startswith("--") or (name.startswith("-") and len(name) == 2)
+    return name if is_option and name.isprintable() else "***"
+
+
 class Switch(BooleanOptionalAction):
     """The action of a pair such as --verify and --no-verify, which counts as one option."""
 
@@ -265,7 +272,7 @@ class CommandParser(ArgumentParser):
         self.given_arguments = []
         found, unknown = super().parse_known_args(args, namespace)
         if unknown:
-            self.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
+            self.error(f"unrecognized arguments: {' '.join(map(_without_value, unknown))}{advice}")
         # The subcommand's parser has finished first, and has left its own arguments in the result.
         found.given_arguments = [*self.given_arguments, *getattr(found, "given_arguments", ())]
         if name := contradicting_option(found.given_arguments):

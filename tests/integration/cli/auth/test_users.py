@@ -264,6 +264,16 @@ def check_du_shows_only_readable_keys(shop: CommandLine) -> None:
     shop("du", "secret", code=1)
 
 
+def check_no_import_or_export_is_partial(shop: CommandLine, tmp_path: Path) -> None:
+    assert "use --prefix" in shop("export", str(tmp_path / "all.json"), code=1).err
+    assert not (tmp_path / "all.json").exists()
+    assert shop("export", "--prefix", "shop/", "--format", "json").json == {"shop/a": 1}
+    pairs = [{"key": key, "value": 1} for key in ("shop/longest", "other", "shop/b")]
+    denied = shop("import", "-", stdin=json.dumps(pairs).encode(), code=1)
+    assert "may not write the key 'other'" in denied.err
+    assert shop("ls", "shop/", "--keys-only").lines == ["shop/a"]
+
+
 def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
@@ -299,9 +309,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
     assert shop("ls", "--folders", "sh", "-o", "json").json == {"prefix": "shop/", "keys": 1}
     shop("ls", "--folders", "x/", code=1)
     check_du_shows_only_readable_keys(shop)
-    exported = shop("export", "--format", "json")
-    assert exported.json == {"shop/a": 1, "the motd": 1}
-    assert "only what you may read" in exported.err
+    check_no_import_or_export_is_partial(shop, tmp_path)
     shop("export", "--prefix", "s", code=1)
     for user, key in ((root, "root/web"), (shop, "shop/web")):
         user("lease", "grant", "1h", "--id", key[:4])

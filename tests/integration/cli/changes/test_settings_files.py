@@ -50,8 +50,11 @@ def stored(client: Client, prefix: str) -> dict[str, object]:
 def test_a_value_above_the_nodes_limits_imports_nothing(
     load: Load, client: Client, own: str, line: str
 ) -> None:
-    assert "nothing was changed" in load(f"a: 1\n{line}\nc: {'y' * 300}", code=1).err
-    assert stored(client, own) == {}
+    """The other values are larger than the deep one, and have more brackets."""
+    others = "".join(f"a{number}: {[[]] * 110}\n" for number in range(520))
+    for options in ((), ("--replace",)):
+        assert "nothing was changed" in load(f"{others}{line}", *options, code=1).err.lower()
+        assert stored(client, own) == {}
 
 
 class TestSecondImport:
@@ -119,7 +122,7 @@ class TestReplace:
             ("", "has no keys"),
             ("A=1\nB", "line 2: expected NAME=value"),
             (f"A=1\n{'B' * 5000}=2", "the key has 5009 bytes"),
-            (f"A=1\nB={'x' * 2_000_000}", "B: the value has 2000002 bytes"),
+            (f"A=1\nB={'x' * 2_000_000}", "bytes and the value 2000002"),
         ],
         ids=["empty", "invalid line", "long key", "large value"],
     )

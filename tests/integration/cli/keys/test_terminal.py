@@ -203,3 +203,11 @@ def test_no_option_is_ignored(kvorum: CommandLine, capsys: pytest.CaptureFixture
     with pytest.raises(SystemExit):
         kvorum("whoami", "--user", "ann", "--token-file", "token")
     assert "--user or --token-file, not both" in capsys.readouterr().err
+    for command in (("import", "a.json"), ("export",)):
+        assert "options require --" in kvorum(*command, "--etcd-user", "ann", code=2).err
+
+
+def test_an_export_is_escaped_and_has_no_bar(kvorum: CommandLine, own: str) -> None:
+    kvorum("put", f"{own}A", "a\x1b[2J\nb")
+    with terminal(kvorum, "export", "--prefix", own, "--strip", "--format", "env") as screen:
+        assert screen.read_all().startswith("A='a\\x1b[2J\r\nb'\r\nexported 1 key")
