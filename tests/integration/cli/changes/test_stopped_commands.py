@@ -151,6 +151,11 @@ def is_write(method: str, path: str) -> bool:
     return method != "GET" and "dryRun" not in path
 
 
+def is_batch(_method: str, path: str) -> bool:
+    """The transactions before the batches only check them, and write nothing."""
+    return path.startswith("/batch")
+
+
 class Case(NamedTuple):
     """A prepared command, which sends ``requests`` counted requests on its way to ``wanted``."""
 
@@ -199,7 +204,7 @@ def replacement(ours: Store, _etcd: Store) -> Case:
     new = numbered(range(50, 600), "new")
     write_input(new)
     words = ("import", "input", "--only", "app/", "--replace")
-    return Case(words, 2, ours, ours.keys, others | new, user=LIMITED)
+    return Case(words, 2, ours, ours.keys, others | new, user=LIMITED, is_counted=is_batch)
 
 
 def rollback(ours: Store, _etcd: Store) -> Case:
@@ -207,7 +212,7 @@ def rollback(ours: Store, _etcd: Store) -> Case:
     wanted = ours.keys()
     ours.fill(600, "new")
     words = ("rollback", "--prefix", "app/", "--to", str(good), "--batched")
-    return Case(words, 2, ours, ours.keys, wanted, user=LIMITED)
+    return Case(words, 2, ours, ours.keys, wanted, user=LIMITED, is_counted=is_batch)
 
 
 def deletion(ours: Store, _etcd: Store, count: int, words: Sequence[str], requests: int) -> Case:
