@@ -41,7 +41,9 @@ class Cluster:
         self.before_write = before_write
         self.written = set()
         self.cluster = SimpleNamespace(members=lambda: SimpleNamespace(cluster_id="c"))
-        self.executor = SimpleNamespace(router=SimpleNamespace(cluster=KnownCluster()))
+        self.executor = SimpleNamespace(
+            router=SimpleNamespace(cluster=KnownCluster()), run=lambda _call, _timeout_s: None
+        )
 
     def changeset(self, _message, number):
         return SimpleNamespace(number=number or 1, is_whole=True, is_recorded=True)
