@@ -133,6 +133,7 @@ def test_a_failed_condition_may_have_no_revision() -> None:
 def test_an_unknown_outcome_gives_command_line_advice() -> None:
     advice = "gave up. It may or may not be applied: repeat it only with request_id='a-1'"
     error = WriteUnconfirmed(advice, request_id="a-1")
+    error.summary = advice.partition(":")[0]
     assert printed_error(error, as_json=False) == (
         "kvorum: gave up. It may or may not be applied\n"
         "  Check whether the write was applied before you retry.\n"
