@@ -152,7 +152,7 @@ def is_write(method: str, path: str) -> bool:
 
 
 def is_batch(_method: str, path: str) -> bool:
-    """The transactions before the batches only check them, and write nothing."""
+    """Ignore the transactions that check the batches first, and write nothing."""
     return path.startswith("/batch")
 
 
