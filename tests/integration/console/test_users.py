@@ -140,6 +140,8 @@ def test_an_application_is_set_up_and_signs_in_by_token(
     bearer = {"Authorization": f"Bearer {token}"}
     assert root.get("/locks/shop%2Fa", headers=bearer, auth=None).status_code == 200
 
+    everything = {"access": "read", "all": True}
+    root.post("/auth/roles/jobs/permissions", json=everything).raise_for_status()
     sign_in(page, "root", PASSWORDS["root"])
     page.button_after("production", "Revoke…").click()
     page.click("Revoke")
@@ -148,6 +150,9 @@ def test_an_application_is_set_up_and_signs_in_by_token(
     page.button_after("read and write shop/*", "Revoke…").click()
     page.click("Revoke")
     page.wait("the permission is gone", lambda: "shop/*" not in page.text)
+    page.button_after("read all keys", "Revoke…").click()
+    page.click("Revoke")
+    page.wait("the permission on every key is gone", lambda: "read all keys" not in page.text)
     page.click("Users")
     page.button_after("shop", "Delete…").click()
     page.click("Delete")
