@@ -22,7 +22,7 @@ from kvorum.util.reporting import (
     UnknownOutcome,
 )
 from kvorum.util.shell import option_text
-from kvorum.util.text import printable
+from kvorum.util.text import printable, without_passwords
 
 _TOOL_CODES: dict[type[ToolError], Exit] = {
     InvalidOption: Exit.USAGE,
@@ -72,14 +72,15 @@ def report_failure(error: ToolError, console: Console, *, as_json: bool, warning
     ``warning`` may explain the error. It is added only to JSON, which is alone on stderr.
     """
     error = as_failure(error)
+    text = without_passwords(str(error))
     if as_json:
         kind = _EXIT_KINDS.get(error.code, "other")
-        payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
+        payload = {"error": text, "kind": kind, "exitCode": int(error.code)}
         if warning:
             payload["warning"] = warning
         console.end_json_report(json_line(payload | error.fields))
     else:
-        console.warn(printable(f"kvorum: {error}", keep=_LINE_BREAK))
+        console.warn(printable(f"kvorum: {text}", keep=_LINE_BREAK))
         if error.hint:
             console.warn(printable(f"  {error.hint}", keep=_LINE_BREAK))
     return error.code

@@ -15,6 +15,11 @@ _HIDDEN_SPACES = re.compile(r"^\s+|\s+\Z|[^\S \u3000]")
 _BEYOND_ASCII = re.compile(r"[^\x00-\x7e]+")
 
 
+def without_passwords(text: str) -> str:
+    """Mask the credentials of each URL, also of one that was read as a path and lost a slash."""
+    return re.sub(r"(\w:/{1,2})[^\s/:]*:\S*@", r"\1***@", text)
+
+
 def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
     r"""Replace control characters, line separators and surrogates with escapes such as ``\x1b``."""
     if text.isprintable():

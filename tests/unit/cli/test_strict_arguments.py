@@ -6,6 +6,7 @@ import shlex
 import pytest
 
 from kvorum.cli.arguments import parse
+from kvorum.cli.main import main
 
 
 def rejection(line: str, capsys: pytest.CaptureFixture[str], **environ: str) -> str:
@@ -104,3 +105,13 @@ def test_a_password_in_a_url_is_masked(password: str, capsys: pytest.CaptureFixt
             assert "KVORUM_PASSWORD_FILE" in error
             assert "hunter2" not in error
         assert "hunter2" not in rejection(f"import --from-etcd '{url}'", capsys)
+
+
+@pytest.mark.parametrize("line", ["import URL", "put a --file URL -o json", "snapshot status URL"])
+def test_a_password_is_masked_in_a_url_that_is_given_as_a_file(
+    line: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(line.replace("URL", "https://ann:hunter2@db.test/a.json").split()) != 0
+    error = capsys.readouterr().err
+    assert "***@db.test/a.json" in error
+    assert "hunter2" not in error
