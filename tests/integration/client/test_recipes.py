@@ -456,3 +456,5 @@ async def test_a_thread_job_must_be_stoppable(other: Client, name: str) -> None:
         other.run_as_leader(name, lambda: None)
     with pytest.raises(TypeError, match="use AsyncClient"):
         other.run_as_leader(name, coroutine)
+    with pytest.raises(TypeError, match="use AsyncClient"):
+        other.leader_job(name, coroutine)

@@ -9,6 +9,7 @@ import os
 import threading
 from collections.abc import Callable, Hashable
 from contextlib import ExitStack
+from inspect import iscoroutinefunction
 from itertools import count
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -79,6 +80,8 @@ class Lost(threading.Event):
 
 def leader_job(job: Callable[..., Any]) -> Callable[[Any], Any]:
     """Check that a job takes the leadership, which is the only way to stop it."""
+    if iscoroutinefunction(job):
+        raise TypeError("Client cannot run a coroutine function: use AsyncClient")
     if not takes_argument(job):
         raise TypeError(
             "the job must take the leadership as its argument, and return when leadership.lost is "
