@@ -32,7 +32,7 @@ from kvorum.backup.writer import IDLE_MS, Writer
 from kvorum.client.errors import ClientError
 from kvorum.util.logs import Throttle
 from kvorum.util.reporting import ToolError
-from kvorum.util.shell import option, shell_line
+from kvorum.util.shell import in_backticks, option
 from kvorum.util.sizes import size_text
 from kvorum.util.text import counted
 
@@ -265,13 +265,9 @@ class Follower:
 
     def _rescue(self, other: Timeline) -> str:
         """Say how to read the writes that only another timeline has."""
-        source = shell_line(
-            [*option("--from", self._target.shown("")), *option("--chain", other.label)]
-        )
-        return (
-            "It may be the only copy of writes that this cluster lacks; "
-            f"`kvorum export lost.jsonl {source} --changes` saves them."
-        )
+        source = [*option("--from", self._target.shown("")), *option("--chain", other.label)]
+        command = in_backticks("kvorum", "export", "lost.jsonl", *source, "--changes")
+        return f"It may be the only copy of writes that this cluster lacks; {command} saves them."
 
     def _position(self) -> Position:
         assert self._feed.position is not None, "the follower has started"

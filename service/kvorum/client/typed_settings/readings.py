@@ -29,7 +29,7 @@ class Invalid(Exception):
         self.rejections = rejections
 
     def below(self, name: str | int) -> list[Rejection]:
-        return [Rejection((name, *path), *rest) for path, *rest in self.rejections]
+        return [each._replace(path=(name, *each.path)) for each in self.rejections]
 
 
 def readings_of(value: Any, shape: Shape) -> list[Any]:
