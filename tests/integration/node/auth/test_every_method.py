@@ -109,6 +109,7 @@ OF_ANY_USER = frozenset(
             "find_command",
             "has_caught_up",
             "is_leaderless",
+            "has_lease",
             "is_ready",
             "leadership",
             "lease",
