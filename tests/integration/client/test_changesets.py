@@ -63,3 +63,12 @@ def test_a_request_id_stands_for_one_write(url: str, own: str) -> None:
         with pytest.raises(RequestIdReused, match="different request"):
             client.put(own, 2, request_id=own)
         assert client.value(own) == 1
+
+
+def test_a_write_takes_only_a_changeset_of_its_own_client(url: str, own: str) -> None:
+    with Client(url) as client, Client(url) as other:
+        with pytest.raises(InvalidRequest, match="another client"):
+            client.put(own, 1, changeset=other.changeset())
+        with pytest.raises(InvalidRequest, match=r"client.changeset\(number="):
+            client.put(own, 1, changeset=46)
+        assert client.count(prefix=own) == 0

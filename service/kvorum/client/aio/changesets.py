@@ -75,10 +75,20 @@ async def run_write(
     timeout_s: Duration | None,
 ) -> T:
     """Execute a write with the ``message`` or the ``changeset`` that a public method was given."""
-    if changeset is not None and message:
-        raise InvalidRequest("a changeset has one message: pass it to client.changeset() instead")
-    if changeset is not None:
-        return await changeset.run(call, timeout_s)
+    if changeset is None:
+        if message:
+            call = ChangesetState(message, 0).labelled(call)
+        return await executor.run(call, timeout_s)
+    if not isinstance(changeset, Changeset):
+        raise InvalidRequest(
+            f"changeset must be a Changeset, not {type(changeset).__name__}; to continue changeset "
+            "N, pass client.changeset(number=N)"
+        )
+    if changeset._executor is not executor:  # noqa: SLF001  # the same module
+        raise InvalidRequest(
+            "the changeset belongs to another client, which may have another user or cluster; "
+            "create it with this client's changeset()"
+        )
     if message:
-        call = ChangesetState(message, 0).labelled(call)
-    return await executor.run(call, timeout_s)
+        raise InvalidRequest("a changeset has one message: pass it to client.changeset() instead")
+    return await changeset.run(call, timeout_s)
