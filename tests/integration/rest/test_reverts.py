@@ -95,6 +95,27 @@ async def test_a_key_returns_with_its_lease_unless_that_has_ended() -> None:
 
 
 @in_virtual_time
+async def test_a_change_of_only_the_lease_is_reverted() -> None:
+    async with api_of() as api:
+        await api.node.member.auth.internal.grant_lease("grant", "l", 60_000)
+        await write(api, PutOp(b"leased", b"0", lease="l"), PutOp(b"lasting", b"0"))
+        number = await write(api, PutOp(b"leased", b"0"), PutOp(b"lasting", b"0", ttl_ms=60_000))
+        done = await pages(api, "POST", number)
+        assert actions(done) == {"leased": "restore", "lasting": "restore"}
+        assert (await api("GET /key/leased"))["lease"] == "l"
+        assert "lease" not in await api("GET /key/lasting")
+        assert actions(await pages(api, "POST", number)) == {}
+
+
+@in_virtual_time
+async def test_options_in_a_body_are_rejected() -> None:
+    async with api_of() as api:
+        number = await write(api, PutOp(b"a", b"1"))
+        reply = await api.send(f"POST /changesets/{number}/revert", {"dryRun": True})
+        assert (reply.status, list(state(api))) == (400, [b"a"])
+
+
+@in_virtual_time
 @pytest.mark.parametrize("is_readable", [False, True])
 async def test_one_forbidden_key_stops_it_before_its_first_write(is_readable: bool) -> None:
     async with api_of() as api:

@@ -94,7 +94,7 @@ def decide(
     change: NetChange, current: Record | None, *, has_lease_ended: bool, raced_revision: int = 0
 ) -> RevertAction | None:
     """Decide on a key. None means that the changeset left it as it was, or that it is so again."""
-    if _is_same(change.before, change.after) or _is_same(change.before, current):
+    if _is_as_before(change, change.after) or _is_as_before(change, current):
         return None
     has_raced = current is not None and 0 < raced_revision < current.mod_revision
     if has_raced or not _is_same(change.after, current):
@@ -104,6 +104,14 @@ def decide(
     if has_lease_ended:
         return RevertAction.LEASE_ENDED
     return RevertAction.RECREATE if current is None else RevertAction.RESTORE
+
+
+def _is_as_before(change: NetChange, record: Record | None) -> bool:
+    """Compare the lease too, because a key expires if its changeset has only added a TTL."""
+    before = change.before
+    if before is None or record is None:
+        return before is record
+    return before.lease == record.lease and _is_same(before, record)
 
 
 def _is_same(one: Record | None, other: Record | None) -> bool:
