@@ -22,7 +22,7 @@ from kvorum.cli.output import json_line
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit, Unprintable
-from kvorum.client.errors import ClientError, OutcomeUnknown, Unavailable
+from kvorum.client.errors import ClientError, OutcomeUnknown, RequestIdReused, Unavailable
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import counted
 
@@ -138,8 +138,11 @@ class MultiWrite:
     def _needs_report(self, error: ClientError | ToolError) -> bool:
         """Return False if the error says it all, because it precedes every write."""
         journal = self.journal
-        is_write_rejected = journal.is_started and isinstance(error, ClientError)
-        return journal.may_have_changed or journal.is_announced or is_write_rejected
+        if journal.may_have_changed or journal.is_announced:
+            return True
+        if isinstance(error, RequestIdReused):  # The same command would fail again.
+            return False
+        return journal.is_started and isinstance(error, ClientError)
 
     def _announce(self) -> None:
         if not self.as_json:

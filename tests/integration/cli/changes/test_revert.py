@@ -72,6 +72,15 @@ def test_a_compacted_changeset_changes_nothing(
     assert "Nothing was changed" in kvorum("revert", str(number), code=Exit.FAILED).err
 
 
+def test_a_reused_request_id_gets_no_advice_to_repeat_it(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.put(f"{own}a", 1, request_id=own)
+    error = kvorum("del", "--prefix", own, "--request-id", own, code=Exit.FAILED).err
+    assert "its own ID" in error
+    assert "To finish it" not in error
+
+
 def test_the_client_reverts_in_one_changeset(client: Client, own: str) -> None:
     deploy = client.changeset()
     for first in (0, 500):
