@@ -119,6 +119,7 @@ _CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
 }
 """The JSON ``kind`` and the exit code of each client error. Scripts depend on both."""
 
+MESSAGE_LOST = "warning: the message was not stored, because the cluster is below format level 11"
 CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
 _LOGIN_HINT = (
@@ -185,6 +186,8 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
 
 def hint_of(error: ClientError) -> str:
     """Return advice for a client error in terms of the command line, or "" if there is none."""
+    if error.problem is not None and error.problem.kind == "unknown-route":
+        return "The node may run an older release. Upgrade all nodes, and try again."
     return next((hint for kind, hint in _HINTS if isinstance(error, kind)), "")
 
 

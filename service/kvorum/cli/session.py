@@ -1,7 +1,8 @@
 """Decorators that give a command a client, and the reports of its errors and replayed writes."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import wraps
 from typing import TypeVar
 
@@ -9,12 +10,12 @@ from msgspec.structs import replace
 
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
 from kvorum.cli.declarations import ClientArguments, CommandArguments
-from kvorum.cli.errors import report
+from kvorum.cli.errors import MESSAGE_LOST, report
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.request import Call, Response
-from kvorum.client.sync.changesets import run_write
+from kvorum.client.sync.changesets import Changeset, run_write
 from kvorum.client.tool_client import ToolClient
 from kvorum.errors import ConfigurationError, KvorumError
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -50,6 +51,15 @@ def note_replay(arguments: CommandArguments, console: Console, *, is_replay: boo
     return True
 
 
+@contextmanager
+def changeset_for(client: ToolClient, message: str, console: Console) -> Iterator[Changeset | None]:
+    """Yield the changeset for one write's --message, if any, and warn if that was not stored."""
+    changeset = client.changeset(message) if message else None
+    yield changeset
+    if changeset is not None and not changeset.has_message:
+        console.warn(MESSAGE_LOST)
+
+
 def send(
     client: ToolClient,
     call: Call[T],
@@ -65,7 +75,8 @@ def send(
         responses.append(response)
         return call.read(response)
 
-    result = run_write(client.executor, replace(call, read=read), message, None, None)
+    with changeset_for(client, message, console) as changeset:
+        result = run_write(client.executor, replace(call, read=read), "", changeset, None)
     return result, note_replay(arguments, console, is_replay=responses[-1].is_replay)
 
 

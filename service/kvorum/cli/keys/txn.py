@@ -20,7 +20,7 @@ from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin,
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import duration_s
-from kvorum.cli.session import note_replay, with_client
+from kvorum.cli.session import changeset_for, note_replay, with_client
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError
@@ -345,13 +345,14 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
-    done = client.txn(
-        when=when,
-        then=then,
-        otherwise=otherwise,
-        request_id=arguments.request_id,
-        message=arguments.message,
-    )
+    with changeset_for(client, arguments.message, console) as changeset:
+        done = client.txn(
+            when=when,
+            then=then,
+            otherwise=otherwise,
+            request_id=arguments.request_id,
+            changeset=changeset,
+        )
     branch = then if done.succeeded else otherwise
     _show(done, branch, arguments, console.outliving_reader())
     writes = [operation.fields for operation in branch if isinstance(operation, Write)]
