@@ -3468,7 +3468,7 @@ paths:
       - users
       summary: Log out
       description: Revokes the login token that this request was sent with. Returns 409 if there is none.
-        An API token stays valid; if it is in a cookie, the cookie is emptied.
+        An API token stays valid. The login cookie is emptied, even if the request fails.
       operationId: logout
       parameters:
       - name: Idempotency-Key

@@ -39,7 +39,7 @@ from kvorum.node.api import (
     Served,
 )
 from kvorum.rest import load
-from kvorum.rest.browser import cookie_token
+from kvorum.rest.browser import cookie_token, login_cookie
 from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, problem_response
 from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER, EXPIRES_IN
 from kvorum.rest.probes import PROBE_PATHS, Probes
@@ -56,6 +56,7 @@ OTHER: Final = "other"
 """The label of unknown routes and methods, which keeps the number of label values bounded."""
 
 _METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
+_SITE_DIRECTORIES: Final = tuple(f"{path}/" for path in load.SITE_FILES)
 _UNTRACED: Final = PROBE_PATHS | {"/swagger", "/swagger/{asset}", "/"}
 _UNACCOUNTED: Final = PROBE_PATHS | {"/cluster/info"}  # `kvorum dev` polls it to find the leader.
 _EXPOSED: Final = (b"etag", b"idempotent-replayed", b"location", b"retry-after")
@@ -170,6 +171,10 @@ class AuthMiddleware(Struct):
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         context, path = context_of(scope), scope["path"].rstrip("/")
         auth = context.backend.auth
+        if path == "/auth/logout" and scope["method"] == "POST":
+            # The browser forgets its login even if that cannot be revoked, as without a leader.
+            cookie = login_cookie(scope, auth.cluster_id, "")
+            send = on_start(send, lambda _, sent: sent.append((b"set-cookie", cookie)))
         if path == "/readyz":
             context.kv = await _optional_login(auth, caller_of(scope))
         elif not _is_public(path, auth):
@@ -207,8 +212,8 @@ def caller_of(scope: HTTPScope) -> Caller:
 
 
 def _is_public(path: str, auth: Authenticator) -> bool:
-    """Return whether a path needs no credentials. The console's files contain no cluster data."""
-    if path in ("/livez", "/auth/login", "/console") or path.startswith("/console/"):
+    """Return whether a path needs no credentials. The pages' files contain no cluster data."""
+    if path in ("/livez", "/auth/login", *load.SITE_FILES) or path.startswith(_SITE_DIRECTORIES):
         return True
     return path == "/metrics" and auth.has_public_metrics
 

@@ -25,6 +25,9 @@ DEADLINE_S = 60
 
 OUTSIDE = "kv.example"
 """The name at which an ingress serves the node."""
+PASSWORD = "correct horse battery"
+PUT = "#operations-keys-putKey"
+GET = "#operations-keys-getKey"
 
 
 @pytest.fixture
@@ -58,16 +61,26 @@ class Page:
         # Paste the text, because the page re-renders on every key press.
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text})
 
-    def put(self, key: str, body: str) -> str:
-        """Write a key with "Try it out" and return the displayed status."""
-        operation = "#operations-keys-putKey"
+    def authorize(self, user: str, password: str) -> None:
+        self.click(".auth-wrapper .authorize")
+        self.fill(".modal-ux [name=username]", user)
+        self.fill(".modal-ux [name=password]", password)
+        self.click(".modal-ux form:has([name=username]) .authorize")
+        self.click(".modal-ux .close-modal")
+
+    def prepare(self, operation: str, key: str) -> None:
+        """Choose "Try it out", and enter the key."""
         self.click(f"{operation} .opblock-summary-control")
         self.click(f"{operation} .try-out__btn")
         self.fill(f"{operation} tr[data-param-name='key'] input", key)
-        self.fill(f"{operation} textarea.body-param__text", body)
+
+    def execute(self, operation: str) -> str:
+        """Send the request, which must succeed, and return the displayed body."""
         self.click(f"{operation} .execute")
-        status = f"{operation} .live-responses-table tr.response .response-col_status"
-        return self.find(status).text
+        response = f"{operation} .live-responses-table tr.response"
+        body = self.find(f"{response} .highlight-code pre").text
+        assert self.find(f"{response} .response-col_status").text.startswith("200"), body
+        return body
 
     def shows(self, operations: set[str]) -> None:
         """Wait until the page, which renders gradually, shows exactly these operations."""
@@ -92,16 +105,27 @@ def operations_of(document: dict[str, Any]) -> set[str]:
     }
 
 
+@pytest.mark.timeout(300)
 def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_path: Path) -> None:
-    """The ingress terminates TLS under its own host name, which the node must allow."""
+    """The ingress terminates TLS under its own host name, which the node must allow.
+
+    The node requires authentication, so the page must load without it, and then sign in.
+    """
+    users = tmp_path / "users"
+    users.mkdir()
+    (users / "root").write_text(PASSWORD)
     node_port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
     with tls_proxy(node_port, *make_certificate(tmp_path)) as port:
         origin = f"https://{OUTSIDE}:{port}"
-        node.start(ALLOWED_HOSTS=OUTSIDE, ALLOWED_ORIGINS=origin)
+        node.start(ALLOWED_HOSTS=OUTSIDE, ALLOWED_ORIGINS=origin, AUTH_SETUP_DIR=str(users))
         page = Page(browser, origin)
-        assert page.put("swagger/kéy", '{"value": {"from": "browser"}}').startswith("200")
+        page.authorize("root", PASSWORD)
+        page.prepare(PUT, "swagger/kéy")
+        page.fill(f"{PUT} textarea.body-param__text", '{"value": 12345678901234567890}')
+        page.execute(PUT)
+        page.prepare(GET, "swagger/kéy")
+        assert '"value": 12345678901234567890' in page.execute(GET)
         assert page.find(".servers select").text.startswith(f"{origin} - ")
-    assert node.request("GET", "/key/swagger/kéy").json()["value"] == {"from": "browser"}
 
     urls = requested(browser)
     assert "/key/swagger%2Fk%C3%A9y" in {urlsplit(url).path for url in urls}

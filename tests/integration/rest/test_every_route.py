@@ -58,8 +58,8 @@ ROWS = (
     Row("GET", "/livez", None),
     Row("GET", "/readyz", None),
     Row("GET", "/"),
-    Row("GET", "/swagger"),
-    Row("GET", "/swagger/openapi.json"),
+    Row("GET", "/swagger", None),
+    Row("GET", "/swagger/openapi.json", None),
     Row("GET", "/console/", None),
     Row("GET", "/console/index.html", None),
     Row("GET", "/metrics"),
@@ -285,5 +285,5 @@ async def test_basic_is_offered_first_to_programs_and_never_to_a_pages_script() 
             ((browser, (b"accept", b"text/html,*/*;q=0.8")), navigation),
             ((browser, (b"accept", b"*/*")), b"Bearer"),
         ):
-            response = await front.ask(Row("GET", "/swagger", headers=headers))
+            response = await front.ask(Row("GET", "/keys", headers=headers))
             assert response.headers[b"www-authenticate"] == challenges, headers

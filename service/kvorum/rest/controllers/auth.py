@@ -253,18 +253,15 @@ class SessionController(Controller):
         return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
 
     @post("/logout", operation_id="logout", response_headers=[_COOKIE], **_CHANGE)
-    async def logout(
-        self, request: Request, kv: Kv, request_id: RequestId
-    ) -> Response[DoneResponse]:
+    async def logout(self, request: Request, kv: Kv, request_id: RequestId) -> DoneResponse:
         """Log out.
 
         Revokes the login token that this request was sent with. Returns 409 if there is none. An
-        API token stays valid; if it is in a cookie, the cookie is emptied.
+        API token stays valid. The login cookie is emptied, even if the request fails.
         """
         auth, by_cookie = request.backend.auth, b"authorization" not in request.raw_headers
         await auth.logout(caller_of(request.scope), is_browser=by_cookie)
-        cookie = login_cookie(request.scope, auth.cluster_id, "")
-        return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
+        return _done(kv, request_id)
 
     @get("/me", operation_id="whoAmI", responses=_READ)
     async def me(self, kv: Kv) -> MeResponse:

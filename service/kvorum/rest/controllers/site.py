@@ -246,12 +246,37 @@ _SWAGGER_OWN_FILES = {
 </body>
 </html>
 """,
-    "start.js": b"""window.ui = SwaggerUIBundle({
+    "start.js": b"""// Indent JSON without rounding its numbers.
+function indented(text) {
+  const exact = (_, value, { source }) => typeof value === "number" ? JSON.rawJSON(source) : value;
+  try {
+    return JSON.stringify(JSON.parse(text, exact), null, 2);
+  } catch {
+    return text; // It is not JSON, or the browser lacks JSON.rawJSON.
+  }
+}
+
+// Swagger UI's own view of a JSON response rounds numbers to 17 digits.
+const responseBody = (Original, { React, getComponent }) => (props) => {
+  if (!/json/i.test(props.contentType) || typeof props.content !== "string") {
+    return React.createElement(Original, props);
+  }
+  const options = { language: "json", downloadable: true, fileName: "body.json", canCopy: true };
+  return React.createElement(
+    "div",
+    null,
+    React.createElement("h5", null, "Response body"),
+    React.createElement(getComponent("HighlightCode", true), options, indented(props.content))
+  );
+};
+
+window.ui = SwaggerUIBundle({
   url: "openapi.json",
   dom_id: "#swagger-ui",
   deepLinking: true,
   displayRequestDuration: true,
   validatorUrl: null,
+  plugins: [{ wrapComponents: { responseBody } }],
   // The document names its server "..", because a proxy may add a path prefix. Show the address.
   responseInterceptor(response) {
     if (response.ok && response.url === new URL("openapi.json", location.href).href) {
