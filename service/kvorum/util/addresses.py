@@ -18,6 +18,7 @@ _SOCKET_BYTES_MAX = 107
 """The longest path of a Unix socket on Linux."""
 
 _LABEL = r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?"
+_LOCALHOST_IPS = ("127.0.0.1", "::1")
 _HOST_NAME = re.compile(rf"(?=.{{1,253}}$){_LABEL}(\.{_LABEL})*\.?")
 _PORT = re.compile(r"[1-9][0-9]{0,4}")
 
@@ -112,6 +113,14 @@ def peer_address(address: str) -> str:
             "peers connect to, and set the wildcard in LISTEN_ADDRESS"
         )
     return canonical_address(address)
+
+
+def loopback_aliases(address: str) -> set[str]:
+    """Return the other names of an address: ``localhost`` is also 127.0.0.1 and ::1."""
+    host, port = split_address(address)
+    if host == "localhost":
+        return {join_address(ip, port) for ip in _LOCALHOST_IPS}
+    return {join_address("localhost", port)} if host in _LOCALHOST_IPS else set()
 
 
 def is_wildcard(host: str) -> bool:

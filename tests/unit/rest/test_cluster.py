@@ -75,6 +75,9 @@ async def test_an_address_has_one_spelling(app: ASGIApp) -> None:
     assert reply.status == 409
     assert reply.json["type"] == "urn:kvorum:problem:conflict"
     assert "localhost:8006 is the address of member localhost:8006#2" in reply.json["error"]
+    reply = await post(app, b"/cluster/members", b'{"address":"127.0.0.1:8006"}')
+    assert reply.status == 409
+    assert "127.0.0.1:8006 is the address of member localhost:8006#2" in reply.json["error"]
 
 
 @pytest.mark.parametrize(

@@ -31,7 +31,7 @@ from kvorum.schemas import member_status
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.schemas.retention import RetentionItem
-from kvorum.util.addresses import canonical_address, peer_address
+from kvorum.util.addresses import canonical_address, loopback_aliases, peer_address
 
 DRAIN_S_MAX = 3600
 _T = TypeVar("_T")
@@ -324,6 +324,11 @@ class MemberController(Controller):
             address = peer_address(data.address)
         except ValueError as error:
             raise InvalidRequest(f"address: {error}") from error
+        aliases = loopback_aliases(address)
+        if taken := next((m for m in kv.members().members if m.address in aliases), None):
+            raise Conflict(
+                f"{address} is the address of member {taken.member}; use another address"
+            )
         view = await _confirmed(kv.change_members(AddLearner(address)))
         return _members(kv, view, next((m for m in view.members if m.address == address), None))
 
