@@ -42,6 +42,11 @@ export class HttpError extends Error {
     return [500, 502, 504].includes(this.status) || ([408, 429, 503].includes(this.status) && !this.kind);
   }
 
+  /** Whether the node found no leader, or lost it before the write was committed. */
+  get isLeaderless(): boolean {
+    return ["no-leader", "outcome-unknown"].includes(this.kind);
+  }
+
   /**
    * Whether a watch cannot start at the requested revision, because it is compacted or in the
    * future.

@@ -3,6 +3,7 @@
 import { useEffect, useRef } from "preact/hooks";
 
 import { guard } from "./route.ts";
+import { hasUserChanged } from "./session.ts";
 
 export const UNSAVED = "You have unsaved changes. Discard them?";
 
@@ -12,7 +13,7 @@ export function useLeaveGuard(isAtRisk: () => boolean, question: string): void {
   latest.current = isAtRisk;
   useEffect(() => {
     const ask = (event: BeforeUnloadEvent): void => {
-      if (latest.current()) event.preventDefault();
+      if (latest.current() && !hasUserChanged.value) event.preventDefault();
     };
     addEventListener("beforeunload", ask);
     const unguard = guard(() => !latest.current() || confirm(question));

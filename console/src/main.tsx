@@ -12,7 +12,7 @@ import { LocksPage } from "./locks/page.tsx";
 import { RaftPage } from "./raft/page.tsx";
 import { claimKeys } from "./locks/claims.ts";
 import { route } from "./route.ts";
-import { isUserLoaded, needsSignIn } from "./session.ts";
+import { followOtherTabs, hasUserChanged, isUserLoaded, needsSignIn } from "./session.ts";
 import { type Page, Shell } from "./shell.tsx";
 import { cluster, startPolling } from "./status.ts";
 
@@ -34,6 +34,7 @@ const isKnown = computed(() => cluster.value !== null && isUserLoaded.value);
 const offered = computed(() => PAGES.filter((page) => page.name !== "locks" || claimKeys().length));
 
 function Console() {
+  if (hasUserChanged.value) return null;
   const page = offered.value.find((one) => one.name === route.value.page);
   return (
     <Shell pages={offered.value}>
@@ -43,5 +44,6 @@ function Console() {
   );
 }
 
+followOtherTabs();
 startPolling();
 render(<Console />, document.body);

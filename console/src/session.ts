@@ -3,7 +3,7 @@
 import { computed, effect, signal } from "@preact/signals";
 
 import { json, lastError, HttpError } from "./api.ts";
-import { receivedAt, isLive } from "./status.ts";
+import { cluster, receivedAt, isLive } from "./status.ts";
 
 /** The key range from `start` (inclusive) to `end` (exclusive). A null `end` is unbounded. */
 export interface Keys {
@@ -45,6 +45,8 @@ export const needsSignIn = signal(false);
 export const signInReason = signal("");
 /** Whether the user opened the sign-in form although authentication is optional. */
 export const isSigningIn = signal(false);
+/** Whether another user has taken over. The console then shows nothing, and reloads. */
+export const hasUserChanged = signal(false);
 
 // --- key ranges ------------------------------------------------------------------------------
 
@@ -121,13 +123,45 @@ export const readable = computed(() => (me.value?.permissions ?? []).filter((one
 
 let isLoadingUser = false;
 let loadedAt = 0;
+/** The user whose data the pages hold. It is "" if their name is unknown, and unset if there is none. */
+let shownTo: string | undefined;
+
+/** Tells the other tabs, which share the login cookie, that it has changed. */
+let otherTabs: BroadcastChannel | undefined;
+
+export function followOtherTabs(): void {
+  otherTabs = new BroadcastChannel("kvorum-session");
+  otherTabs.onmessage = () => {
+    void loadUser();
+    loadedAt = 0; // A request that was under way had the old cookie.
+  };
+}
+
+/** Reload the console, which drops all of its state, without the keys that the URL names. */
+function restart(): void {
+  const [page] = location.hash.split(/(?<!#)[/?]/);
+  const tab = /[?&](tab=\w+)/.exec(location.hash)?.[1];
+  history.replaceState(null, "", tab ? `${page}?${tab}` : page);
+  location.reload();
+}
+
+function takeUser(current: Me): void {
+  if (shownTo !== undefined && shownTo !== current.user && current.mode !== "off") {
+    hasUserChanged.value = true;
+    restart();
+    return;
+  }
+  shownTo = current.user;
+  me.value = current;
+  needsSignIn.value = false;
+}
 
 async function loadUser(): Promise<void> {
-  if (isLoadingUser) return;
+  if (isLoadingUser || hasUserChanged.peek()) return;
   isLoadingUser = true;
   loadedAt = Date.now();
   try {
-    me.value = await json<Me>("GET", "auth/me", { timeoutMs: TIMEOUT_MS });
+    takeUser(await json<Me>("GET", "auth/me", { timeoutMs: TIMEOUT_MS }));
   } catch (error) {
     // This fails without a leader. It is retried when a status poll reports one.
     if (error instanceof HttpError && error.status === 403) {
@@ -146,12 +180,18 @@ effect(() => {
 });
 
 effect(() => {
-  if (receivedAt.value) needsSignIn.value = false; // signed in here, or in another tab
+  if (!receivedAt.value || !needsSignIn.peek()) return;
+  // A user has signed in, here or in another tab. Earlier data stays hidden until it is known who.
+  if (shownTo === undefined) needsSignIn.value = false;
+  else void loadUser();
 });
 
 effect(() => {
   const status = lastError.value?.status;
-  if (status === 401) needsSignIn.value = true;
+  if (status === 401) {
+    if (cluster.peek() && !me.peek()) shownTo = "";
+    needsSignIn.value = true;
+  }
   if (status === 403) void loadUser(); // the user's permissions may have changed
 });
 
@@ -160,16 +200,21 @@ export async function signIn(given: { user: string; password: string } | { token
   if ("token" in given) await json("POST", "auth/cookie", { headers: { Authorization: `Bearer ${encodeURIComponent(given.token)}` } });
   else await json("POST", "auth/login", { body: JSON.stringify({ ...given, name: "console", cookie: true }) });
   isSigningIn.value = false;
+  otherTabs?.postMessage("signed in");
   await loadUser();
 }
 
-/** Sign out and reload the page. If this throws, the session may still be valid. */
+/**
+ * Sign out and reload the page. If this throws, the session may still be valid. Without a leader,
+ * the node cannot revoke the login, but it still removes it from the browser.
+ */
 export async function signOut(): Promise<void> {
   try {
     await json("POST", "auth/logout");
   } catch (error) {
-    const hasEnded = error instanceof HttpError && [401, 409].includes(error.status);
+    const hasEnded = error instanceof HttpError && ([401, 409].includes(error.status) || error.isLeaderless);
     if (!hasEnded) throw error;
   }
-  location.reload();
+  otherTabs?.postMessage("signed out");
+  restart();
 }

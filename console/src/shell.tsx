@@ -111,7 +111,7 @@ function Announcer() {
 function StaleNote() {
   const status = cluster.value;
   const node = ownName.value || "The node";
-  const isSaid = route.value.page === "cluster" && !!status?.findings.length;
+  const isSaid = route.value.page === "cluster" && !!status?.findings.some(({ kind }) => kind === "no-leader");
   if (mode.value === "leaderless" && status && !isSaid) {
     return <p class="note warning">{leaderlessNote(status, node)}</p>;
   }
@@ -215,7 +215,7 @@ export function Shell({ pages, children }: { pages: Page[]; children: ComponentC
         </button>
         {!needsSignIn.value && <Freshness />}
       </header>
-      <main ref={main} class={isStale.value ? `old ${route.value.page}` : route.value.page}>
+      <main ref={main} data-hidden={needsSignIn.value || undefined} class={isStale.value ? `old ${route.value.page}` : route.value.page}>
         {!needsSignIn.value && <StaleNote />}
         {!needsSignIn.value && <OpenNotice />}
         {children}

@@ -6,8 +6,9 @@ import { HttpError } from "./api.ts";
 import { Dialog } from "./dialog.tsx";
 import { visible } from "./format.ts";
 import { Problem } from "./problem.tsx";
-import { isSigningIn, me, signIn, signInReason, signOut } from "./session.ts";
-import { isLive, pollNow, disabledReason } from "./status.ts";
+import { runbookAddress } from "./runbook.tsx";
+import { isSigningIn, me, needsSignIn, signIn, signInReason, signOut } from "./session.ts";
+import { pollNow } from "./status.ts";
 import { failure } from "./texts.ts";
 
 /** The dialog opens over the current page, so unsaved edits survive an expired session. */
@@ -16,18 +17,21 @@ export function SignIn() {
   const secret = useSignal("");
   const byToken = useSignal(false);
   const problem = useSignal("");
+  const isLeaderless = useSignal(false);
   const isBusy = useSignal(false);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     isBusy.value = true;
     problem.value = "";
+    isLeaderless.value = false;
     try {
       await signIn(byToken.value ? { token: secret.value.trim() } : { user: user.value, password: secret.value });
       void pollNow();
     } catch (error) {
       const isWrong = error instanceof HttpError && error.status === 401;
       const wrong = byToken.value ? "This token is invalid, expired or revoked." : "Incorrect user name or password.";
-      problem.value = isWrong ? wrong : failure(error);
+      if (error instanceof HttpError && error.isLeaderless) isLeaderless.value = true;
+      else problem.value = isWrong ? wrong : failure(error);
     }
     secret.value = "";
     isBusy.value = false;
@@ -64,6 +68,12 @@ export function SignIn() {
           />
         </label>
         <Problem text={problem.value || signInReason.value} />
+        {isLeaderless.value && (
+          <p class="problem" role="alert">
+            Signing in needs a leader, and this node has none. Run <code>kvorum status</code> to see which nodes are down, and
+            follow the <a href={runbookAddress("docs/runbooks/no-leader.md")}>runbook</a>.
+          </p>
+        )}
         <div class="buttons">
           <button class="main" disabled={isBusy.value}>
             {isBusy.value ? "Signing in…" : "Sign in"}
@@ -80,8 +90,9 @@ export function SignIn() {
 /** The current user and a button to sign in or out. Hidden while authentication is disabled. */
 export function Account() {
   const problem = useSignal("");
+  const isBusy = useSignal(false);
   const who = me.value;
-  if (!who || who.mode === "off") return null;
+  if (!who || who.mode === "off" || needsSignIn.value) return null;
   if (who.user === undefined) {
     return (
       <p>
@@ -93,14 +104,17 @@ export function Account() {
   }
   const leave = (): void => {
     problem.value = "";
-    signOut().catch((error: unknown) => (problem.value = failure(error)));
+    isBusy.value = true;
+    signOut()
+      .catch((error: unknown) => (problem.value = failure(error)))
+      .finally(() => (isBusy.value = false));
   };
   return (
     <>
       <p class="account">
         <bdi>{visible(who.user)}</bdi>{" "}
-        <button type="button" class="link" disabled={!isLive.value} title={disabledReason()} onClick={leave}>
-          Sign out
+        <button type="button" class="link" disabled={isBusy.value} onClick={leave}>
+          {isBusy.value ? "Signing out…" : "Sign out"}
         </button>
       </p>
       <Problem text={problem.value} />

@@ -55,8 +55,8 @@ export interface HealthIssue {
 export interface Store {
   keys: number;
   sizeBytes: number;
-  /** The part of `sizeBytes` that retention budgets reserve. */
-  reservedBytes: number;
+  /** The part of `sizeBytes` that retention budgets reserve. It is omitted if it is 0. */
+  reservedBytes?: number;
   quotaBytes: number;
   isFull: boolean;
   revision: number;

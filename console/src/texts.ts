@@ -47,8 +47,17 @@ export function sentence(phrase: string, names: string[]): string {
   return `${startsWithName ? phrase : phrase.charAt(0).toUpperCase() + phrase.slice(1)}.`;
 }
 
-/** Merge the issues about members that do not respond, and the margin that they cost, into one. */
+/** Return the issues to show. A missing leader comes first, and starts with its consequence. */
 export function banners(issues: HealthIssue[]): HealthIssue[] {
+  const leaderless = issues.filter(({ kind }) => kind === "no-leader");
+  return [
+    ...leaderless.map((issue) => ({ ...issue, text: `writes to this node fail. ${sentence(issue.text, []).slice(0, -1)}` })),
+    ...withSilentMerged(issues.filter((issue) => !leaderless.includes(issue))),
+  ];
+}
+
+/** Merge the issues about members that do not respond, and the margin that they cost, into one. */
+function withSilentMerged(issues: HealthIssue[]): HealthIssue[] {
   const silent = issues.filter(({ kind }) => kind === "silent");
   const [first] = silent;
   if (!first) return issues;

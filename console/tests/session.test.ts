@@ -32,7 +32,8 @@ test("signing out reloads the page only if the session is gone", async () => {
   const seen: string[] = [];
   Object.assign(globalThis, {
     document: { baseURI: "http://node/console/" },
-    location: { reload: () => seen.push("reload") },
+    history: { replaceState: (_state: null, _title: string, address: string) => equal(address, "#/keys") },
+    location: { hash: "#/keys/app%2F?key=app%2Fa", reload: () => seen.push("reload") },
   });
   for (const status of [200, 401, 409, 503, 504]) {
     Object.assign(globalThis, { fetch: () => Promise.resolve(new Response("{}", { status })) });

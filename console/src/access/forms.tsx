@@ -119,7 +119,7 @@ export const addUser = (roles: Role[]): Form => ({
     </>
   ),
   requests: (text, data) => [
-    ["PUT", pathOf("users", text("name")), { password: text("password") || undefined, roles: data.getAll("role") }],
+    ["PUT", pathOf("users", text("name").trim()), { password: text("password") || undefined, roles: data.getAll("role") }],
   ],
 });
 
@@ -170,7 +170,7 @@ export const addRole = (): Form => ({
   title: "Add a role",
   button: "Add",
   fields: <Field label="Name" name="name" required />,
-  requests: (text) => [["PUT", pathOf("roles", text("name"))]],
+  requests: (text) => [["PUT", pathOf("roles", text("name").trim())]],
 });
 
 const SCOPES: [string, string][] = [
@@ -227,7 +227,7 @@ export const createToken = (users: User[]): Form => {
         <Field label="Expires after (leave empty for never)" name="lasts" defaultValue="90d" />
       </>
     ),
-    requests: (text) => [["POST", "auth/tokens", { name: text("name"), user: text("user"), lastsSeconds: lifetime(text("lasts")) }]],
+    requests: (text) => [["POST", "auth/tokens", { name: text("name").trim(), user: text("user"), lastsSeconds: lifetime(text("lasts")) }]],
   };
 };
 

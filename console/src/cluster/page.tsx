@@ -81,7 +81,7 @@ function Figure({ label, value, children }: { label: string; value: string; chil
 
 function Figures({ store }: { store: Store }) {
   const rate = currentRate();
-  const reserved = store.reservedBytes;
+  const reserved = store.reservedBytes ?? 0;
   const share = store.quotaBytes ? store.sizeBytes / store.quotaBytes : 0;
   return (
     <dl class="figures">

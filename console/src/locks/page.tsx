@@ -7,6 +7,7 @@ import { json, messageHeader } from "../api.ts";
 import { FormDialog } from "../dialog.tsx";
 import { count, duration, plural, visible, visibleValue } from "../format.ts";
 import { Icon } from "../icons.tsx";
+import { read } from "../keys/item.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { below, may, single } from "../session.ts";
@@ -26,6 +27,11 @@ interface Revocation {
   lease: string;
   /** The lock or election that the lease holds, if the user started from its row. */
   held?: Claimed;
+}
+
+interface Attached {
+  keys: string[];
+  keyCount: number;
 }
 
 const KEYS_SHOWN = 20;
@@ -124,17 +130,18 @@ function ClaimedCard({ all, one }: { all: Coordination; one: Claimed }) {
 
 /**
  * A lock is released by revoking its holder's lease. Deleting only the lock's key would leave a
- * running holder unaware, because its renewals would still succeed.
+ * running holder unaware, because its renewals would still succeed. The dialog may be open for long,
+ * so what it shows is checked again just before the revocation.
  */
 function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
   const path = `leases/${encodeURIComponent(lease)}`;
-  const attached = useSignal<{ keys: string[]; keyCount: number } | null>(null);
+  const attached = useSignal<Attached | null>(null);
+  const isBusy = useSignal(false);
   const problem = useSignal("");
   const message = useSignal("");
   const report = (error: unknown): void => void (problem.value = failure(error));
-  useEffect(() => {
-    json<typeof attached.value>("GET", path, { query: { keys: true } }).then((found) => (attached.value = found), report);
-  }, []);
+  const readAttached = async (): Promise<Attached> => (attached.value = await json<Attached>("GET", path, { query: { keys: true } }));
+  useEffect(() => void readAttached().catch(report), []);
   const close = (): void => {
     all.revoking.value = null;
     void all.refresh();
@@ -142,15 +149,32 @@ function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
   const holder = held?.claims.find((claim) => claim.lease === lease);
   const [next] = held ? waiters(held) : [];
   const { keys = [], keyCount = 0 } = attached.value ?? {};
+  /** Return why the confirmation no longer applies, or "". */
+  const objection = async (): Promise<string> => {
+    if (held && (await read(claimKey(held, holder!)))?.createRevision !== holder!.token) {
+      return `The acquisition with token ${count(holder!.token)} has already ended. Nothing was revoked.`;
+    }
+    const confirmed = new Set(keys);
+    const current = await readAttached();
+    const hasGrown = current.keyCount > keyCount || current.keys.some((key) => !confirmed.has(key));
+    return hasGrown ? "More keys were attached to the lease. Check the list, and confirm again." : "";
+  };
+  const revoke = async (): Promise<void> => {
+    isBusy.value = true;
+    problem.value = await objection();
+    if (problem.value) return;
+    await json("DELETE", path, { headers: messageHeader(message.value) });
+    close();
+  };
   return (
     <FormDialog
       title={held ? `Release this ${held.kind}?` : "Revoke this lease?"}
       button={held ? "Release" : "Revoke"}
       isDanger
-      isBusy={!attached.value && !problem.value}
+      isBusy={isBusy.value || (!attached.value && !problem.value)}
       problem={problem.value}
       onClose={close}
-      onSubmit={() => void json("DELETE", path, { headers: messageHeader(message.value) }).then(close, report)}
+      onSubmit={() => void revoke().catch(report).finally(() => (isBusy.value = false))}
     >
       {held && (
         <p>

@@ -144,7 +144,7 @@ export function Log() {
           </button>
         </p>
       ) : (
-        <p class="more muted">Earlier entries have been compacted into a snapshot.</p>
+        oldest > 1 && <p class="more muted">Earlier entries have been compacted into a snapshot.</p>
       )}
     </>
   );

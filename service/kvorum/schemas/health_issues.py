@@ -173,8 +173,8 @@ def _no_leader(voters: Sequence[MemberStatusItem]) -> HealthIssue:
         text = "no leader is known: writes fail until a majority of the voters is healthy"
     else:
         text = (
-            "no leader is known to this node, which cannot tell whether the other voters have one: "
-            "check that they run, and ask them"
+            "no leader is known, and most voters do not respond. This node cannot tell whether "
+            "they are down or have a leader without it, so check them"
         )
     return HealthIssue(Kind.NO_LEADER, text)
 

@@ -126,6 +126,18 @@ def test_the_next_waiter_gets_the_lock_when_the_lease_is_revoked(
     store.delete(f"/leases/{claims[1].json()['lease']}")
 
 
+_DOUBLE_CLICK = """
+const [button] = arguments, ask = fetch;
+window.deletes = 0;
+window.fetch = (address, options) => {
+  deletes += options.method === "DELETE";
+  return ask(address, options);
+};
+button.click();
+setTimeout(() => button.click());
+"""
+
+
 def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.Client) -> None:
     holder, waiter = (
         store.post(
@@ -139,11 +151,23 @@ def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.C
     page.sees('stuck is held by "web-1"', 'passes to "web-2"', "2 keys are", "services/web-1")
     assert page.violations() == []
     page.write("[name=message]", "web-1 hangs")
+    store.put("/key/later/web-1", json={"value": 1, "lease": holder["lease"]})
     page.click("Release")
+    page.sees("More keys were attached", "3 keys are", "later/web-1")
+    page.browser.execute_script(_DOUBLE_CLICK, page.button("Release"))
     page.wait("the holder is gone", lambda: "web-1" not in page.text)
+    assert page.browser.execute_script("return deletes") == 1
     assert store.get("/locks/stuck").json()["holder"]["value"] == "web-2"
     assert messages(store, "services/") == ["web-1 hangs", None]
-    store.delete(f"/leases/{waiter['lease']}")
+
+    # The next holder gives up the lock, and acquires it again, while the dialog is open.
+    page.button_after("stuck", "Release…").click()
+    page.sees('stuck is held by "web-2"', "1 key is")
+    store.delete("/locks/stuck", params={"lease": waiter["lease"]}).raise_for_status()
+    store.post("/locks/stuck", json={"lease": waiter["lease"]}).raise_for_status()
+    page.click("Release")
+    page.sees("has already ended. Nothing was revoked.")
+    store.delete(f"/leases/{waiter['lease']}").raise_for_status()
 
 
 def test_a_semaphore_lists_its_holders_by_process(page: ConsolePage, store: httpx.Client) -> None:

@@ -27,15 +27,18 @@ def test_a_401_reaches_the_page_instead_of_a_dialog(tmp_path: Path) -> None:
         with open_browser(tmp_path / "profile", here=NAME) as browser:
             for host in ("localhost", NAME):
                 page = ConsolePage(browser, f"http://{host}:{port}")
-                swagger = f"http://{host}:{port}/swagger/index.html"
-                browser.get(swagger)
+                members = f"http://{host}:{port}/cluster/members"
+                browser.get(members)
                 page.sees("urn:kvorum:problem:unauthenticated")
                 page.open("keys")
                 assert browser.execute_async_script(FETCH) == 401
                 sign_in(page, "root", PASSWORDS["root"])
                 page.sees("No keys yet")
-                browser.get(swagger)
-                page.find(".swagger-ui")
+                page.open("raft", tab="log")
+                page.find(".log td")
+                assert "compacted" not in page.text, "the log of a new cluster is complete"
+                browser.get(members)
+                page.sees('"members"')
     finally:
         node.close()
 

@@ -2,6 +2,7 @@
 
 import signal
 from collections.abc import Iterator
+from pathlib import Path
 
 import httpx
 import pytest
@@ -9,8 +10,9 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.signing_in import PASSWORDS, sign_in
-from tests.support.processes.nodes import PodCluster
+from tests.integration.console.signing_in import PASSWORDS, sign_in, sign_out
+from tests.support.processes.nodes import NodeProcess, PodCluster
+from tests.support.wait import eventually
 
 
 @pytest.fixture(scope="module")
@@ -56,14 +58,13 @@ def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Clien
     page.sees("2 keys\n", "version 1")
     page.open("cluster")
     page.sees("All 3 members are healthy")
+    assert "NaN" not in page.text
     assert "Add a member" not in page.text
     assert "Download a backup" not in page.text
-    page.click("Sign out")
-    page.find("dialog [name=user]")
+    sign_out(page)
     sign_in(page, "root", PASSWORDS["root"])
     page.sees("Add a member", "Download a backup", "Locks")
-    page.click("Sign out")
-    page.find("dialog [name=user]")
+    sign_out(page)
 
 
 def test_a_user_sees_only_permitted_locks(page: ConsolePage, root: httpx.Client) -> None:
@@ -82,8 +83,7 @@ def test_a_user_sees_only_permitted_locks(page: ConsolePage, root: httpx.Client)
     sign_in(page, "ben", PASSWORDS["ben"])
     page.sees("jobs/daily", "holder", "leader")
     assert "secret" not in page.text
-    page.click("Sign out")
-    page.find("dialog [name=user]")
+    sign_out(page)
 
 
 def set_up_application(page: ConsolePage) -> str:
@@ -102,7 +102,7 @@ def set_up_application(page: ConsolePage) -> str:
     assert "ann" in deletable
     assert "root" not in deletable
     page.click("Add a user")
-    page.write("dialog [name=name]", "shop")
+    page.write("dialog [name=name]", "shop ")
     page.find("dialog [value='my Shop']").click()
     assert page.violations() == []
     page.click("Add")
@@ -125,8 +125,9 @@ def test_an_application_is_set_up_and_signs_in_by_token(
     page.open("access", tab="roles")
     sign_in(page, "root", PASSWORDS["root"])
     token = set_up_application(page)
+    assert root.get("/auth/users/shop").is_success, "the space after the name is dropped"
 
-    page.click("Sign out")
+    sign_out(page)
     page.click("Use a token")
     page.write("dialog [name=token]", "kvt_wrong")
     page.click("Sign in")
@@ -135,8 +136,7 @@ def test_an_application_is_set_up_and_signs_in_by_token(
     page.click("Sign in")
     page.sees("production", "Locks")
     assert "root" not in page.text
-    page.click("Sign out")
-    page.find("dialog [name=user]")
+    sign_out(page)
     bearer = {"Authorization": f"Bearer {token}"}
     assert root.get("/locks/shop%2Fa", headers=bearer, auth=None).status_code == 200
 
@@ -157,8 +157,7 @@ def test_an_application_is_set_up_and_signs_in_by_token(
     page.button_after("shop", "Delete…").click()
     page.click("Delete")
     page.wait("the user is gone", lambda: "shop" not in page.text)
-    page.click("Sign out")
-    page.find("dialog [name=user]")
+    sign_out(page)
 
 
 def test_an_edit_survives_a_revoked_session(page: ConsolePage, root: httpx.Client) -> None:
@@ -175,25 +174,105 @@ def test_an_edit_survives_a_revoked_session(page: ConsolePage, root: httpx.Clien
     page.click("Save")
     page.sees("version 2")
     assert root.get("/key/jobs/text").json()["value"] == "new"
-    page.click("Sign out")
+    sign_out(page)
+
+
+def test_an_expired_session_leaves_nothing_for_the_next_user(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    root.put("/key/payroll", json={"value": "for root only"}).raise_for_status()
+    token = root.post("/auth/tokens", json={"name": "brief", "user": "root"}).json()
+    page.expects_failures = True
+    page.open("keys", key="payroll")
+    page.click("Use a token")
+    page.write("dialog [name=token]", token["token"])
+    page.click("Sign in")
+    page.sees("for root only")
+    page.click("Edit")
+    page.write("textarea", "a draft of root")
+    # The secret in the cookie expires a second later.
+    root.post(f"/auth/tokens/{token['id']}/rotate", json={"overlapSeconds": 1}).raise_for_status()
     page.find("dialog [name=user]")
+    assert "payroll" not in page.text
+    assert page.all("textarea") == []
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.sees("ann Sign out", "live")
+    assert "for root only" not in page.browser.page_source
+    assert "payroll" not in page.browser.current_url
+    assert page.browser.execute_script("return document.querySelector('textarea')") is None
+
+    # The user changes in another tab.
+    page.open("keys", "jobs/")
+    page.sees("ann Sign out")
+    first = page.browser.current_window_handle
+    page.browser.switch_to.new_window("tab")
+    try:
+        page.open("cluster")
+        sign_out(page)
+        sign_in(page, "root", PASSWORDS["root"])
+        page.sees("root Sign out")
+    finally:
+        page.browser.close()
+        page.browser.switch_to.window(first)
+    page.sees("root Sign out")
+    assert "jobs" not in page.browser.current_url
+    sign_out(page)
+
+
+@pytest.mark.long  # A login lasts at least three minutes. In CI, the previous test has an expiry.
+@pytest.mark.timeout(480)
+def test_an_unused_login_expires(page: ConsolePage, tmp_path: Path) -> None:
+    users = tmp_path / "users"
+    users.mkdir()
+    (users / "root").write_text(PASSWORDS["root"])
+    node, auth = NodeProcess(tmp_path), ("root", PASSWORDS["root"])
+    page.expects_failures = True
+
+    def logins() -> list[object]:
+        return httpx.get(f"{node.url}/auth/tokens", auth=auth, timeout=30).json()["tokens"]
+
+    try:
+        node.start(AUTH_SETUP_DIR=str(users), TOKEN_TTL_S="60")
+        page.origin = node.url
+        page.open("keys")
+        sign_in(page, *auth)
+        page.sees("No keys yet")
+        assert len(logins()) == 1
+        first = page.browser.current_window_handle
+        page.browser.switch_to.new_window("tab")  # A hidden console sends no requests.
+        try:
+            eventually("the login expires", lambda: not logins(), within_s=300)
+        finally:
+            page.browser.close()
+            page.browser.switch_to.window(first)
+        page.find("dialog [name=user]")
+        assert "No keys yet" not in page.text
+        sign_in(page, *auth)
+        page.sees("No keys yet")
+    finally:
+        node.close()
 
 
 @pytest.mark.usefixtures("root")
-def test_signing_out_is_disabled_without_a_leader(page: ConsolePage, nodes: PodCluster) -> None:
+def test_without_a_leader_a_user_signs_out_and_is_told_what_to_do(
+    page: ConsolePage, nodes: PodCluster
+) -> None:
     page.expects_failures = True
     page.open("cluster")
     sign_in(page, "ann", PASSWORDS["ann"])
-    page.wait("it can be pressed", lambda: page.button("Sign out").is_enabled())
+    page.sees("live", "ann Sign out")
     followers = FOUNDERS[1:]
     try:
         for number in followers:
             nodes[number].stop(signal.SIGKILL)
-        page.sees("no leader")
-        assert not page.button("Sign out").is_enabled()
+        page.sees("Writes to this node fail", "most voters do not respond")
+        assert page.find("main > *").text.startswith("Writes to this node fail")
+        sign_out(page)
+        sign_in(page, "ann", PASSWORDS["ann"])
+        page.sees("Signing in needs a leader", "kvorum status")
+        page.find("dialog a").click()
+        page.sees("KvorumQuorumLost")
     finally:
         for number in followers:
             nodes.start(number)
         nodes.await_ready(FOUNDERS)
-    page.click("Sign out")
-    page.find("dialog [name=user]")
