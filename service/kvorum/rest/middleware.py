@@ -171,7 +171,8 @@ class AuthMiddleware(Struct):
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         context, path = context_of(scope), scope["path"].rstrip("/")
         auth = context.backend.auth
-        if path == "/auth/logout" and scope["method"] == "POST":
+        is_logout = path == "/auth/logout" and scope["method"] == "POST"
+        if is_logout and cookie_token(scope, auth.cluster_id):
             # The browser forgets its login even if that cannot be revoked, as without a leader.
             cookie = login_cookie(scope, auth.cluster_id, "")
             send = on_start(send, lambda _, sent: sent.append((b"set-cookie", cookie)))

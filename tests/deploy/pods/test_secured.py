@@ -27,8 +27,8 @@ pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(300)
 
 RUNBOOKS = ROOT / "docs/runbooks/README.md"
 PEER_PORT, RESTORE_PORT, ETCD_PORT = 8001, 8002, 2379
-NAMED = {"/livez", "/readyz", "/console", "/console/index.html"}
-"""The REST paths that are public, apart from the login. The console's files contain no data."""
+NAMED = {"/livez", "/readyz", "/console", "/console/index.html", "/swagger", "/swagger/index.html"}
+"""The REST paths that are public, apart from the login. The pages' files contain no data."""
 NAMED_OF_ETCD = {"/health", "/livez", "/readyz", "/version"}
 NAMED_CALLS = {
     "/etcdserverpb.Auth/Authenticate",
