@@ -94,7 +94,7 @@ async def test_anonymous_clients_are_rejected_once_authentication_is_on() -> Non
         assert held is await bench.service(Caller(b"whatever")), "credentials are ignored"
         assert (await held.put("p", b"k", b"1")).success
         await bench.change(SetMode(Mode.ON))
-        with pytest.raises(Unauthenticated, match="Authorization"):
+        with pytest.raises(Unauthenticated, match="send a token, or a user name"):
             await bench.service(Caller())
         for call in (
             lambda: held.put("q", b"k", b"1"),
