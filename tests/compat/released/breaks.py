@@ -92,6 +92,9 @@ UNNOTICEABLE = (
     "PATCH /key/{key} application/json takes no other names",
     "POST /cluster/members application/json takes no other names",
     "POST /cluster/transfer application/json takes no other names",
+    # A listing has the same keys, at one revision, in pages of any size.
+    "kvorum.client.AsyncClient.range(page_size) had the default 500, not None",
+    "kvorum.client.Client.range(page_size) had the default 500, not None",
     # The manual shows no type parameter for these classes.
     *(
         f"kvorum.client.{module}{name} is no generic class"
