@@ -186,6 +186,8 @@ def fork_lock() -> threading.RLock:
     """Return a module-level lock that is held during ``fork``, and released in both processes.
 
     An ordinary lock could stay locked in the child, where the thread that held it does not exist.
+    A module that is imported at first use must not call this: a fork that is waiting for that
+    import would release the lock without having acquired it.
     """
     lock = threading.RLock()
     if hasattr(os, "register_at_fork"):  # not on Windows

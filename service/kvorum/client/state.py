@@ -52,6 +52,9 @@ import_lock = fork_lock()
 The child would wait forever for the importing thread, which exists only in the parent.
 """
 
+worker_lock = fork_lock()
+"""Held while a recipe's worker is replaced."""
+
 
 class imported_property(cached_property[T]):  # noqa: N801  # a decorator, named like its base
     """A cached property whose function imports a module.

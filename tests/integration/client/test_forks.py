@@ -131,6 +131,21 @@ print(set(sys.modules) - before, "httpx" in sys.modules)
     assert output_of(program, node) == "set() False\n"
 
 
+def test_no_feature_adds_a_hook_that_runs_before_a_fork(node: EchoServer) -> None:
+    """A fork that waits for the import would skip that hook, and still run its counterpart."""
+    program = """
+import os
+from kvorum.client import Client
+hooks = []
+os.register_at_fork = lambda **hook: hooks.append(hook)
+import kvorum.client
+for name in kvorum.client.__all__:
+    getattr(kvorum.client, name)
+print([hook["before"] for hook in hooks if "RLock" in repr(hook.get("before"))])
+"""
+    assert output_of(program, node) == "[]\n"
+
+
 def test_the_state_of_all_nodes_can_be_asked_at_exit(node: EchoServer) -> None:
     program = """
 import atexit, sys

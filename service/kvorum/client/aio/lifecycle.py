@@ -35,7 +35,8 @@ from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import LeaseNotFound
 from kvorum.client.model import Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
-from kvorum.client.request import fork_lock, to_seconds
+from kvorum.client.request import to_seconds
+from kvorum.client.state import worker_lock
 from kvorum.client.wire.http import WaitingCaller
 
 START_WAIT_S = 3.0
@@ -44,9 +45,6 @@ _STOP_WAIT_S = 5.0
 """How long ``stop`` waits for a worker that runs elsewhere, whose thread may be blocked."""
 
 _log = logging.getLogger("kvorum.client")
-
-_replacing = fork_lock()
-"""Held while a recipe's worker is replaced."""
 
 
 class Worker(ABC):
@@ -174,7 +172,7 @@ class Runner(Generic[W]):
         if (stalled := self.own_worker()) is not None and is_suspended(stalled.owner):
             _log.info("moving %s here, because its event loop is not running", stalled.name)
             await self._stop_worker(stalled, lease_clock())
-        with _replacing:
+        with worker_lock:
             running = self.own_worker()
             if running and running.is_in_block and not running.is_launched:
                 raise self._already_running()
@@ -196,7 +194,7 @@ class Runner(Generic[W]):
 
     async def restart(self) -> None:
         """Continue a started recipe after a ``stop``. Like a running one, it only logs errors."""
-        with _replacing:
+        with worker_lock:
             worker = self._mark_started(running := self.own_worker())
             worker.has_start_returned = True
         if running is None:
@@ -205,18 +203,18 @@ class Runner(Generic[W]):
 
     async def enter_block(self) -> None:
         """Start for a ``with`` block that may nest in or overlap with others."""
-        with _replacing:
+        with worker_lock:
             self._blocks += 1
         try:
             await self.start()
         except BaseException:
-            with _replacing:
+            with worker_lock:
                 self._blocks -= 1
             raise
 
     async def leave_block(self) -> None:
         """Stop, unless another block is still open."""
-        with _replacing:
+        with worker_lock:
             self._blocks = max(0, self._blocks - 1)
             worker = None if self._blocks else self._detach()
         await self._finish(worker, lease_clock())
@@ -243,7 +241,7 @@ class Runner(Generic[W]):
     def reserve(self) -> W:
         """Return a new worker for a ``with`` block, which then launches or abandons it."""
         self.executor.check_open()
-        with _replacing:
+        with worker_lock:
             if self.own_worker() is not None:
                 raise self._already_running()
             worker = self._worker = self._new_worker(None)
@@ -280,7 +278,7 @@ class Runner(Generic[W]):
 
     def resume(self) -> None:
         """Start a worker in this process, if the recipe was running when it was forked."""
-        with _replacing:
+        with worker_lock:
             parent = self._worker
             was_running = self.is_started if parent is None else self.is_inherited
             if was_running and owner() is not None and not self.executor.is_closed:
@@ -298,7 +296,7 @@ class Runner(Generic[W]):
         await self._stop_worker(self._worker, since_s)
 
     async def _stop_worker(self, worker: W | None, since_s: float) -> None:
-        with _replacing:
+        with worker_lock:
             if worker is not self._worker:  # Another caller has stopped it.
                 return
             self._detach()
