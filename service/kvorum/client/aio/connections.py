@@ -114,6 +114,7 @@ class _State:
         self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
         self.admission = Admission()
+        self.late_revocations: set[Closable] = set()
         self._end = _close_at_loop_shutdown(self)
         with suppress(StopIteration):  # Run it to its yield, which registers it with the loop.
             anext(self._end).__await__().send(None)

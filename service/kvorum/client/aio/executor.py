@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from kvorum.client.aio.connections import Connections
+from kvorum.client.aio.connections import Closable, Connections
 from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.aio.runtime import started
 from kvorum.client.coordination.admission import Admission
@@ -80,6 +80,11 @@ class Executor(Connections):
     def admission(self) -> Admission:
         """The callers in this client that wait for a semaphore."""
         return self._state.admission
+
+    @property
+    def late_revocations(self) -> set[Closable]:
+        """The revocations in this client that wait for the end of an outage."""
+        return self._state.late_revocations
 
     def refresh_addresses(self) -> None:
         """Resolve the endpoints in the background now and then, in case DNS fails later."""

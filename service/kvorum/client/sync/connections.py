@@ -120,6 +120,7 @@ class _State:
         self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
         self.admission = Admission()
+        self.late_revocations: set[Closable] = set()
         self.lock = threading.RLock()  # Reentrant, because a signal handler may call close().
 
     @property

@@ -19,7 +19,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Change, Duration
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.sync.connections import Connections
+from kvorum.client.sync.connections import Closable, Connections
 from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.sync.runtime import started
 from kvorum.client.wire.feeds import StreamInterrupted, WatchFeed
@@ -81,6 +81,11 @@ class Executor(Connections):
     def admission(self) -> Admission:
         """The callers in this client that wait for a semaphore."""
         return self._state.admission
+
+    @property
+    def late_revocations(self) -> set[Closable]:
+        """The revocations in this client that wait for the end of an outage."""
+        return self._state.late_revocations
 
     def refresh_addresses(self) -> None:
         """Resolve the endpoints in the background now and then, in case DNS fails later."""

@@ -29,9 +29,19 @@ OnLost = Callable[[], object]
 
 _log = logging.getLogger("kvorum.client")
 
+_REVOCATIONS_MAX = 64
+"""How many revocations of a client wait for the end of an outage. Each needs a thread."""
+
+_REVOCATION_PAUSE_S = 1.0
+
 
 class LateRevocation:
-    """A revocation that continues in the background, until it succeeds or the client is closed."""
+    """A revocation that continues in the background, until it succeeds or the client is closed.
+
+    It must outlast the outage, because a lease does not expire while the cluster has no leader, and
+    an unconfirmed acquire may be applied only afterwards. Beyond :data:`_REVOCATIONS_MAX`, a
+    revocation ends after ``timeout_s``.
+    """
 
     def __init__(self, executor: Executor, undo: Sequence[Call[int]], timeout_s: float) -> None:
         self._executor = executor
@@ -42,19 +52,34 @@ class LateRevocation:
             self._background.start(partial(self._run, undo, timeout_s), "kvorum-revoke")
 
     def _run(self, undo: Sequence[Call[int]], timeout_s: float) -> None:
+        waiting = self._executor.late_revocations
+        if len(waiting) < _REVOCATIONS_MAX:
+            waiting.add(self)
         try:
             with contained(), suppress(ClientError):  # The caller was warned of the expiry.
-                for call in undo:
-                    self._executor.run(call, timeout_s, stop=self._background.stopped)
+                while not self._revoke(undo, timeout_s):
+                    if not (self in waiting and self._background.pause(_REVOCATION_PAUSE_S)):
+                        break
         except Exception:  # noqa: BLE001 - no caller is waiting for it
             _log.exception("stopped revoking a lease after an unexpected error")
+        finally:
+            waiting.discard(self)
+
+    def _revoke(self, undo: Sequence[Call[int]], timeout_s: float) -> bool:
+        """Make the calls, and return False if the cluster is still unavailable."""
+        try:
+            for call in undo:
+                self._executor.run(call, timeout_s, stop=self._background.stopped)
+        except DeadlineExceeded:
+            return False
+        return True
 
     def close(self) -> None:
         self._background.stop()
 
 
 def revoke_on_exit(executor: Executor, lease_id: str, *, retry_s: float) -> None:
-    """Revoke a lease, or raise ``DeadlineExceeded`` soon and keep trying for ``retry_s``."""
+    """Revoke a lease, or raise ``DeadlineExceeded`` soon. With ``retry_s``, keep trying then."""
     call = calls.revoke_lease(lease_id)
     try:
         with suppress(LeaseNotFound):  # It has already expired.

@@ -10,7 +10,7 @@ import httpx
 import pytest
 
 from kvorum.client.coordination import leasing
-from kvorum.client.errors import LeaseNotFound, NotSignedIn
+from kvorum.client.errors import LeaseNotFound, NotSignedIn, OutcomeUnknown
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (
     Log,
@@ -259,6 +259,47 @@ async def test_a_failed_cleanup_does_not_mask_the_exception_of_the_block(
         with pytest.raises(ValueError, match="of the block"):
             await fail_within()
         assert any("could not be re" in message for message in caplog.messages)
+
+
+def fails_after_an_acquire(cluster: FakeCluster) -> Callable[[httpx.Request], httpx.Response]:
+    """Return a handler whose cluster applies an acquire, and fails before it responds."""
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        response = cluster(request)
+        if request.method == "POST":
+            cluster.is_out = True
+            raise httpx.ReadError("reset", request=request)
+        return response
+
+    return respond
+
+
+async def test_an_unconfirmed_acquire_is_withdrawn_after_a_long_outage(
+    kind: str, cluster: FakeCluster
+) -> None:
+    """Leases do not expire without a leader, so the lock would be held for a TTL afterwards."""
+    async with entered(make_client(kind, fails_after_an_acquire(cluster), timeout_s=0.2)) as client:
+        with pytest.raises(OutcomeUnknown):
+            await settled(client.lock("l", ttl_s=1, wait_s=0).acquire())
+        await asyncio.sleep(3)
+        assert cluster.queues["locks/l"]
+        cluster.is_out = False
+        await until(lambda: not cluster.leases)
+        assert not cluster.queues["locks/l"]
+
+
+async def test_only_the_oldest_revocations_outlast_an_outage(
+    kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    package = "aio" if kind == "async" else "sync"
+    monkeypatch.setattr(f"kvorum.client.{package}.lease._REVOCATIONS_MAX", 1)
+    async with entered(make_client(kind, cluster, timeout_s=0.2)) as client:
+        async with entered(client.lease(30)) as later, entered(client.lease(30)):
+            cluster.is_out = True
+        await asyncio.sleep(3)
+        cluster.is_out = False
+        await asyncio.sleep(10)
+        assert list(cluster.leases) == [later.id]
 
 
 async def test_a_failed_release_under_a_shared_lease_raises(
