@@ -353,12 +353,14 @@ class _Stream(OpenStream):
         self._connection = connection
         self._reader = reader
         self._pid = os.getpid()
+        self._is_reading = False
         self._close = weakref.finalize(self, _discard, connection, busy)  # It may be abandoned.
         self._close.atexit = False
         connection.settimeout(step.call.read_timeout_s)
 
     def next_part(self) -> bytes:
         try:
+            self._is_reading = True
             while not (part := self._reader.take_body()) and not self._reader.is_complete:
                 if data := self._connection.recv(_READ_BYTES):
                     self._reader.take(data)
@@ -367,6 +369,8 @@ class _Stream(OpenStream):
         except OSError as error:
             raise_interruption(error)
             raise StreamInterrupted(http.read_failure(error).reason) from error
+        finally:
+            self._is_reading = False
         return part
 
     @property
@@ -375,6 +379,8 @@ class _Stream(OpenStream):
 
     def interrupt(self) -> None:
         shut_down(self._connection)  # Closing a socket does not wake a blocked reader.
+        if not self._is_reading:  # Otherwise the reader closes it.
+            self.close()
 
     def close(self) -> None:
         self._close()

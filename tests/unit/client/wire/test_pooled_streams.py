@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.client import AsyncClient
+from kvorum.client import AsyncClient, Client
 from kvorum.client.wire import http
 from tests.support.client.scripted import client_of, entered, first_of, settled
 from tests.unit.client.byte_node import OPENED, ByteNode
@@ -56,3 +56,9 @@ async def test_an_async_watch_that_nobody_reads_buffers_little(start: Any) -> No
         assert len(part) < 600_000
         watch._opened._parser.take(part)
         assert [(await anext(watch)).revision for _ in range(5, last + 1)] == [*range(5, last + 1)]
+
+
+def test_closing_a_client_frees_the_socket_of_an_idle_watch(start: Any) -> None:
+    with Client(start((OPENED, b"")).url) as client:
+        watch = client.watch("k").open()
+    assert watch._opened._connection.fileno() == -1
