@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain, islice
@@ -17,7 +17,7 @@ from kvorum.bulk.history.authors import OtherAuthors
 from kvorum.bulk.planning.lookups import leased_count
 from kvorum.bulk.planning.reconciling import Plan, Reconciler
 from kvorum.bulk.planning.replacing import Entries, first_overlap, replace
-from kvorum.bulk.resuming import CannotResume, written_positions
+from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import validate_each
 from kvorum.bulk.writing.acceptance import check_accepted
@@ -39,6 +39,7 @@ from kvorum.client.errors import (
     Conflict,
     Refused,
 )
+from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
@@ -120,6 +121,7 @@ class FileImport:
         self._invalid = 0
         self._failures: list[Failure] = []  # the first of the invalid entries
         self._sent = SentKeys()
+        self._continued = 0  # the changeset of an interrupted run
         self._has_warned_of_state_file = False
 
     def run(self) -> ImportResult:
@@ -271,7 +273,7 @@ class FileImport:
                     scope, plan.changes, plan.oldest_revision
                 )
             else:
-                revision = replace(reconciler, check)
+                revision = self._write_replacement(client, reconciler, check)
                 replaced = Replaced(revision, reconciler.revisions)
                 changes = reconciler.changes
                 for change in changes:
@@ -286,6 +288,44 @@ class FileImport:
             written=self._sent,
             lost_leases=leased_count(change.old for change in changes),
         )
+
+    def _write_replacement(
+        self, client: ToolClient, reconciler: Reconciler, check: Callable[[Plan], None]
+    ) -> int:
+        """Write the differences, in the changeset of an interrupted run of the same import."""
+        source = self._source
+        if source.is_transient:
+            return replace(reconciler, check)
+
+        def prepare(plan: Plan) -> None:
+            check(plan)
+            uid = client.executor.router.cluster.uid  # It is known since the plan's first read.
+            form = f"{source.conversion} --replace"
+            job = job_of(source.path, prefix=source.folder, form=form, cluster_id=uid)
+            if not self._options.again:
+                self._continued = interrupted_replacement(client, self._state_file, job)
+            reconciler.resume(self._continued, partial(self._save_changeset, job))
+
+        with self._continuing():
+            revision = replace(reconciler, prepare)
+        if self._state_file.exists():
+            self._remove_state()
+        return revision
+
+    def _save_changeset(self, job: Job, changeset: Changeset) -> None:
+        if changeset.is_recorded and changeset.is_whole:
+            self._save_state(ImportState(job, changeset=changeset.number))
+
+    @contextmanager
+    def _continuing(self) -> Iterator[None]:
+        """Explain it if the cluster rejects the first write to a continued changeset."""
+        try:
+            yield
+        except Conflict as error:
+            if self._continued and not self._journal.may_have_changed:
+                self._journal.changeset = None
+                raise CannotResume(f"its changeset cannot be continued: {error}") from None
+            raise
 
     def _check_doubling(self, entries: Mapping[str, Spooled], found: Plan) -> None:
         """Reject a replacement that deletes the keys which the file names.
@@ -335,6 +375,7 @@ class FileImport:
         self, client: ToolClient, entries: Iterable[Entry | InvalidEntry], total: int | None
     ) -> ImportResult:
         state, written = self._start(client)
+        self._continued = state.changeset
         # Only the complete result was validated, so it is one transaction if it fits.
         batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
         importer = Importer(
@@ -348,14 +389,11 @@ class FileImport:
             last_written=max(written, default=-1),
         )
         remaining = self._marked(state, batches(self._remaining(entries, importer, written), batch))
-        try:
-            with self._reporter.progress("importing", total) as on_progress:
-                importer.run(remaining, on_progress)
-        except Conflict as error:
-            if state.changeset and not self._journal.may_have_changed:
-                self._journal.changeset = None
-                raise CannotResume(f"its changeset cannot be continued: {error}") from None
-            raise
+        with (
+            self._continuing(),
+            self._reporter.progress("importing", total) as on_progress,
+        ):
+            importer.run(remaining, on_progress)
         self._journal.mark_complete()
         self._remove_state()
         counts = importer.total

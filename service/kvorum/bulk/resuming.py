@@ -10,11 +10,12 @@ from collections.abc import Iterable
 from contextlib import suppress
 from hashlib import sha256
 from itertools import takewhile
+from pathlib import Path
 
 from kvorum.bulk.change_set import Value
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import changes_of_changeset, revert_preview
-from kvorum.bulk.writing.import_batches import ImportState
+from kvorum.bulk.writing.import_batches import ImportState, Job, load_state
 from kvorum.client.errors import Compacted, InvalidRequest
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import ToolError
@@ -45,6 +46,18 @@ def written_positions(
             positions.setdefault(entry.key, []).append(position)
             is_final[entry.key] = written[entry.key] == _digest(None if entry.is_delete else entry)
     return {position for key in positions if is_final[key] for position in positions[key]}
+
+
+def interrupted_replacement(client: ToolClient, state_file: Path, job: Job) -> int:
+    """Return the changeset that a replacement continues, or 0 for a new one.
+
+    A replacement compares every key again, so it needs no position, and can always start anew.
+    """
+    try:
+        state = load_state(state_file, job)
+    except ToolError:  # The file is that of another import.
+        return 0
+    return 0 if state is None or _is_undone(client, state.changeset) else state.changeset
 
 
 def _last_writes(client: ToolClient, state: ImportState) -> dict[str, bytes]:

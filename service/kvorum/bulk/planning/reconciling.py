@@ -142,10 +142,20 @@ class Reconciler:
         """The revisions of its writes."""
         self._written: list[Plan] = []
         self._overtaken_key: str | None = None  # It differed after the last batches.
+        self._continued = 0
+        self._on_batch: Callable[[Changeset], None] = lambda _changeset: None
 
     @cached_property
     def _changeset(self) -> Changeset:
-        return self._journal.begin(self._client)
+        return self._journal.begin(self._client, self._continued)
+
+    def resume(self, number: int, on_batch: Callable[[Changeset], None]) -> None:
+        """Before the first write, continue the changeset ``number``, unless that is 0.
+
+        If the writes take several transactions, ``on_batch`` gets their changeset after each.
+        """
+        self._continued = number
+        self._on_batch = on_batch
 
     def plan(self) -> Plan:
         """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
@@ -278,6 +288,7 @@ class Reconciler:
                 operations = (change.operation for change in batch)
                 done = self._client.batch(operations, changeset=self._changeset)
                 self._record(batch, done.revision)
+            self._on_batch(self._changeset)
         self._written.append(plan)
         left = self.plan()
         if left.changes:

@@ -42,6 +42,11 @@ class _ImportRun(MultiWrite):
 
 
 class _ReplaceRun(MultiWrite):
+    def finish_command(self) -> str:
+        if self.journal.may_have_changed:  # The next run continues this one's changeset.
+            return self.invocation.without_flag("--again").repeated()
+        return self.invocation.repeated()
+
     def hides_error_kind(self) -> bool:
         return bool(self.journal.writes)
 

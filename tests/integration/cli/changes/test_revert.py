@@ -9,7 +9,8 @@ import pytest
 
 from kvorum.cli.stdio import Exit
 from kvorum.client import Client, KeptKey
-from kvorum.client.errors import Conflict
+from kvorum.client.errors import Conflict, Unavailable
+from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete, put
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
 from tests.support.processes.nodes import NodeProcess
@@ -114,6 +115,37 @@ def test_every_writing_command_is_one_changeset_with_its_message(
     kvorum(*line.split(), "-m", "why", stdin=stdin.encode())
     changes = [change for change in client.history(prefix=own) if change.revision > last]
     assert {(change.changeset, change.message) for change in changes} == {(last + 1, "why")}
+
+
+@pytest.mark.parametrize("between", ["nothing", "revert", "edit"])
+def test_a_repeated_replacement_continues_its_changeset(
+    kvorum: CommandLine, client: Client, own: str, tmp_path: Path, between: str
+) -> None:
+    file = tmp_path / "settings.json"
+    file.write_text(json.dumps({f"k{number}": number for number in range(600)}))
+    before = client.put(f"{own}old", 1).revision
+    words = ("import", str(file), "--prefix", own, "--replace")
+    send = ToolClient.batch
+
+    def send_only_the_first(self: ToolClient, *arguments: object, **options: object) -> object:
+        if client.count(prefix=own) > 1:
+            raise Unavailable("no leader")
+        return send(self, *arguments, **options)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ToolClient, "batch", send_only_the_first)
+        kvorum(*words, code=Exit.FAILED)
+    if between == "revert":
+        client.revert(before + 1)
+    elif between == "edit":
+        file.write_text(file.read_text() + "\n")
+    ran = kvorum(*words)
+    assert client.count(prefix=own) == 600
+    assert list(tmp_path.glob("settings*")) == [file]
+    assert (f" revert {before + 1}" in ran.out + ran.err) == (between == "nothing")
+    if between == "nothing":
+        client.revert(before + 1)
+        assert values(client, own) == {"old": 1}
 
 
 @pytest.mark.parametrize("options", [(), ("--replace",)])
