@@ -344,7 +344,6 @@ async def matches_no_bytes(operation: str, _place: Place, request: Request) -> N
 OTHER_SELECTIONS = (
     *("listKeys query", "listChanges query", "listPastKeys query", "keyUsage query"),
     *("watchKeys query", "txn body.compare", "txn body.then.get", "txn body.else.get"),
-    "revokePermission query",
 )
 MEANINGS: dict[str, Check] = {
     # A flag needs no value, as in ?previous.
@@ -358,7 +357,7 @@ MEANINGS: dict[str, Check] = {
     "findLease query.keys": as_if_true,
     "readyz query.verbose": as_if_true,
     "previewRevert query.values": as_if_true,
-    # Selections, except those of deletes and grants.
+    # Selections, except those of deletes, grants and their revocations.
     "listVerdicts query.prefix": as_if_omitted,
     **{f"{where}.prefix": selects_all_keys for where in OTHER_SELECTIONS},
     **{f"{where}.start": as_if_omitted for where in OTHER_SELECTIONS},
