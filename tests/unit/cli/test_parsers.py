@@ -96,8 +96,12 @@ def test_each_group_has_an_example() -> None:
 
 @pytest.mark.parametrize("line", ONE_OF_EACH_GROUP)
 @pytest.mark.parametrize("position", range(3))
-def test_shared_options_are_accepted_at_every_position(line: str, position: int) -> None:
-    options = ["-o", "json", *(word for name in CONNECTION_OPTIONS for word in (name, "1"))]
+@pytest.mark.parametrize("omitted", ["--user", "--token-file"])  # They exclude each other.
+def test_shared_options_are_accepted_at_every_position(
+    line: str, position: int, omitted: str
+) -> None:
+    names = [name for name in CONNECTION_OPTIONS if name != omitted]
+    options = ["-o", "json", *(word for name in names for word in (name, "1"))]
     options[options.index("--endpoint") + 1] = "a:1"
     words = line.split()
     arguments = parse([*words[:position], *options, *words[position:]], {})
@@ -225,7 +229,7 @@ class TestCommandLineOfALock:
     def test_stands_after_dashes(self, capsys: pytest.CaptureFixture[str]) -> None:
         with pytest.raises(SystemExit):
             parse(["lock", "a", "cmd"], {})
-        assert "cmd; put the COMMAND after --" in capsys.readouterr().err
+        assert "***; put the COMMAND after --" in capsys.readouterr().err
 
 
 # --- Shell completion ------------------------------------------------------------------------

@@ -192,7 +192,7 @@ async def test_a_backup_needs_a_leader(
     give(service, FakeBackup(b""), monkeypatch)
     service.failure = NoLeader("no leader is known")
     reply = await call(app, "GET", b"/snapshot")
-    assert (reply.status, reply.json["error"]) == (503, "no leader is known")
+    assert (reply.status, reply.json["summary"]) == (503, "no leader is known")
 
 
 async def test_a_disk_that_fails_is_logged_and_not_shown(

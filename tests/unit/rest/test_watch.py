@@ -363,7 +363,7 @@ async def test_the_number_of_watches_is_limited() -> None:
 async def test_a_node_that_stopped_serving_returns_503(app: ASGIApp, service: FakeService) -> None:
     service.raised = NoLeader("this node stopped serving")
     reply = await call(app, "GET", b"/watch?key=k")
-    assert (reply.status, reply.json["error"]) == (503, "this node stopped serving")
+    assert (reply.status, reply.json["summary"]) == (503, "this node stopped serving")
 
 
 @pytest.mark.parametrize(
