@@ -51,7 +51,7 @@ def written_positions(
 def interrupted_replacement(client: ToolClient, state_file: Path, job: Job) -> int:
     """Return the changeset that a replacement continues, or 0 for a new one.
 
-    A replacement compares every key again, so it needs no position, and can always start anew.
+    A replacement compares every key again, so it needs no position, and can always start again.
     """
     try:
         state = load_state(state_file, job)
