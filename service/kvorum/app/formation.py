@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from kvorum.app.connected_node import Node
 from kvorum.node.restrictions import Cause
 from kvorum.raft.types import NodeId
-from kvorum.restore.agent import RestoreAgent
+from kvorum.restore.in_place.agent import RestoreAgent
 
 _log = logging.getLogger("kvorum.node")
 

@@ -73,9 +73,9 @@ from kvorum.raft.membership import address_of
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
-from kvorum.restore.agent import RestoreAgent
-from kvorum.restore.lineage import parse_history
-from kvorum.restore.node_state import NodeState
+from kvorum.restore.in_place.agent import RestoreAgent
+from kvorum.restore.in_place.lineage import parse_history
+from kvorum.restore.in_place.node_state import NodeState
 from kvorum.restore.stopped_node import RestoreNotice
 from kvorum.restore.users import KnownUsers
 from kvorum.schemas.health_issues import DISK_LOW

@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from kvorum.errors import StartError
-from kvorum.restore.agent import THREAD_NAME, RestoreAgent
+from kvorum.restore.in_place.agent import THREAD_NAME, RestoreAgent
 
 _log = logging.getLogger("kvorum.node")
 

@@ -2,6 +2,5 @@
 
 ``server`` assembles the services: ``kv``, ``watch``, ``lease``, ``concurrency``, ``auth``,
 ``cluster`` and ``maintenance``. ``api`` has the helpers for writing a handler, and ``errors`` has
-etcd's error strings. ``remote`` is an etcd client, which the CLI uses for migrations, and
-``snapshot`` reads etcd's snapshot files.
+etcd's error strings.
 """

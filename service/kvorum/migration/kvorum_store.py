@@ -11,7 +11,7 @@ from kvorum.client.aio.changesets import Changeset
 from kvorum.client.model import JSON_TYPE, Event, KeyValue
 from kvorum.client.txn import Write, delete, key, put
 from kvorum.etcd.convert import content_type_of
-from kvorum.etcd.remote import (
+from kvorum.migration.etcd_store import (
     Change,
     Entry,
     LeaseExpired,

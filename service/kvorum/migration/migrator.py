@@ -19,7 +19,7 @@ from msgspec import Struct
 
 from kvorum.bulk.formats.entries import LOCK_PREFIXES, is_internal
 from kvorum.bulk.writing.journal import Journal
-from kvorum.etcd.remote import (
+from kvorum.migration.etcd_store import (
     Change,
     Entry,
     LeaseExpired,

@@ -13,9 +13,8 @@ from kvorum.bulk.writing.journal import HISTORY_CHECK_S, Journal
 from kvorum.client import AsyncClient
 from kvorum.client.aio.changesets import Changeset
 from kvorum.client.errors import ClientError
-from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
-from kvorum.etcd.remote_auth import EtcdAuth
-from kvorum.migration.handover import Handover, revision_advice, users_left_in
+from kvorum.migration.etcd_store import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
+from kvorum.migration.handover import EtcdAuth, Handover, revision_advice, users_left_in
 from kvorum.migration.kvorum_store import KvorumStore
 from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Migrator
 from kvorum.util.reporting import Reporter

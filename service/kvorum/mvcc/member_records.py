@@ -8,7 +8,7 @@ no higher level, as it would if they had a section of their own.
     a restore record     "#" + its text           empty              empty
     a retained prefix    "=" + the prefix in hex  its byte budget    its age limit in seconds
 
-Each membership change drops the restore records (:mod:`kvorum.restore.lineage`), and the nodes
+Each membership change drops the restore records (``restore.in_place.lineage``), and the nodes
 introduce them again. Only backups have entries for retained prefixes.
 """
 

@@ -1,11 +1,13 @@
 """The checks before a restore or a recovery, and the warnings that an operator must see."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.types import Declaration
 from kvorum.restore.load import Backup, Restored, RestoreId
+from kvorum.schemas.retention import set_command
 from kvorum.settings import Settings
 from kvorum.storage.datadir import check_empty
 from kvorum.storage.fs import ChownFileSystem, FileSystem
@@ -21,6 +23,8 @@ from kvorum.storage.ownership import check_parts
 from kvorum.storage.repair import read_outdated
 from kvorum.util.reporting import ToolError
 from kvorum.util.shell import option_text, path_word, shell_line
+from kvorum.util.sizes import duration_text, size_text
+from kvorum.util.text import printable
 
 _SAME_RESTORE_US = 3600 * 1_000_000
 """The age above which a restore ID is probably being reused by mistake."""
@@ -178,3 +182,40 @@ def revision_warnings(restored: Restored, restore_id: RestoreId, bump: int) -> I
             f"restore time. If you restore this backup again{when}, use a different "
             "--bump-revision; otherwise revision numbers repeat"
         )
+
+
+def describe_declarations(backup: Backup) -> Iterator[str]:
+    """Say which declarations a restore keeps, and whether they may be older than its keys."""
+    if declarations := backup.machine.declarations:
+        names = ", ".join(map(_with_limits, declarations))
+        yield f"These prefixes retain their history, which starts empty: {names}."
+    if backup.full_revision is not None:
+        state = "Retention is" if declarations else "No prefix retains its history,"
+        yield (
+            f"{state} as in the full backup at revision {backup.full_revision}. "
+            "Repeat any later `kvorum retention set` or `remove`."
+        )
+
+
+def lost_declarations(backup: Backup, replaced: Iterable[Declaration]) -> Iterator[str]:
+    """Warn about each declaration of the replaced data that the backup lacks or has otherwise."""
+    kept = backup.machine.declarations
+    for declaration in replaced:
+        if declaration not in kept:
+            prefix = _name(declaration)
+            age = f"{declaration.age_s_max}s" if declaration.age_s_max else "unlimited"
+            limits = ["--age", age, "--bytes", str(declaration.bytes_max)]
+            command = set_command(declaration.prefix.decode(errors="surrogateescape"), limits)
+            yield (
+                f"the backup lacks the replaced data's retention of {prefix}. Once the cluster "
+                f"runs, declare it again: {shell_line(command)}"
+            )
+
+
+def _name(declaration: Declaration) -> str:
+    return printable(declaration.prefix.decode(errors="backslashreplace"))
+
+
+def _with_limits(declaration: Declaration) -> str:
+    age = duration_text(declaration.age_s_max) if declaration.age_s_max else "any age"
+    return f"{_name(declaration)} ({age}, {size_text(declaration.bytes_max)})"

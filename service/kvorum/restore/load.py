@@ -33,13 +33,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.member_records import declaration_entries
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
+from kvorum.restore.etcd_snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
@@ -167,7 +167,7 @@ class Backup(Struct, frozen=True):
     digest: str  # hexadecimal SHA-256 of the contents
     warnings: tuple[str, ...] = ()  # what was not carried over from etcd, or is damaged
     cluster_uid: str = ""
-    history: frozenset[str] = frozenset()  # see kvorum.restore.lineage
+    history: frozenset[str] = frozenset()  # see kvorum.restore.in_place.lineage
     log_end: LogEnd | None = None  # set for a data directory
     full_revision: int | None = None  # in a continuous backup, that of the state it was replayed on
     users_at: tuple[int, int] = (0, 0)  # the revision and index at the end of a continuous backup

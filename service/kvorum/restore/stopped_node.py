@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.types import Declaration
-from kvorum.restore.advice import NOTICE_S
+from kvorum.restore.in_place.advice import NOTICE_S
 from kvorum.restore.load import RestoreId, load_directory
 from kvorum.restore.users import KnownUsers
 from kvorum.storage import staging

@@ -1,6 +1,6 @@
 """The record of the backup from which a cluster was restored.
 
-It is one of the records of :mod:`kvorum.restore.lineage`. A Job puts it into the new cluster's
+It is one of the records of ``restore.in_place.lineage``. A Job puts it into the new cluster's
 first state. `kvorum snapshot restore` must produce the same state in every release, so it puts the
 record into each voter's identity, and the voters replicate it once they run. A restored cluster's
 stored data may lack the record.

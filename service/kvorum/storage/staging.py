@@ -14,7 +14,7 @@ records the progress, so :func:`finish_switch` can continue after a crash at any
 files are copied. Data is staged only if those copies can be expected to succeed. Other
 subdirectories and unknown files are archives, or do not belong to kvorum, and are not touched.
 
-``clusters`` has the node's history (:mod:`kvorum.restore.lineage`), and survives a switch.
+``clusters`` has the node's history (:mod:`kvorum.restore.in_place.lineage`), and survives a switch.
 Functions raise OSError or DataDirectoryError.
 """
 

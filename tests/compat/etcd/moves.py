@@ -13,7 +13,7 @@ import httpx
 import pytest
 
 from kvorum.client import Client
-from kvorum.etcd.remote import (
+from kvorum.migration.etcd_store import (
     Entry,
     EtcdStore,
     FailoverClient,

@@ -7,7 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
-from kvorum.restore import job
+from kvorum.restore.in_place import job
 from tests.compat.released.mixed import PODS, MixedCluster
 from tests.support.processes.restore_in_place import save_backup
 from tests.support.processes.restore_jobs import Jobs, Manifest, arguments_of

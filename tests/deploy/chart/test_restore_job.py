@@ -5,8 +5,8 @@ from pathlib import PurePosixPath
 import pytest
 
 from kvorum.cli.arguments import parse
-from kvorum.restore.manifest import Source, build_job, new_request
-from kvorum.restore.node_state import NodeState
+from kvorum.restore.in_place.manifest import Source, build_job, new_request
+from kvorum.restore.in_place.node_state import NodeState
 from kvorum.util.reporting import InvalidOption
 from tests.deploy.chart.helm import NAMESPACE, Manifest, Refused, one, render
 from tests.deploy.chart.kubernetes import Kubernetes

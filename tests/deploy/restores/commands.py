@@ -5,12 +5,11 @@ from enum import Enum
 
 from msgspec.structs import replace
 
-from kvorum.restore.manifest import Source, build_job, new_request
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.notices import Notices
-from kvorum.restore.replace_token import VALID_S
-from kvorum.restore.request import INQUIRY
-from kvorum.restore.undo import cluster_to_bring_back
+from kvorum.restore.in_place.advice import Notices
+from kvorum.restore.in_place.manifest import Source, build_job, new_request
+from kvorum.restore.in_place.node_state import NodeState
+from kvorum.restore.in_place.request import INQUIRY, VALID_S
+from kvorum.restore.in_place.undo import cluster_to_bring_back
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ToolError
 from tests.deploy.restores.operations import Manifest, Release

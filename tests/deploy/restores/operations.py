@@ -9,7 +9,7 @@ from collections.abc import Callable
 from enum import Enum
 from typing import NamedTuple
 
-from kvorum.restore.request import RestoreRequest
+from kvorum.restore.in_place.request import RestoreRequest
 from tests.deploy.restores.renderings import Rendering, Resource, render
 from tests.deploy.restores.world import VOTERS, Commit, Program, World
 

@@ -13,7 +13,7 @@ from functools import partial
 from itertools import product
 from operator import methodcaller
 
-from kvorum.restore.lineage import parse_history
+from kvorum.restore.in_place.lineage import parse_history
 from kvorum.util.addresses import short_name
 from tests.deploy.restores import commands
 from tests.deploy.restores.commands import BACKUP, STAGES, UNDO, Interruption

@@ -16,15 +16,14 @@ from msgspec.structs import replace
 from kvorum.cli.arguments import parse
 from kvorum.cli.rollouts.restore import restore_options
 from kvorum.raft.types import EntryId
-from kvorum.restore.coordinator import SETTLE_S, Coordinator
-from kvorum.restore.job import RestoreOptions
-from kvorum.restore.lineage import Replacement, first_history, parse_history
-from kvorum.restore.node_state import Copy, NodeState
-from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
-from kvorum.restore.plan import replaced_cluster, staged_directories
-from kvorum.restore.request import RestoreRequest
-from kvorum.restore.survey import Survey
-from kvorum.restore.undo import copy_to_bring_back
+from kvorum.restore.in_place.coordinator import SETTLE_S, Coordinator
+from kvorum.restore.in_place.job import RestoreOptions
+from kvorum.restore.in_place.lineage import Replacement, first_history, parse_history
+from kvorum.restore.in_place.node_state import Copy, NodeState, Survey
+from kvorum.restore.in_place.participant import Participant, ParticipantUnavailable, unreplicated
+from kvorum.restore.in_place.plan import replaced_cluster, staged_directories
+from kvorum.restore.in_place.request import RestoreRequest
+from kvorum.restore.in_place.undo import copy_to_bring_back
 from kvorum.util.reporting import ToolError
 from tests.deploy.chart.helm import NAMESPACE
 from tests.deploy.restores.renderings import DESIRED, Resource

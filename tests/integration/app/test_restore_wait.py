@@ -10,8 +10,8 @@ from shutil import copytree
 
 import pytest
 
-from kvorum.restore.lineage import Opening
-from kvorum.restore.request import RestoreRequest
+from kvorum.restore.in_place.lineage import Opening
+from kvorum.restore.in_place.request import RestoreRequest
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import IDENTITY, LOCK, lock_directory

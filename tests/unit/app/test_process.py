@@ -19,7 +19,7 @@ from kvorum.node.consensus.snapshots import load_state
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.restore.agent import RestoreAgent
+from kvorum.restore.in_place.agent import RestoreAgent
 from kvorum.settings import Settings, load_settings
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 
-from kvorum.etcd.remote import (
+from kvorum.migration.etcd_store import (
     Change,
     Entry,
     LeaseExpired,

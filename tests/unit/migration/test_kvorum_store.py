@@ -4,7 +4,7 @@ import httpx
 import pytest
 
 from kvorum.client.errors import NotSignedIn
-from kvorum.etcd.remote import Entry, Mark, WriteRejected
+from kvorum.migration.etcd_store import Entry, Mark, WriteRejected
 from kvorum.migration.kvorum_store import KvorumStore
 from tests.support.client.scripted import make_client, problem_response
 

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, nullcontext
 import pytest
 
 from kvorum.bulk.writing.journal import Journal
-from kvorum.etcd.remote import Entry, Mark, Page, StoreFailed, Unreachable, WriteRejected
+from kvorum.migration.etcd_store import Entry, Mark, Page, StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Callbacks, Migrator, is_left_out
 from tests.support.tasks import cancel_and_join
 from tests.support.wait import soon

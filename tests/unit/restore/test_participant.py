@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.restore.lineage import (
+from kvorum.restore.in_place.lineage import (
     Failure,
     NodeSwitch,
     Opening,
@@ -10,9 +10,9 @@ from kvorum.restore.lineage import (
     RestoreHistory,
     parse_history,
 )
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.participant import LEASE_S, Participant, ParticipantUnavailable
-from kvorum.restore.request import RestoreRequest
+from kvorum.restore.in_place.node_state import NodeState
+from kvorum.restore.in_place.participant import LEASE_S, Participant, ParticipantUnavailable
+from kvorum.restore.in_place.request import RestoreRequest
 from kvorum.schemas.restore_origin import RestoreOrigin
 
 NOW_S = 1_800_000_000

@@ -3,14 +3,16 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.restore.advice import consequences
-from kvorum.restore.lineage import Replacement, RestoreHistory, first_history, parse_history
-from kvorum.restore.manifest import new_request
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.plan import next_step
-from kvorum.restore.replace_token import VALID_S, ReplaceToken
-from kvorum.restore.request import RestoreRequest
-from kvorum.restore.steps import (
+from kvorum.restore.in_place.advice import consequences
+from kvorum.restore.in_place.lineage import (
+    Replacement,
+    RestoreHistory,
+    first_history,
+    parse_history,
+)
+from kvorum.restore.in_place.manifest import new_request
+from kvorum.restore.in_place.node_state import NodeState, Survey
+from kvorum.restore.in_place.plan import (
     Abort,
     Attempt,
     Claim,
@@ -22,8 +24,9 @@ from kvorum.restore.steps import (
     Step,
     Switch,
     Wait,
+    next_step,
 )
-from kvorum.restore.survey import Survey
+from kvorum.restore.in_place.request import VALID_S, ReplaceToken, RestoreRequest
 
 NOW_S = 1_800_000_000
 REQUEST = RestoreRequest.command("1", ReplaceToken.issue("uid", "old", NOW_S))

@@ -4,12 +4,15 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
-from kvorum.restore.advice import NOTICE_S
-from kvorum.restore.lineage import Failure, NodeSwitch, Replacement, parse_history
-from kvorum.restore.node_state import Copy, NodeState
-from kvorum.restore.notices import Notices
-from kvorum.restore.request import RestoreRequest
-from kvorum.restore.undo import cluster_to_bring_back, copy_to_bring_back, describe_replaced
+from kvorum.restore.in_place.advice import NOTICE_S, Notices
+from kvorum.restore.in_place.lineage import Failure, NodeSwitch, Replacement, parse_history
+from kvorum.restore.in_place.node_state import Copy, NodeState
+from kvorum.restore.in_place.request import RestoreRequest
+from kvorum.restore.in_place.undo import (
+    cluster_to_bring_back,
+    copy_to_bring_back,
+    describe_replaced,
+)
 from kvorum.util.reporting import ToolError
 
 RECORD = Replacement("third", "second", 1_800_000_000, 7, "job", "the backup /backups")

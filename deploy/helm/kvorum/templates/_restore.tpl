@@ -1,4 +1,4 @@
-{{/* Restores. service/kvorum/restore/plan.py explains how the Job and the nodes work together. */}}
+{{/* Restores. service/kvorum/restore/in_place/plan.py explains how the Job and the nodes work together. */}}
 
 {{/*
 The bootstrap values, completed with their defaults and those of the backups. Takes (list $ values).
@@ -136,7 +136,7 @@ kvorum.sourceValues), args, and optionally isForCommand, if the backup is chosen
 {{- end -}}
 
 {{/*
-The Job that `kvorum rollout restore-job` completes (service/kvorum/restore/manifest.py), as JSON. It
+The Job that `kvorum rollout restore-job` completes (service/kvorum/restore/in_place/manifest.py), as JSON. It
 lacks the labels and annotations by which Helm, Argo CD and Flux would take it for theirs, and prune it.
 */}}
 {{- define "kvorum.restoreJob" -}}

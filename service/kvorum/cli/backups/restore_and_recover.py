@@ -24,7 +24,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Mode
 from kvorum.restore import checks
-from kvorum.restore.declarations import describe_declarations, lost_declarations
+from kvorum.restore.checks import describe_declarations, lost_declarations
 from kvorum.restore.load import (
     Backup,
     Restored,

@@ -23,7 +23,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client import AsyncClient
 from kvorum.client.environment import ClientOptions
 from kvorum.client.state import tls_context
-from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
+from kvorum.migration.etcd_store import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text
 from kvorum.util.reporting import InvalidOption, ToolError

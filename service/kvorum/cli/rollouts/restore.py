@@ -24,10 +24,10 @@ from kvorum.cli.session import reports_errors
 from kvorum.cli.signals import ENDING, handling
 from kvorum.cli.stdio import Console
 from kvorum.restore.checks import limit_warnings
-from kvorum.restore.job import RestoreOptions, Termination, run_job
+from kvorum.restore.in_place.job import RestoreOptions, Termination, run_job
+from kvorum.restore.in_place.plan import Attempt
+from kvorum.restore.in_place.request import RestoreRequest
 from kvorum.restore.load import Backup
-from kvorum.restore.request import RestoreRequest
-from kvorum.restore.steps import Attempt
 from kvorum.settings import Settings
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError

@@ -21,18 +21,18 @@ from kvorum.cli.rollouts.restore import (
 )
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
-from kvorum.restore.job import RestoreOptions
-from kvorum.restore.manifest import (
+from kvorum.restore.in_place.calls import OwnPod
+from kvorum.restore.in_place.job import RestoreOptions
+from kvorum.restore.in_place.manifest import (
     Manifest,
     Source,
     build_job,
     new_request,
     template_arguments,
 )
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.own_pod import OwnPod
-from kvorum.restore.replace_token import VALID_S
-from kvorum.restore.undo import describe_replaced
+from kvorum.restore.in_place.node_state import NodeState
+from kvorum.restore.in_place.request import VALID_S
+from kvorum.restore.in_place.undo import describe_replaced
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError
 

@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.remote import GROWTH, PAGE_BYTES, PAGE_KEYS, EtcdStore, FailoverClient
+from kvorum.migration.etcd_store import GROWTH, PAGE_BYTES, PAGE_KEYS, EtcdStore, FailoverClient
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.net.http2.server import Server
 

@@ -15,9 +15,9 @@ import httpx
 import pytest
 
 from kvorum.client import Client, ClientError
-from kvorum.restore import job
-from kvorum.restore.advice import GUIDE
-from kvorum.restore.participant import LEASE_S
+from kvorum.restore.in_place import job
+from kvorum.restore.in_place.advice import GUIDE
+from kvorum.restore.in_place.participant import LEASE_S
 from tests.support.cli.command_line import CommandLine, ended
 from tests.support.processes.nodes import PodCluster
 from tests.support.processes.ports import free_port

@@ -13,7 +13,7 @@ import pyrage
 import pytest
 
 from kvorum.client import Client
-from kvorum.restore import job
+from kvorum.restore.in_place import job
 from kvorum.storage.layout import MISMATCH
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess, PodCluster

@@ -11,9 +11,8 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.replace_token import ReplaceToken
-from kvorum.restore.request import RestoreRequest
+from kvorum.restore.in_place.node_state import NodeState
+from kvorum.restore.in_place.request import ReplaceToken, RestoreRequest
 from kvorum.util.reporting import InvalidOption, ToolError
 
 _BACKUPS: Final = PurePosixPath("/backups")

@@ -1,4 +1,4 @@
-"""The I/O of a node's :mod:`~kvorum.restore.participant` in a restore of the whole cluster.
+"""The I/O of a node's :mod:`.participant` in a restore of the whole cluster.
 
 A thread serves the calls below on RESTORE_PORT, one at a time. Callers authenticate as they would
 on the peer port, and name their request. The thread does not depend on the node, so a node that
@@ -19,6 +19,8 @@ cannot start can be restored too. It changes nothing in a directory that another
 The port is open while the :mod:`.chart_files` have a Job's template.
 """
 
+import hashlib
+import hmac
 import json
 import logging
 import re
@@ -43,20 +45,20 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, KvorumError
+from kvorum.mvcc.auth import ROOT
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.raft.types import ORIGIN
-from kvorum.restore.agent_protocol import WARNINGS_HEADER, authenticator_for
-from kvorum.restore.chart_files import ChartFiles, read_chart_files, restore_port
 from kvorum.restore.checks import survivor_warnings
+from kvorum.restore.in_place.advice import Notices
+from kvorum.restore.in_place.chart_files import ChartFiles, read_chart_files, restore_port
+from kvorum.restore.in_place.node_state import Copy, NodeState
+from kvorum.restore.in_place.participant import Participant, ParticipantUnavailable, unreplicated
+from kvorum.restore.in_place.request import RestoreRequest, directory_uid
 from kvorum.restore.load import Download, survivor_backup, write_snapshot
-from kvorum.restore.node_state import Copy, NodeState
-from kvorum.restore.notices import Notices
-from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
-from kvorum.restore.request import RestoreRequest, directory_uid
 from kvorum.restore.users import KnownUsers
 from kvorum.settings import Settings
-from kvorum.settings.credentials import peer_access
+from kvorum.settings.credentials import peer_access, read_users
 from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, OsFileSystem
@@ -75,10 +77,12 @@ _CALLER_TIMEOUT_S = 30.0
 _USERS_TIMEOUT_S = 3.0
 _CHUNK_BYTES = 1 << 20
 _CALLS_WITHOUT_WRITES = ("/state", "/intent", "/users")
+WARNINGS_HEADER = "kvorum-warnings"
+"""What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
 
 
 class _Directory:
-    """The participant's :class:`~kvorum.restore.participant.Volume`."""
+    """The participant's :class:`.participant.Volume`."""
 
     def __init__(self, path: Path, committed: Event) -> None:
         self._fs = OsFileSystem()
@@ -510,3 +514,18 @@ class _Call(BaseHTTPRequestHandler):
 
     def log_message(self, *_: object, **__: object) -> None:
         """Do not log each call."""
+
+
+def authenticator_for(
+    request: RestoreRequest, peers: PeerAuthenticator, settings: Settings
+) -> PeerAuthenticator:
+    """Return how the calls for a request are authenticated. Raises StartError.
+
+    Any caller can bring a command. So if the peer port is open but clients must log in, the caller
+    proves that it can read the root password, as the pods of the release can.
+    """
+    if not (peers.is_open and settings.auth_setup_dir):
+        return peers
+    root = next(user for user in read_users(settings.auth_setup_dir) if user.name == ROOT)
+    proof = hmac.new(root.password.encode(), request.text.encode(), hashlib.sha256)
+    return PeerAuthenticator((proof.hexdigest(),))

@@ -7,9 +7,9 @@ log of any set of voters that overlaps all majorities has all of them (thesis §
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from kvorum.restore.lineage import RestoreHistory, minute_text
-from kvorum.restore.node_state import Copy, NodeState
-from kvorum.restore.notices import failure_text
+from kvorum.restore.in_place.advice import failure_text
+from kvorum.restore.in_place.lineage import RestoreHistory, minute_text
+from kvorum.restore.in_place.node_state import Copy, NodeState
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.shell import option_text
 

@@ -6,11 +6,10 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from kvorum.restore.advice import consequences, undo_advice
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.participant import ParticipantUnavailable
-from kvorum.restore.plan import next_step
-from kvorum.restore.steps import (
+from kvorum.restore.in_place.advice import consequences, undo_advice
+from kvorum.restore.in_place.node_state import NodeState, Survey
+from kvorum.restore.in_place.participant import ParticipantUnavailable
+from kvorum.restore.in_place.plan import (
     Abort,
     Attempt,
     Claim,
@@ -22,8 +21,8 @@ from kvorum.restore.steps import (
     Step,
     Switch,
     Wait,
+    next_step,
 )
-from kvorum.restore.survey import Survey
 from kvorum.util.reporting import ToolError
 
 SETTLE_S = 10.0

@@ -28,7 +28,7 @@ from urllib.parse import quote, unquote
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.restore.request import RestoreRequest
+from kvorum.restore.in_place.request import RestoreRequest
 from kvorum.schemas.restore_origin import RestoreOrigin
 
 _T = TypeVar("_T")

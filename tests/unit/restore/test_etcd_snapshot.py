@@ -15,12 +15,12 @@ from hypothesis import strategies as st
 from kvorum.errors import SnapshotDamaged
 from kvorum.etcd.convert import BYTES_TYPE, lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.snapshot import EtcdSnapshot, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.commands import Access, Mode, Permission
 from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.restore.etcd_snapshot import EtcdSnapshot, is_etcd_snapshot, read_snapshot
 from tests.compat.etcd.write_snapshot import LEASE_TTL_S, SNAPSHOTS
 from tests.support.etcd.bolt import (
     PAGE_BYTES,

@@ -3,7 +3,7 @@
 The name of each is RESTORE_REQUEST_FILE with a suffix, and each is optional.
 
 ==============  ================================================================================
-``-job``        the template of a command's Job (:mod:`kvorum.restore.manifest`)
+``-job``        the template of a command's Job (:mod:`.manifest`)
 ``-bootstrap``  not empty if a Job fills the cluster while it has no data
 ``-port``       replaces RESTORE_PORT, so that the port can change while no pod can be restarted
 ==============  ================================================================================
@@ -14,7 +14,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from kvorum.errors import StartError
-from kvorum.restore.manifest import job_prefix
+from kvorum.restore.in_place.manifest import job_prefix
 from kvorum.settings import Settings
 from kvorum.util.reporting import ToolError
 

@@ -22,11 +22,26 @@ from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.types import Introduction
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
-from kvorum.restore.agent_protocol import WARNINGS_HEADER
-from kvorum.restore.calls import call_agent
-from kvorum.restore.coordinator import Coordinator
-from kvorum.restore.declarations import describe_declarations
-from kvorum.restore.lineage import Replacement, RestoreHistory, first_history, parse_history
+from kvorum.restore.checks import describe_declarations
+from kvorum.restore.in_place.agent import WARNINGS_HEADER
+from kvorum.restore.in_place.calls import call_agent
+from kvorum.restore.in_place.coordinator import Coordinator
+from kvorum.restore.in_place.lineage import (
+    Replacement,
+    RestoreHistory,
+    first_history,
+    parse_history,
+)
+from kvorum.restore.in_place.node_state import Copy, NodeState, Survey
+from kvorum.restore.in_place.participant import ParticipantUnavailable
+from kvorum.restore.in_place.plan import (
+    Attempt,
+    Finished,
+    Wait,
+    replaced_cluster,
+    staged_directories,
+)
+from kvorum.restore.in_place.undo import copy_to_bring_back
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -34,12 +49,6 @@ from kvorum.restore.load import (
     load_backup,
     write_snapshot,
 )
-from kvorum.restore.node_state import Copy, NodeState
-from kvorum.restore.participant import ParticipantUnavailable
-from kvorum.restore.plan import replaced_cluster, staged_directories
-from kvorum.restore.steps import Attempt, Finished, Wait
-from kvorum.restore.survey import Survey
-from kvorum.restore.undo import copy_to_bring_back
 from kvorum.restore.users import (
     KnownUsers,
     check_stays_secured,
@@ -161,7 +170,7 @@ def _first_members(uid: str, history: RestoreHistory, directories: dict[str, str
 
 
 class _Agents:
-    """The coordinator's :class:`~kvorum.restore.coordinator.Nodes`, reached over HTTP."""
+    """The coordinator's :class:`.coordinator.Nodes`, reached over HTTP."""
 
     def __init__(
         self,

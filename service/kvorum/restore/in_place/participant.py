@@ -1,4 +1,4 @@
-"""A node's rules in a restore of the whole cluster (:mod:`kvorum.restore.plan`), without I/O.
+"""A node's rules in a restore of the whole cluster (:mod:`.plan`), without I/O.
 
 One attempt, which is one Job, claims a request, and only that *holder* can stage data. A node has
 one holder at a time. It closes the request permanently, and discards the staged data, as soon as
@@ -14,9 +14,15 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from kvorum.restore.lineage import Failure, NodeSwitch, Opening, RestoreHistory, parse_history
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.request import RestoreRequest
+from kvorum.restore.in_place.lineage import (
+    Failure,
+    NodeSwitch,
+    Opening,
+    RestoreHistory,
+    parse_history,
+)
+from kvorum.restore.in_place.node_state import NodeState
+from kvorum.restore.in_place.request import RestoreRequest
 
 _log = logging.getLogger("kvorum.node")
 

@@ -1,10 +1,10 @@
 """The decisions of a restore of a whole cluster, as a function of what its nodes report.
 
 One coordinator reads the backup, so only it needs the key and the backups, and all nodes get the
-same point. Each node has a :mod:`~kvorum.restore.participant` that follows its calls:
+same point. Each node has a :mod:`.participant` that follows its calls:
 
 1. Claim the request on every voter. If any node has carried it out, continue at step 5. Reject it
-   if it is closed, has expired or names other data (:mod:`kvorum.restore.consent`).
+   if it is closed, has expired or names other data (:func:`objection`).
 2. Load the backup, and turn it into the first snapshot of a new cluster.
 3. Stage that snapshot on every voter. The old cluster still serves, and nothing is changed yet.
    If its users have changed since step 2, go back there.
@@ -24,25 +24,95 @@ Every node keeps the data that it sets aside. An :mod:`.undo` restores the newes
 
 from collections.abc import Collection, Mapping
 
-from kvorum.restore.consent import objection
-from kvorum.restore.lineage import minute_text
-from kvorum.restore.node_state import NodeState
-from kvorum.restore.request import RestoreRequest, directory_uid
-from kvorum.restore.steps import (
-    Abort,
-    Attempt,
-    Claim,
-    Finished,
-    Load,
-    Progress,
-    Repeated,
-    Stage,
-    Step,
-    Switch,
-    Wait,
-    wait_for_absent,
+from msgspec import Struct
+
+from kvorum.restore.in_place.lineage import minute_text
+from kvorum.restore.in_place.node_state import NodeState, Survey
+from kvorum.restore.in_place.request import (
+    EMPTY,
+    UNKNOWN_UID,
+    VALID_S,
+    ReplaceToken,
+    RestoreRequest,
+    directory_uid,
 )
-from kvorum.restore.survey import Survey
+from kvorum.util.addresses import short_name
+
+_CLOCK_SKEW_S = 900
+"""How far ahead the clock of the machine that issued a token may be."""
+
+
+class Attempt(Struct, frozen=True, kw_only=True):
+    """One Job's attempt at a request. ``name`` identifies the Job, in all its pods, to nodes."""
+
+    request: RestoreRequest
+    name: str
+    started_s: float  # since 1970
+    only_waits: bool = False  # it changes nothing, and succeeds when the restore is complete
+    survivor: str = ""  # the node whose data is restored in place of a backup
+    undoes: str = ""  # the replaced cluster whose data is restored in place of a backup
+
+
+class Progress(Struct, frozen=True, kw_only=True):
+    """What a coordinator remembers between steps."""
+
+    loaded: str = ""  # the cluster ID of its snapshot
+    saw_unfinished: bool = False  # it has seen the cluster before the restore was complete
+    is_settled: bool = False  # the nodes have been in the same situation for a while
+    is_untouched: bool = False  # it knows that no node has switched, not even an absent one
+    is_stopping: bool = False  # its Job was deleted, or its pod evicted
+
+
+class Claim(Struct, frozen=True):
+    node: str
+
+
+class Load(Struct, frozen=True):
+    pass
+
+
+class Stage(Struct, frozen=True):
+    node: str
+
+
+class Switch(Struct, frozen=True):
+    """Restart a node with the staged data of ``cluster_id``, or empty if that is ""."""
+
+    node: str
+    cluster_id: str
+
+
+class Wait(Struct, frozen=True):
+    why: str
+
+
+class Abort(Struct, frozen=True):
+    """Close the request, and fail."""
+
+    why: str
+
+
+class Repeated(Struct, frozen=True):
+    """Fail, because another Job has carried out this command."""
+
+    why: str
+
+
+class Finished(Struct, frozen=True):
+    """Succeed. ``replaced`` is the cluster that an undo would bring back, if there is one."""
+
+    message: str
+    replaced: str = ""
+
+
+Step = Claim | Load | Stage | Switch | Wait | Abort | Repeated | Finished
+
+
+def wait_for_absent(survey: Survey, nodes: Collection[str]) -> Wait | None:
+    """Return a step that waits for the first of ``nodes`` that has not responded, or None."""
+    absent = [node for node in nodes if node in survey.absent]
+    return Wait(f"{absent[0]}: {survey.absent[absent[0]]}") if absent else None
+
 
 _IN_PROGRESS = Wait("another Job is running the restore")
 
@@ -232,3 +302,57 @@ def _completion(
         pending = ", ".join(survey.absent)
         message += f". These nodes have not confirmed it, and join it automatically: {pending}"
     return Finished(message, "" if record is None else record.former_cluster_id)
+
+
+def objection(request: RestoreRequest, survey: Survey, now_s: float) -> str:
+    """Say why the request must not replace the nodes' data, or return ""."""
+    if request.is_bootstrap:
+        return "a node has data" if survey.has_data else ""
+    if (token := request.token) is None:
+        return "the manifest names no data to replace"
+    return _expiry_problem(token, now_s) or _other_data(token, survey) or _other_voters(survey)
+
+
+def _expiry_problem(token: ReplaceToken, now_s: float) -> str:
+    expiry = f"{token.expiry:%Y-%m-%d %H:%M} UTC"
+    if now_s > token.expires_s:
+        return f"the manifest expired at {expiry}"
+    if token.expires_s - now_s > VALID_S + _CLOCK_SKEW_S:
+        return f"the manifest expires at {expiry}, more than {VALID_S // 60} minutes from now"
+    return ""
+
+
+def _other_data(token: ReplaceToken, survey: Survey) -> str:
+    """Say how the nodes' data differs from what a command names, or return "".
+
+    A node that an unfinished restore has switched also stands for the cluster that it has left.
+    """
+    named = (token.cluster_uid, token.cluster_id)
+    current = survey.current
+    switched = [
+        state
+        for state in survey.states.values()
+        if state.unfinished and state.unfinished.former_cluster_id in survey.clusters
+    ]
+    if any(named in state.data_names for state in (*current.values(), *switched)):
+        return ""
+    node, state = next(iter(current.items()))
+    found = _data_text(*state.data_names[0])
+    return f"the manifest was made for {_data_text(*named)}, but {short_name(node)} has {found}"
+
+
+def _other_voters(survey: Survey) -> str:
+    """Name the voters that were added since the manifest was made. They would keep the old data."""
+    voters = {voter for node in survey.states.values() if node.has_leader for voter in node.voters}
+    if added := sorted(voters.difference(survey.voters)):
+        names = ", ".join(map(short_name, added))
+        return f"the manifest is for {len(survey.voters)} voters, but the cluster also has {names}"
+    return ""
+
+
+def _data_text(uid: str, cluster_id: str) -> str:
+    if cluster_id == EMPTY:
+        return f"the empty volume {uid}"
+    if cluster_id == UNKNOWN_UID:
+        return "unreadable data"
+    return f"the data of cluster {cluster_id} (UID {uid})"
