@@ -22,7 +22,7 @@ from kvorum.node.kv.retention import RetentionAdmin
 from kvorum.node.kv.reverts import Reverts
 from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
-from kvorum.node.kv.writes import WriteService
+from kvorum.node.kv.writes import ReadWriteService
 from kvorum.node.status.overview import Overviews
 from kvorum.node.status.views import (
     ClusterInfo,
@@ -45,13 +45,13 @@ from kvorum.util.compiling import mypyc_attr
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class KvService(WriteService):
+class KvService(ReadWriteService):
     """All operations of a node, on behalf of one caller.
 
     Front ends get a service for each caller from the authenticator. An operation raises
     ``PermissionDenied`` if the caller may not perform it, and ``Unauthenticated`` once the
     credential has expired or been revoked. The operations on keys and leases are inherited from
-    :class:`~kvorum.node.kv.writes.WriteService` and :class:`~kvorum.node.kv.reads.ReadService`.
+    :class:`~kvorum.node.kv.writes.ReadWriteService` and :class:`~kvorum.node.kv.reads.ReadService`.
     """
 
     def __init__(

@@ -9,7 +9,7 @@ from kvorum.node.consensus.linearizable import LinearizableReads
 from kvorum.node.consensus.proposals import PendingWrites, Proposals
 from kvorum.node.consensus.snapshots import SnapshotTaker
 from kvorum.node.integrity.state_check import StateComparison
-from kvorum.node.kv.writes import WriteService
+from kvorum.node.kv.writes import ReadWriteService
 from kvorum.raft import read_only
 from kvorum.raft.log import RaftLog
 from kvorum.raft.state import ReadQueue
@@ -305,7 +305,11 @@ REQUESTS = (
         "late-attempt-accepted",
         "an abandoned attempt is applied although the outcome of its retry may have been evicted",
         ("late attempts",),
-        (Edit(WriteService, "_check_attempt", "attempt[1] < machine.forgotten_index", "False"),),
+        (
+            Edit(
+                ReadWriteService, "_check_attempt", "attempt[1] < machine.forgotten_index", "False"
+            ),
+        ),
     ),
     Mutant(
         "failed-write-ignored",

@@ -66,7 +66,7 @@ from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.watches.watch import EndReason, Watch
-from kvorum.node.kv.writes import WriteService
+from kvorum.node.kv.writes import ReadWriteService
 from kvorum.node.types import ADDRESS
 from kvorum.raft.types import Index
 
@@ -241,7 +241,7 @@ class AuthAdmin:
     """
 
     def __init__(
-        self, context: AdminContext, permissions: Permissions, service: WriteService
+        self, context: AdminContext, permissions: Permissions, service: ReadWriteService
     ) -> None:
         self._context = context
         self._permissions = permissions

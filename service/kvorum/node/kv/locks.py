@@ -54,7 +54,7 @@ from kvorum.mvcc.types import (
     single_key,
 )
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.kv.writes import WriteService, check_lease_id
+from kvorum.node.kv.writes import ReadWriteService, check_lease_id
 from kvorum.node.options import QUEUE_LENGTH_MAX
 from kvorum.schemas.leases import lease_id_for
 
@@ -177,7 +177,9 @@ class WaitQueue:
             insort(self._order, _sort_key(event.key, record))
 
 
-async def wait_for_delete(store: WriteService, key: bytes, revision: int, timeout_s: float) -> None:
+async def wait_for_delete(
+    store: ReadWriteService, key: bytes, revision: int, timeout_s: float
+) -> None:
     """Wait up to ``timeout_s`` for a change to ``key``, which existed at ``revision``.
 
     Watching only the predecessor avoids waking every waiter on each release. This can return before
@@ -225,7 +227,7 @@ class WaitQueues:
         self._read_lock = asyncio.Lock()
         self._shared: dict[KeyRange, SharedQueue] = {}
 
-    async def has_room(self, store: WriteService, keys: KeyRange, key: bytes) -> bool:
+    async def has_room(self, store: ReadWriteService, keys: KeyRange, key: bytes) -> bool:
         """Return whether ``key`` may join a lock's queue: it is not full, or already has ``key``.
 
         This uses a stale read. Raises ``Overloaded`` if the rest is reserved for other clients.
@@ -241,12 +243,12 @@ class WaitQueues:
         self._admit(keys, key)
         return queue.count < QUEUE_LENGTH_MAX
 
-    async def read_linearizable(self, store: WriteService, keys: KeyRange) -> WaitQueue:
+    async def read_linearizable(self, store: ReadWriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue linearizably. The result is valid until the next await."""
         await store.catch_up()
         return await self.read_local(store, keys)
 
-    async def read_local(self, store: WriteService, keys: KeyRange) -> WaitQueue:
+    async def read_local(self, store: ReadWriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue from local state. It is valid until the next await.
 
         This is enough to find an applied entry's position, since all older entries are applied too.
@@ -274,7 +276,7 @@ class WaitQueues:
                 del self._shared[keys]
 
     async def follow(
-        self, store: WriteService, keys: KeyRange, watch: Callable[..., Watch] | None = None
+        self, store: ReadWriteService, keys: KeyRange, watch: Callable[..., Watch] | None = None
     ) -> tuple[WaitQueue, Watch]:
         """Return a lock's waiter queue as :meth:`read` does, and a watch of its later changes.
 
@@ -289,14 +291,14 @@ class WaitQueues:
             return queue, changes
         raise Overloaded("the history is compacted faster than the queue can be read; retry")
 
-    async def read(self, store: WriteService, keys: KeyRange) -> WaitQueue:
+    async def read(self, store: ReadWriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue from the local store. Do not modify it: it may be shared."""
         for _ in range(_ATTEMPTS - 1):
             with suppress(Compacted):  # the revision was compacted between two pages
                 return await self._read_pages(store, keys)
         return await self._read_pages(store, keys)
 
-    async def _read_pages(self, store: WriteService, keys: KeyRange) -> WaitQueue:
+    async def _read_pages(self, store: ReadWriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's whole waiter queue page by page, at one revision.
 
         Callers at the same revision share a long queue.
@@ -328,7 +330,7 @@ class SharedQueue:
         self._followed: tuple[WaitQueue, Watch] | None = None
         self._read_lock = asyncio.Lock()
 
-    async def read(self, store: WriteService) -> WaitQueue:
+    async def read(self, store: ReadWriteService) -> WaitQueue:
         """Return the lock's waiter queue as applied on this node. The next call may modify it."""
         revision = store.revision
         self._reads += 1
@@ -365,7 +367,7 @@ async def _apply_changes(queue: WaitQueue, watch: Watch, revision: int) -> bool:
     return True
 
 
-async def _read_all_pages(store: WriteService, keys: KeyRange, page: RangePage) -> list[Item]:
+async def _read_all_pages(store: ReadWriteService, keys: KeyRange, page: RangePage) -> list[Item]:
     """Return the items of ``page`` and of all later pages, yielding to the loop between them."""
     items, revision = list(page.items), page.revision
     while page.more:
@@ -376,13 +378,13 @@ async def _read_all_pages(store: WriteService, keys: KeyRange, page: RangePage) 
     return items
 
 
-async def _check_read_permission(store: WriteService, keys: KeyRange) -> None:
+async def _check_read_permission(store: ReadWriteService, keys: KeyRange) -> None:
     """Raise if the caller may not read the keys of a lock queue cached for another caller."""
     await _page(store, keys, 0, limit=1)
 
 
 async def _page(
-    store: WriteService, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
+    store: ReadWriteService, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
 ) -> RangePage:
     """Read one page of a lock's keys from the local store, without contacting the leader."""
     request_id = store.new_request_id()
@@ -462,7 +464,7 @@ def enqueue_id_for(request_id: str) -> str:
 
 
 async def _grant_lease(
-    store: WriteService,
+    store: ReadWriteService,
     request_id: str,
     ttl_ms: int,
     key: bytes,
@@ -521,7 +523,7 @@ def _is_new_grant(request_id: str, outcome: Outcome) -> bool:
 class LeaseRenewal:
     """Keeps a new lease alive while its client waits and does not know the lease ID yet."""
 
-    def __init__(self, store: WriteService, lease: str, ttl_ms: int, renewed_s: float) -> None:
+    def __init__(self, store: ReadWriteService, lease: str, ttl_ms: int, renewed_s: float) -> None:
         self._store = store
         self._lease = lease
         self._ttl_s = ttl_ms / 1000
@@ -560,7 +562,7 @@ class LeaseRenewal:
         return asyncio.get_running_loop().time() - self._renewed_s
 
 
-async def _withdraw(store: WriteService, key: bytes, revision: int) -> bool:
+async def _withdraw(store: ReadWriteService, key: bytes, revision: int) -> bool:
     """Delete a lock waiter's key as written at ``revision``; return whether that is confirmed.
 
     On failure it is retried in the background. An entry that has been written again since stays.
@@ -573,17 +575,17 @@ async def _withdraw(store: WriteService, key: bytes, revision: int) -> bool:
     return True
 
 
-def withdraw_in_background(store: WriteService, key: bytes, revision: int) -> None:
+def withdraw_in_background(store: ReadWriteService, key: bytes, revision: int) -> None:
     """Delete a lock waiter's key as written at ``revision`` in the background, with retries."""
     retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
 
 
-def _delete(store: WriteService, key: bytes, revision: int) -> "Future[Outcome]":
+def _delete(store: ReadWriteService, key: bytes, revision: int) -> "Future[Outcome]":
     unchanged = _unchanged_since(key, revision)
     return store.write(store.new_request_id(), (unchanged,), (DeleteOp(key),))
 
 
-async def _cancel_withdrawal(store: WriteService, key: bytes, lease: str) -> None:
+async def _cancel_withdrawal(store: ReadWriteService, key: bytes, lease: str) -> None:
     """Rewrite a lock waiter's key unchanged, so that a pending conditional delete of it fails.
 
     An entry that its holder has updated since it was created is left alone.
@@ -600,7 +602,7 @@ def _unchanged_since(key: bytes, revision: int) -> Compare:
     return Compare(key, Field.MOD_REVISION, Relation.EQUAL, revision)
 
 
-def revoke(store: WriteService, lease: str) -> None:
+def revoke(store: ReadWriteService, lease: str) -> None:
     """Revoke a lease without waiting, and retry on failure."""
     retry_in_background(
         lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}"
@@ -648,7 +650,7 @@ class LockService:
     A name can be any text. Methods also raise the errors of ordinary reads and writes.
     """
 
-    def __init__(self, prefix: bytes, store: WriteService, queues: WaitQueues) -> None:
+    def __init__(self, prefix: bytes, store: ReadWriteService, queues: WaitQueues) -> None:
         self._prefix = prefix
         self._store = store
         self._queues = queues

@@ -25,7 +25,7 @@ from kvorum.mvcc.types import (
 from kvorum.node.access import Permissions, retention_action
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.declarations import describe_table, prefix_text
-from kvorum.node.kv.writes import WriteService
+from kvorum.node.kv.writes import ReadWriteService
 from kvorum.schemas.budgets import advice_for_space
 from kvorum.schemas.limits import DECLARATIONS_MAX
 from kvorum.schemas.retention import (
@@ -63,7 +63,7 @@ class RetentionAdmin:
         self,
         context: NodeContext,
         permissions: Permissions,
-        service: WriteService,
+        service: ReadWriteService,
         log_now_ms: Callable[[], int],
     ) -> None:
         self._context = context

@@ -31,7 +31,7 @@ from kvorum.mvcc.types import Attribution, Outcome, Record, Status, single_key
 from kvorum.node.access import Permissions
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.txn_results import revision_before
-from kvorum.node.kv.writes import WriteChecks, WriteService
+from kvorum.node.kv.writes import ReadWriteService, WriteChecks
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.ports import Clock
 from kvorum.node.types import ChangesetRead, NetChange
@@ -162,11 +162,15 @@ class Reverts:
     """The reverts of one caller.
 
     Without a position, both methods raise ``PermissionDenied`` unless the caller may read and write
-    all keys of the changeset, and the errors of :meth:`WriteService.read_changeset`.
+    all keys of the changeset, and the errors of :meth:`ReadWriteService.read_changeset`.
     """
 
     def __init__(
-        self, context: NodeContext, permissions: Permissions, kv: WriteService, held: HeldChangesets
+        self,
+        context: NodeContext,
+        permissions: Permissions,
+        kv: ReadWriteService,
+        held: HeldChangesets,
     ) -> None:
         self._machine = context.machine
         self._events = context.metrics.store.reverts

@@ -281,7 +281,7 @@ def _labelled(command: PlainCommand, label: Label) -> InChangeset:
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class WriteService(ReadService):
+class ReadWriteService(ReadService):
     """Adds the writes of one caller to its reads, checked against the same permissions.
 
     Every write goes through :meth:`submit`. The other methods build a request, submit it and
