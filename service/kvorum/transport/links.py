@@ -176,6 +176,7 @@ class OutgoingLink:
         self._frames = frames
         self._direct_bytes_max = min(options.frame_bytes_max, options.message_bytes_max)
         self._failures = 0  # attempts since the last connection
+        self._was_connected = False
         self._is_retired = False
         self._call: ClientCall | None = None
         self._idle_call: tuple[ClientCall, Flush] | None = None  # set while nothing is queued
@@ -329,8 +330,8 @@ class OutgoingLink:
     def _is_expected_later(self) -> bool:
         """Return whether the peer is a new learner that may still be provisioning or restarting."""
         is_long = self._warnings.lasting.is_long(("unreachable", self._peer))
-        is_new = self._names.id_of(self._peer) is None
-        return is_new and not is_long and self._handshake.own_node.is_learner(self._peer)
+        is_new = not self._was_connected and self._handshake.own_node.is_learner(self._peer)
+        return is_new and not is_long
 
     @asynccontextmanager
     async def _dialled(self) -> AsyncIterator[tuple[ClientCall, Client]]:
@@ -389,6 +390,7 @@ class OutgoingLink:
         """Open the send queue and send messages until the stream ends."""
         started_s = time.monotonic()
         self._failures = self._attempts = 0
+        self._was_connected = True
         self._dialler.learn(has_responded=True)
         self._warnings.clear(("dial", self._peer))
         self._warnings.clear(("unreachable", self._peer))

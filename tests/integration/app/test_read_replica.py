@@ -105,12 +105,14 @@ def test_replicas_join_serve_and_leave(nodes: PodCluster) -> None:
 def test_joining_is_no_reason_for_a_warning(tmp_path: Path) -> None:
     with PodCluster(tmp_path, founders=3) as nodes:
         nodes.start_founders()
+        # On a busy machine, one founder starts so late that the others warn of it.
+        earlier = {number: nodes[number].full_log.count("\n") for number in (0, 1, 2, REPLICA)}
         nodes.start(REPLICA, READ_REPLICA="true")
         nodes.await_ready([REPLICA])
         reported = []
-        for number in (0, 1, 2, REPLICA):
-            lines = [json.loads(line) for line in nodes[number].full_log.splitlines()]
-            assert [line for line in lines if line["level"] != "info"] == []
+        for number, count in earlier.items():
+            lines = [json.loads(line) for line in nodes[number].full_log.splitlines()[count:]]
+            assert [line["message"] for line in lines if line["level"] != "info"] == []
             reported.append(sum("asked to be added" in line["message"] for line in lines))
         assert max(reported) == 1, "each node that was asked says so once"
 

@@ -202,3 +202,23 @@ async def test_a_rejection_ends_the_stream_but_not_the_node(cluster: PeerGroup) 
     one.transport.send([ack(one.address, two.address, 5)])
     await soon(lambda: two.inbox)
     assert not [t for t in asyncio.all_tasks() if t.done() and t.exception()]
+
+
+async def test_a_joining_learner_is_not_reported_as_unreachable(
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
+) -> None:
+    """Its own link may open first, while the other one waits for the leader's confirmation."""
+    own, absent, unreached, elsewhere = free_addresses(4)
+    voters, learner = (NodeId(own), NodeId(absent)), NodeId(f"{unreached}#17")
+    one = await cluster.start_one(node_options([own, absent], 1))
+    one.set_members(0x17, *voters, learner)
+    joining = await cluster.start_one(
+        node_options([own, absent, unreached], 3, member_id=learner, listen_address=elsewhere)
+    )
+    joining.set_members(0x17, *voters, learner)
+    await joining.linked_to(one)
+    dials = one.recorder.dials
+    enough = max(dials.values()) + 10
+    await soon(lambda: min(dials[learner], dials[absent]) > enough)
+    [warning] = warnings_of(caplog, "Node-1")
+    assert warning.startswith(f"cannot reach peer {absent}")
