@@ -263,7 +263,7 @@ _PROCESS = (
     Panel(
         "Connected clients",
         "Client connections as a fraction of each port's limit, which is derived from the open "
-        "file limit. See docs/runbooks/file-descriptors.md.",
+        "file limit. See docs/runbooks/shared-limit.md.",
         by(
             "instance, port",
             "max by (instance, port) (kvorum_clients{@node} / kvorum_clients_max{@node})",

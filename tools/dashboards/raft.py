@@ -103,7 +103,7 @@ _WRITES = (
         "Commit latency",
         "Time from when the leader appends an entry until a majority has stored it. It depends on "
         "the disks and round trips of the fastest majority. Above 250 ms, see "
-        "docs/runbooks/slow-commit.md.",
+        "docs/runbooks/slow-requests.md.",
         _quantiles("kvorum_commit_duration_seconds"),
         unit="s",
         steps=above((0.256, RED)),
@@ -111,7 +111,7 @@ _WRITES = (
     Panel(
         "Apply latency",
         "Time to apply one entry, which blocks the node. Normally 1 ms or less, except for large "
-        "batches and transactions. Above 100 ms, see docs/runbooks/slow-apply.md.",
+        "batches and transactions. Above 100 ms, see docs/runbooks/slow-requests.md.",
         [
             Query(quantile(0.99, "kvorum_apply_duration_seconds", "instance"), "{{instance}} p99"),
         ],

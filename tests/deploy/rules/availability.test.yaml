@@ -166,7 +166,7 @@ tests:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
               summary: "kv: the new cluster has not elected a leader"
-              description: "The nodes of kv have never formed a cluster. A majority of the nodes listed in OTHER_NODES must be running and able to reach each other."
+              description: "The nodes of kv have never formed a cluster. All nodes listed in OTHER_NODES must be running and able to reach each other, or a majority with WAIT_FOR_ALL_NODES=false."
               runbook_url: "docs/runbooks/not-formed.md"
 
   - name: "KvorumNoQuorumMargin: only one of two followers responds"
@@ -617,7 +617,7 @@ tests:
             exp_annotations:
               summary: "kv: 1 learner(s) not promoted"
               description: "1 member(s) of kv have been learners for an hour, not counting running read replicas. Learners do not vote and do not count towards the quorum."
-              runbook_url: "docs/runbooks/learner-waiting.md"
+              runbook_url: "docs/runbooks/lagging-follower.md"
 
   - name: "KvorumLearnerWaiting: read replicas may stay learners as long as they run"
     interval: 1m
@@ -641,7 +641,7 @@ tests:
             exp_annotations:
               summary: "kv: 1 learner(s) not promoted"
               description: "1 member(s) of kv have been learners for an hour, not counting running read replicas. Learners do not vote and do not count towards the quorum."
-              runbook_url: "docs/runbooks/learner-waiting.md"
+              runbook_url: "docs/runbooks/lagging-follower.md"
 
   - name: "KvorumLearnerWaiting: a removed read replica that still runs is ignored"
     interval: 1m
@@ -664,7 +664,7 @@ tests:
             exp_annotations:
               summary: "kv: 1 learner(s) not promoted"
               description: "1 member(s) of kv have been learners for an hour, not counting running read replicas. Learners do not vote and do not count towards the quorum."
-              runbook_url: "docs/runbooks/learner-waiting.md"
+              runbook_url: "docs/runbooks/lagging-follower.md"
 
   - name: "KvorumLearnerWaiting: a removed read replica still sees itself among the learners"
     interval: 1m

@@ -68,7 +68,7 @@ tests:
             exp_annotations:
               summary: "kv: 2% of writes are failing"
               description: "2% of the writes that kv accepted were not committed. kvorum_proposals_failed_total shows the reason for each node."
-              runbook_url: "docs/runbooks/failing-writes.md"
+              runbook_url: "docs/runbooks/failing-requests.md"
 
   - name: "KvorumCommitSlow: 2% of commits take longer than 256 ms"
     interval: 1m
@@ -92,7 +92,7 @@ tests:
             exp_annotations:
               summary: "kv: p99 commit latency is 384ms"
               description: "The leader n1 needs 384ms (p99) to replicate a log entry to a majority. The disks or the network are slow."
-              runbook_url: "docs/runbooks/slow-commit.md"
+              runbook_url: "docs/runbooks/slow-requests.md"
 
   - name: "KvorumPeerSlow: 2% of round trips take longer than 128 ms"
     interval: 1m
@@ -116,7 +116,7 @@ tests:
             exp_annotations:
               summary: "kv: p99 round trip to n2 is 192ms"
               description: "The leader n1 waits 192ms (p99) for responses from n2, including that peer's fsync. Clients are not affected while a majority is faster."
-              runbook_url: "docs/runbooks/slow-commit.md"
+              runbook_url: "docs/runbooks/slow-requests.md"
 
   - name: "KvorumFollowerLags: a connected follower lags by 20,000; one that is down lags as well"
     interval: 1m
@@ -164,7 +164,7 @@ tests:
             exp_annotations:
               summary: "n1 of kv has 100 unapplied entries"
               description: "n1 has had an apply backlog for 5 minutes, now 100 committed entries. Above 64 entries the node is not ready, and /readyz returns 503."
-              runbook_url: "docs/runbooks/slow-apply.md"
+              runbook_url: "docs/runbooks/slow-requests.md"
 
   - name: "KvorumApplySlow: 2% of entries take longer than 100 ms"
     interval: 1m
@@ -188,7 +188,7 @@ tests:
             exp_annotations:
               summary: "n1 of kv: p99 apply latency is 175ms"
               description: "Applying one log entry takes 175ms (p99) on n1. This blocks all other work on the node, including heartbeats."
-              runbook_url: "docs/runbooks/slow-apply.md"
+              runbook_url: "docs/runbooks/slow-requests.md"
 
   - name: "KvorumStateMismatch: a node differs"
     interval: 1m

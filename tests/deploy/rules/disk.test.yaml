@@ -118,7 +118,7 @@ tests:
             exp_annotations:
               summary: "n1 of kv is failing to take or send snapshots"
               description: "3 snapshots failed on n1 in the last 15 minutes. The log grows until a snapshot succeeds."
-              runbook_url: "docs/runbooks/snapshot-failures.md"
+              runbook_url: "docs/runbooks/disk-space.md"
 
   - name: "KvorumAuditLost: n1 loses lines for a minute, n2 none"
     interval: 1m
@@ -138,7 +138,7 @@ tests:
             exp_annotations:
               summary: "n1 of kv is dropping audit log lines"
               description: "n1 could not write its audit log and dropped 90 lines in the last 10 minutes. It continues to serve requests."
-              runbook_url: "docs/runbooks/audit-log.md"
+              runbook_url: "docs/runbooks/dropped-logs.md"
       - alertname: KvorumAuditLost
         eval_time: 22m
         exp_alerts: []

@@ -74,7 +74,7 @@ tests:
             exp_annotations:
               summary: "n1 of kv uses 81% of its file descriptors"
               description: "n1 has reached 81% of its limit on open files and connections. At the limit, new clients are rejected."
-              runbook_url: "docs/runbooks/file-descriptors.md"
+              runbook_url: "docs/runbooks/shared-limit.md"
 
   - name: "KvorumTooManyClients: one port is almost full, another is not"
     interval: 1m
@@ -98,7 +98,7 @@ tests:
             exp_annotations:
               summary: "n1 of kv is at 81% of its connection limit"
               description: "At the limit, new clients on the rest port are rejected. Existing connections are not affected."
-              runbook_url: "docs/runbooks/file-descriptors.md"
+              runbook_url: "docs/runbooks/shared-limit.md"
 
   - name: "KvorumMemoryLow: 85 % of the limit, then 95 %"
     interval: 1m

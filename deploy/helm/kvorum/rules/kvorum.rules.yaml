@@ -66,8 +66,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the new cluster has not elected a leader"
           description: >-
-            The nodes of {{ $labels.job }} have never formed a cluster. A majority of the nodes listed in
-            OTHER_NODES must be running and able to reach each other.
+            The nodes of {{ $labels.job }} have never formed a cluster. All nodes listed in OTHER_NODES
+            must be running and able to reach each other, or a majority with WAIT_FOR_ALL_NODES=false.
           runbook_url: docs/runbooks/not-formed.md
 
       - alert: KvorumNoQuorumMargin
@@ -255,7 +255,7 @@ groups:
           description: >-
             {{ $value }} member(s) of {{ $labels.job }} have been learners for an hour, not counting running
             read replicas. Learners do not vote and do not count towards the quorum.
-          runbook_url: docs/runbooks/learner-waiting.md
+          runbook_url: docs/runbooks/lagging-follower.md
 
   - name: kvorum-scraping
     rules:
@@ -356,7 +356,7 @@ groups:
           description: >-
             {{ $value | humanizePercentage }} of the writes that {{ $labels.job }} accepted were not
             committed. kvorum_proposals_failed_total shows the reason for each node.
-          runbook_url: docs/runbooks/failing-writes.md
+          runbook_url: docs/runbooks/failing-requests.md
 
       - alert: KvorumCommitSlow
         expr: |
@@ -371,7 +371,7 @@ groups:
           description: >-
             The leader {{ $labels.instance }} needs {{ $value | humanizeDuration }} (p99) to replicate a log
             entry to a majority. The disks or the network are slow.
-          runbook_url: docs/runbooks/slow-commit.md
+          runbook_url: docs/runbooks/slow-requests.md
 
       - alert: KvorumPeerSlow
         expr: |
@@ -387,7 +387,7 @@ groups:
             The leader {{ $labels.instance }} waits {{ $value | humanizeDuration }} (p99) for responses from
             {{ $labels.peer }}, including that peer's fsync. Clients are not affected while a majority is
             faster.
-          runbook_url: docs/runbooks/slow-commit.md
+          runbook_url: docs/runbooks/slow-requests.md
 
       - alert: KvorumFollowerLags
         expr: |
@@ -414,7 +414,7 @@ groups:
           description: >-
             {{ $labels.instance }} has had an apply backlog for 5 minutes, now {{ $value | humanize }}
             committed entries. Above 64 entries the node is not ready, and /readyz returns 503.
-          runbook_url: docs/runbooks/slow-apply.md
+          runbook_url: docs/runbooks/slow-requests.md
 
       - alert: KvorumApplySlow
         expr: |
@@ -429,7 +429,7 @@ groups:
           description: >-
             Applying one log entry takes {{ $value | humanizeDuration }} (p99) on {{ $labels.instance }}.
             This blocks all other work on the node, including heartbeats.
-          runbook_url: docs/runbooks/slow-apply.md
+          runbook_url: docs/runbooks/slow-requests.md
 
       - alert: KvorumStateMismatch
         expr: |
@@ -618,7 +618,7 @@ groups:
           description: >-
             {{ $value | printf `%.0f` }} snapshots failed on {{ $labels.instance }} in the last 15 minutes.
             The log grows until a snapshot succeeds.
-          runbook_url: docs/runbooks/snapshot-failures.md
+          runbook_url: docs/runbooks/disk-space.md
 
       - alert: KvorumDataDamaged
         expr: increase(kvorum_corruptions_total{location!="directory"}[1h]) > 0
@@ -673,7 +673,7 @@ groups:
           description: >-
             {{ $labels.instance }} could not write its audit log and dropped {{ $value | printf `%.0f` }}
             lines in the last 10 minutes. It continues to serve requests.
-          runbook_url: docs/runbooks/audit-log.md
+          runbook_url: docs/runbooks/dropped-logs.md
 
   - name: kvorum-store
     rules:
@@ -815,7 +815,7 @@ groups:
           description: >-
             {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its limit on open files
             and connections. At the limit, new clients are rejected.
-          runbook_url: docs/runbooks/file-descriptors.md
+          runbook_url: docs/runbooks/shared-limit.md
 
       - alert: KvorumTooManyClients
         expr: |
@@ -828,7 +828,7 @@ groups:
           description: >-
             At the limit, new clients on the {{ $labels.port }} port are rejected. Existing connections are
             not affected.
-          runbook_url: docs/runbooks/file-descriptors.md
+          runbook_url: docs/runbooks/shared-limit.md
 
   - name: kvorum-certificates
     rules:
