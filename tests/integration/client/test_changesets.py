@@ -41,6 +41,23 @@ def test_every_write_joins_the_changeset(url: str, own: str) -> None:
             client.put(f"{own}a", 1, changeset=deploy, message="another")
 
 
+def test_an_update_labels_only_the_attempt_that_it_stores(url: str, own: str) -> None:
+    with Client(url) as client:
+
+        def doubled(number: int) -> int:
+            if number == 1:
+                client.put(own, 10, message="a rival")
+            return 2 * number
+
+        client.update(own, lambda number: number + 1, default=0, message="the first")
+        deploy = client.changeset("deploy")
+        client.update(own, doubled, changeset=deploy)
+        changes = list(client.history(own))
+        found = [(change.new.value, change.message) for change in changes]
+        assert found == [(20, "deploy"), (10, "a rival"), (1, "the first")]
+        assert (deploy.number, deploy.is_whole) == (changes[0].revision, True)
+
+
 def test_concurrent_threads_write_one_changeset(url: str, own: str) -> None:
     with Client(url) as client, ThreadPoolExecutor(8) as pool:
         shared = client.changeset()

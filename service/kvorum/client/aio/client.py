@@ -403,6 +403,8 @@ class AsyncClient:
         default: T = ...,
         *,
         type: type[T],
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -413,6 +415,8 @@ class AsyncClient:
         default: Any = ...,
         *,
         type: UnionType | _SpecialForm,
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -423,6 +427,8 @@ class AsyncClient:
         default: Json | bytes = ...,
         *,
         type: None = ...,
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -433,6 +439,8 @@ class AsyncClient:
         default: T,
         *,
         type: None = ...,
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     async def update(
@@ -442,6 +450,8 @@ class AsyncClient:
         default: Any = MISSING,
         *,
         type: Any = None,
+        message: str = "",
+        changeset: Changeset | None = None,
         timeout_s: Duration | None = None,
     ) -> Any:
         """Replace a key's value with ``function(value)``, and return the new value.
@@ -458,6 +468,8 @@ class AsyncClient:
             function: Returns the new value. If it raises, nothing is written.
             default: A copy of this is passed to ``function`` if the key does not exist.
             type: As in :meth:`value`. If ``default`` is not plain JSON, it defaults to its class.
+            message: As in :meth:`put`.
+            changeset: As in :meth:`put`.
             timeout_s: Overrides the client's timeout, which covers all attempts.
 
         Raises:
@@ -472,7 +484,8 @@ class AsyncClient:
             value = await resolve(
                 function(await self._executor.run(update.read(), update.timeout_s))
             )
-            if await self._executor.run(update.write(value), update.timeout_s):
+            write = update.write(value)
+            if await run_write(self._executor, write, message, changeset, update.timeout_s):
                 return value
             await self._executor.pause(update.backoff_s())
 

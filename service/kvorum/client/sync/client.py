@@ -404,6 +404,8 @@ class Client:
         default: T = ...,
         *,
         type: type[T],
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -414,6 +416,8 @@ class Client:
         default: Any = ...,
         *,
         type: UnionType | _SpecialForm,
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -424,6 +428,8 @@ class Client:
         default: Json | bytes = ...,
         *,
         type: None = ...,
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
@@ -434,6 +440,8 @@ class Client:
         default: T,
         *,
         type: None = ...,
+        message: str = ...,
+        changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
     def update(
@@ -443,6 +451,8 @@ class Client:
         default: Any = MISSING,
         *,
         type: Any = None,
+        message: str = "",
+        changeset: Changeset | None = None,
         timeout_s: Duration | None = None,
     ) -> Any:
         """Replace a key's value with ``function(value)``, and return the new value.
@@ -459,6 +469,8 @@ class Client:
             function: Returns the new value. If it raises, nothing is written.
             default: A copy of this is passed to ``function`` if the key does not exist.
             type: As in :meth:`value`. If ``default`` is not plain JSON, it defaults to its class.
+            message: As in :meth:`put`.
+            changeset: As in :meth:`put`.
             timeout_s: Overrides the client's timeout, which covers all attempts.
 
         Raises:
@@ -471,7 +483,8 @@ class Client:
         update = Update(key, default, type, timeout_s)
         while True:
             value = resolve(function(self._executor.run(update.read(), update.timeout_s)))
-            if self._executor.run(update.write(value), update.timeout_s):
+            write = update.write(value)
+            if run_write(self._executor, write, message, changeset, update.timeout_s):
                 return value
             self._executor.pause(update.backoff_s())
 
