@@ -14,6 +14,7 @@ from typing import Protocol, TypeVar
 from msgspec import Struct
 
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown, Rejected
+from kvorum.mvcc.commands import CompareAndSet
 from kvorum.mvcc.types import Outcome
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
@@ -353,7 +354,7 @@ def _asker(request_id: str, kind: Kind, key: bytes, args: tuple[bytes, ...]) -> 
         if kind is Kind.PUT:
             return service.put(request_id, key, *args)
         if kind is Kind.CAS:
-            return service.compare_and_set(request_id, key, *args)
+            return service.propose(CompareAndSet(request_id, key, args[0], args[1]))
         return service.delete(request_id, key)
 
     return ask

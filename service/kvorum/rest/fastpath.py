@@ -27,7 +27,6 @@ from typing import Any, Final, Protocol
 from msgspec.structs import replace
 
 from kvorum.errors import OutcomeUnknown
-from kvorum.mvcc.commands import CompareAndSet, Delete, Put
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status, single_key
 from kvorum.net.asgi import (
     CLIENT_CLOSED_REQUEST,
@@ -71,16 +70,15 @@ from kvorum.rest.headers import (
     parse_idempotency_key,
     parse_label,
     parse_media_type,
-    preconditions,
 )
 from kvorum.rest.json_body import decode_body
 from kvorum.rest.keys import (
-    authorize_write,
+    authorize_previous,
+    command_for,
     parse_put,
+    parse_write,
     read_response,
-    submit_write,
     swap_values,
-    with_lifetime,
     write_response,
 )
 from kvorum.rest.load import WAITING, error_of, keys_in_url, path_of, txn_operation
@@ -420,6 +418,7 @@ class FastRequest(ABC):
         "_after_index",
         "_future",
         "_is_cancelled",
+        "_is_retryable",
         "_on_done",
         "connection",
         "error",
@@ -440,6 +439,7 @@ class FastRequest(ABC):
         self.received_bytes: int = parsed.head.length
         key = parsed.head.idempotency_key
         self.request_id = parse_idempotency_key(key) if key else ""
+        self._is_retryable = bool(key)
         after_index = parsed.head.after_index
         self._after_index = parse_after_index(after_index) if after_index else None
         self.may_wait = False  # If so, its duration is not accounted as server time.
@@ -458,14 +458,13 @@ class FastRequest(ABC):
         self.start_s = perf_counter()
         self.kv, self.connection, self._on_done = kv, connection, on_done
         self.expires_in_s: int = kv.expires_in_s
-        is_retryable = bool(self.request_id)
-        if not is_retryable:
+        if not self._is_retryable:
             self.request_id = kv.new_request_id()
         token = None
-        if is_retryable and self._after_index is not None:
+        if self._is_retryable and self._after_index is not None:
             token = ATTEMPT.set((self.request_id, self._after_index))
         try:
-            self._submit(kv, is_retryable=is_retryable)
+            self._submit(kv)
         except Exception as error:  # noqa: BLE001 - every error becomes a problem document
             self.set_exception(error)
         if token is not None:
@@ -505,7 +504,7 @@ class FastRequest(ABC):
             self.set_exception(error)
 
     @abstractmethod
-    def _submit(self, kv: KvService, *, is_retryable: bool) -> None: ...
+    def _submit(self, kv: KvService) -> None: ...
 
     def from_template(self, _templates: ResponseTemplates) -> bytes:
         """Format the HTTP response from a cached template, or return b"" if none fits."""
@@ -538,7 +537,7 @@ class _Read(FastRequest):
         self._key, self._is_stale = key, parsed.query == b"consistency=stale"
         self._head = parsed.head
 
-    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
+    def _submit(self, kv: KvService) -> None:
         if self._is_stale:
             self.set_result(kv.get_stale(self.request_id, self._key))
         else:
@@ -566,20 +565,14 @@ class _Write(FastRequest):
         is_plain = head.changeset is None and head.message is None
         self._label = None if is_plain else parse_label(head.changeset, head.message)
 
-    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
-        write, request_id = self._write, self.request_id
-        key, new = write.key, write.new
-        is_plain = self._label is None and not (is_retryable or write.conditions or write.previous)
-        if not is_plain or (new is not None and new.ttl_ms):
-            self.kv = authorize_write(kv, write)
-            self._wait_for(submit_write(self.kv, request_id, write, self._label))
-        elif new is None:
-            kv.submit(Delete(request_id, key), self)
-        elif write.expected is not None:
-            kv.submit(CompareAndSet(request_id, key, write.expected, new.value), self)
+    def _submit(self, kv: KvService) -> None:
+        if self._write.previous:
+            kv = self.kv = authorize_previous(kv, self._write.key)
+        command = command_for(self.request_id, self._write)
+        if self._is_retryable or self._label is not None:
+            self._wait_for(kv.propose(command, self._label))
         else:
-            put = Put(request_id, key, new.value, lease=new.lease, content_type=new.content_type)
-            kv.submit(put, self)
+            kv.submit(command, self)
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
@@ -602,7 +595,7 @@ class _Page(FastRequest):
         super().__init__(parsed)
         self._query, self._listing = query, listing
 
-    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
+    def _submit(self, kv: KvService) -> None:
         read_page(kv, self, self.request_id, self._query, self._listing)
 
     def response(self) -> EncodedResponse:
@@ -626,9 +619,9 @@ class _Txn(FastRequest):
         self._txn = txn
         self._label = parse_label(parsed.head.changeset, parsed.head.message)
 
-    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
+    def _submit(self, kv: KvService) -> None:
         txn = self._txn
-        if is_retryable or self._label is not None:
+        if self._is_retryable or self._label is not None:
             running = kv.txn(self.request_id, txn.compares, txn.then, txn.orelse, self._label)
             self._wait_for(asyncio.ensure_future(running))
         else:
@@ -664,7 +657,7 @@ class _Handled(FastRequest):
     def path(self) -> bytes:
         return super().path().replace(b"{id}", self._name).replace(b"{name}", self._name)
 
-    def _submit(self, kv: KvService, *, is_retryable: bool) -> None:  # noqa: ARG002
+    def _submit(self, kv: KvService) -> None:
         self._wait_for(asyncio.ensure_future(self._handler(kv, self.request_id)))
 
     def response(self) -> EncodedResponse:
@@ -708,29 +701,22 @@ def _prepare_other_write(parsed: ParsedRequest, options: RestOptions) -> FastReq
 
 
 def _prepare_write(parsed: ParsedRequest, key: bytes, value_bytes_max: int) -> FastRequest | None:
-    method, body, new, expected = parsed.method, parsed.body, None, None
+    method, head, body, new, expected = parsed.method, parsed.head, parsed.body, None, None
     if method == "PATCH":
-        is_conditional = (
-            parsed.head.if_match or parsed.head.if_none_match
-        )  # That needs a read first.
-        if is_conditional or len(body) > SwapBody.bytes_max(value_bytes_max):
+        needs_read = head.if_match or head.if_none_match
+        if needs_read or len(body) > SwapBody.bytes_max(value_bytes_max):
             return None
         new, expected = swap_values(decode_body(body, SwapBody), value_bytes_max)
     elif method != "DELETE":
-        new = _new_value(body, parsed.head.content_type, value_bytes_max)
+        new = _new_value(body, head.content_type, value_bytes_max)
     elif body:
         return None
-    if not (parsed.query or parsed.head.if_match or parsed.head.if_none_match):
+    if not (parsed.query or head.if_match or head.if_none_match):
         return _Write(parsed, KeyWrite(key, new, expected))
     query = Query(parsed.query)
-    previous = query.flag("previous")
-    if new is not None and expected is None:
-        lease = query.take("lease")
-        new = with_lifetime(
-            new, None if lease is None else lease.decode(), query.seconds("ttlSeconds")
-        )
-    conditions = preconditions(key, parsed.head.if_match, parsed.head.if_none_match)
-    write = KeyWrite(key, new, expected, conditions, previous)
+    write = parse_write(
+        key, new, expected, query=query, if_match=head.if_match, if_none_match=head.if_none_match
+    )
     return None if query.unread else _Write(parsed, write)
 
 
@@ -749,12 +735,7 @@ def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | No
     Only short pages without ``countOnly`` or ``delimiter`` qualify.
     """
     raw = Query(parsed.query)
-    key, prefix, start, end = (
-        raw.take("key"),
-        raw.take("prefix"),
-        raw.take("start"),
-        raw.take("end"),
-    )
+    key, prefix, start, end = [raw.take(name) for name in ("key", "prefix", "start", "end")]
     query = ListQuery(
         selection=select(key, prefix, start, end, key_bytes_max),
         limit=raw.integer("limit", 1, RANGE_KEYS_MAX) or PAGE_LIMIT,
@@ -810,10 +791,7 @@ def _queue_handler(parsed: ParsedRequest, value_bytes_max: int) -> Handler | Non
         return lambda kv, request_id: locks.leave(kv, queues(kv), request_id, name, lease_id)
     if parsed.query or len(parsed.body) > locks.LockBody.bytes_max(value_bytes_max):
         return None
-    body, is_repeatable = (
-        decode_body(parsed.body, locks.LockBody),
-        bool(parsed.head.idempotency_key),
-    )
+    body = decode_body(parsed.body, locks.LockBody)
     return lambda kv, request_id: locks.join(
         kv,
         queues(kv),
@@ -821,7 +799,7 @@ def _queue_handler(parsed: ParsedRequest, value_bytes_max: int) -> Handler | Non
         name,
         body,
         value_bytes_max=value_bytes_max,
-        is_repeatable=is_repeatable,
+        is_repeatable=bool(parsed.head.idempotency_key),
     )
 
 

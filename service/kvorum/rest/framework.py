@@ -23,7 +23,7 @@ from msgspec import Struct
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.types import KeyRange
+from kvorum.mvcc.types import EVERYTHING, KeyRange
 from kvorum.net.asgi import (
     JSON_TYPE,
     LARGE_BYTES,
@@ -56,7 +56,7 @@ from kvorum.rest.middleware import Backend, RequestContext, context_of
 from kvorum.rest.ranges import PREVIEW_MAX
 from kvorum.rest.schemas import RequestBody
 from kvorum.rest.types import RestOptions, Selection
-from kvorum.rest.urls import SELECTORS, Query, excerpt, percent_decode, select
+from kvorum.rest.urls import Query, check_length, excerpt, percent_decode, select
 
 T = TypeVar("T")
 
@@ -148,6 +148,10 @@ class Request(litestar.Request[Any, Any, Any]):
         """Return the decoded request body. Litestar always calls :meth:`body` first."""
         return self._data
 
+    def key(self, text: str, name: str = "the key") -> bytes:
+        """Encode a key or a prefix, and check its length. ``name`` identifies it in the error."""
+        return check_length(text.encode(), name, self.options.key_bytes_max)
+
     def selection(
         self, key: str | None, prefix: str | None, start: str | None, end: str | None
     ) -> Selection | None:
@@ -159,11 +163,9 @@ class Request(litestar.Request[Any, Any, Any]):
     def key_range(
         self, key: str | None, prefix: str | None, start: str | None, end: str | None
     ) -> KeyRange:
-        """Return the keys that these query parameters select, and require one of them."""
+        """Return the keys that these query parameters select, or all keys if all are absent."""
         selection = self.selection(key, prefix, start, end)
-        if selection is None:
-            raise InvalidRequest(f"the query selects no keys; give {SELECTORS}")
-        return selection.range
+        return EVERYTHING if selection is None else selection.range
 
 
 def _utf8(text: str | None) -> bytes | None:
@@ -238,7 +240,7 @@ def _values(query: Query, name: str, field: FieldDefinition, kind: Any) -> list[
         bounds = cast("QueryParameter", field.kwarg_definition)
         value = query.integer(name, int(bounds.ge or 0), int(bounds.le or REVISION_MAX))
     elif kind is float:
-        value = query.seconds(name)
+        value = f"{query.seconds(name):f}"
     elif get_origin(kind) is Literal:
         value = query.choice(name, get_args(kind))
     elif get_origin(kind) is list:

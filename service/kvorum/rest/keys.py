@@ -1,10 +1,10 @@
 """Reads and writes of one key, shared by the controller and the fast path.
 
-This module validates new values, submits writes, and turns records and outcomes into responses.
+This module turns requests into commands, and records and outcomes into responses. The controller
+declares a write's options, :func:`parse_write` reads them, and :func:`command_for` applies them.
 """
 
 import re
-from asyncio import Future
 from base64 import b64decode
 from binascii import b2a_base64
 from codecs import getincrementaldecoder
@@ -16,8 +16,17 @@ from msgspec import UNSET, Raw, UnsetType
 from msgspec.structs import asdict
 
 from kvorum.errors import Compacted, InvalidRequest
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.commands import (
+    Access,
+    Compare,
+    CompareAndSet,
+    Delete,
+    DeleteOp,
+    Field,
+    Put,
+    PutOp,
+    Relation,
+)
 from kvorum.mvcc.types import (
     MISMATCH_MESSAGE,
     READ_MISSING_MESSAGE,
@@ -29,7 +38,7 @@ from kvorum.mvcc.types import (
     single_key,
 )
 from kvorum.net.asgi import JSON_TYPE, EncodedResponse, encode_json
-from kvorum.node.api import KvService, ReadResult, Staleness
+from kvorum.node.api import KvService, ReadResult, Staleness, Transaction, WriteRequest
 from kvorum.rest.errors import (
     KEY_NOT_FOUND,
     PRECONDITION_FAILED,
@@ -44,6 +53,7 @@ from kvorum.rest.headers import (
     is_valid_for_bytes,
     matches_tag,
     parse_media_type,
+    preconditions,
     prefers_raw,
 )
 from kvorum.rest.json_body import check_value_size, decode_body, json_value
@@ -60,6 +70,7 @@ from kvorum.rest.schemas import (
     common_fields,
 )
 from kvorum.rest.types import CHARACTER_BYTES_MAX, KeyWrite, NewValue
+from kvorum.rest.urls import Query
 
 NULL = Raw(b"null")
 
@@ -106,18 +117,6 @@ def lifetime(
         "" if lease is UNSET else valid_lease(lease, f"{path}lease"),
         0 if ttl_seconds is UNSET else valid_ttl_ms(ttl_seconds, f"{path}ttlSeconds"),
     )
-
-
-def with_lifetime(new: NewValue, lease: str | None, ttl_seconds: float | None) -> NewValue:
-    """Return the value to store, with the lease or TTL from the query parameters attached."""
-    if lease is None and ttl_seconds is None:
-        return new
-    given = lifetime(
-        UNSET if lease is None else lease, UNSET if ttl_seconds is None else ttl_seconds
-    )
-    if new.lease or new.ttl_ms:
-        raise InvalidRequest("give lease or ttlSeconds in the body or in the query, not in both")
-    return NewValue(new.value, new.content_type, *given)
 
 
 def parse_put(body: bytes, value_bytes_max: int) -> NewValue:
@@ -327,42 +326,61 @@ def read_response(
 # --- Writes ----------------------------------------------------------------------------
 
 
-def authorize_write(kv: KvService, write: KeyWrite) -> KvService:
-    """Check read and write permission on the key if the write asks for its previous value.
+def parse_write(
+    key: bytes,
+    new: NewValue | None,
+    expected: bytes | None,
+    *,
+    query: Query,
+    if_match: bytes,
+    if_none_match: bytes,
+) -> KeyWrite:
+    """Combine a key and its values with the options in the query and in conditional headers."""
+    conditions = preconditions(key, if_match, if_none_match)
+    if new is not None and expected is None:
+        new = _with_lifetime(new, query.take("lease"), query.seconds("ttlSeconds"))
+    return KeyWrite(key, new, expected, conditions, query.flag("previous"))
 
-    Return the service to submit the write with.
-    """
-    if not write.previous:
-        return kv
-    key = single_key(write.key)
-    return kv.checked((Access.READ, key), (Access.WRITE, key))
+
+def _with_lifetime(new: NewValue, lease: bytes | None, ttl_seconds: float | None) -> NewValue:
+    if lease is None and ttl_seconds is None:
+        return new
+    given = lifetime(
+        UNSET if lease is None else lease.decode(), UNSET if ttl_seconds is None else ttl_seconds
+    )
+    if new.lease or new.ttl_ms:
+        raise InvalidRequest("give lease or ttlSeconds in the body or in the query, not in both")
+    return NewValue(new.value, new.content_type, *given)
 
 
-def submit_write(
-    kv: KvService, request_id: str, write: KeyWrite, label: Label | None
-) -> "Future[Outcome]":
-    """Submit a put, delete or compare-and-set of one key, and return a future of its outcome.
+def authorize_previous(kv: KvService, key: bytes) -> KvService:
+    """Check the permissions of a write with ``previous``, and return the service to submit it."""
+    keys = single_key(key)
+    return kv.checked((Access.READ, keys), (Access.WRITE, keys))
+
+
+def command_for(request_id: str, write: KeyWrite) -> WriteRequest:
+    """Build the command that puts, deletes or swaps one key.
 
     A compare-and-set ignores ``write.conditions``, since it always requires the key to exist.
     """
     key, new = write.key, write.new
     if new is None:
         if write.conditions:
-            return kv.write(request_id, write.conditions, (DeleteOp(key),), label=label)
-        return kv.delete(request_id, key, label)
+            return Transaction(request_id, write.conditions, (DeleteOp(key),))
+        return Delete(request_id, key)
     if write.expected is not None:
-        return kv.compare_and_set(request_id, key, write.expected, new.value, label=label)
+        return CompareAndSet(request_id, key, write.expected, new.value)
     if write.conditions:
         put = PutOp(key, new.value, new.lease, new.ttl_ms, new.content_type)
-        return kv.write(request_id, write.conditions, (put,), label=label)
-    return kv.put(
+        return Transaction(request_id, write.conditions, (put,))
+    return Put(
         request_id,
         key,
         new.value,
         lease=new.lease,
         ttl_ms=new.ttl_ms,
         content_type=new.content_type,
-        label=label,
     )
 
 

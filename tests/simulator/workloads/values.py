@@ -1,6 +1,6 @@
 """The workload of commands that interpret values: counters and comparisons of JSON."""
 
-from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
+from kvorum.mvcc.commands import Compare, CompareAndSet, Field, PutOp, Relation
 from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.types import Outcome
 from tests.simulator.history import WrongAnswer
@@ -50,7 +50,7 @@ class Values(Workload):
 
     async def _swap(self) -> None:
         expected, value = self._text(), self._text()
-        await self.write(lambda kv, id_: kv.compare_and_set(id_, _DOCUMENT, expected, value))
+        await self.write(lambda kv, id_: kv.propose(CompareAndSet(id_, _DOCUMENT, expected, value)))
 
     async def _compare(self) -> None:
         field = self.random.choice((Field.VALUE, Field.VALUE, Field.VALUE, Field.LEASE))

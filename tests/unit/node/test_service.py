@@ -27,7 +27,7 @@ async def test_the_internal_key_is_out_of_reach() -> None:
     service, key = bench.service, b"_executed"
     for ask in (
         lambda: service.put("r", key, b"1"),
-        lambda: service.compare_and_set("r", key, b"1", b"2"),
+        lambda: service.propose(CompareAndSet("r", key, b"1", b"2")),
         lambda: service.delete("r", key),
         lambda: service.get("r", key),
         lambda: service.get_stale("r", key),
@@ -42,7 +42,7 @@ async def test_a_costly_comparison_has_the_same_weight_on_both_submit_paths() ->
     large = b'"%s"' % (b"x" * (bench.options.value_bytes_max - 2))
     future: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
     bench.service.submit(CompareAndSet("a", b"k", large, b"1"), future)
-    _ = bench.service.compare_and_set("b", b"k", large, b"1")
+    _ = bench.service.propose(CompareAndSet("b", b"k", large, b"1"))
     weights = [write.weight for write in bench.proposals.writes._by_age]
     assert weights[0] == weights[1] > 1
 
@@ -53,7 +53,7 @@ async def test_keys_and_values_over_their_limits_are_rejected() -> None:
     key_max = b"k" * bench.options.key_bytes_max
     value_max = b"1" * bench.options.value_bytes_max
     _ = service.put("fits", key_max, value_max)
-    _ = service.compare_and_set("fits too", key_max, value_max, value_max)
+    _ = service.propose(CompareAndSet("fits too", key_max, value_max, value_max))
     for ask in (
         lambda: service.put("r", key_max + b"k", b"1"),
         lambda: service.delete("r", key_max + b"k"),
@@ -63,8 +63,8 @@ async def test_keys_and_values_over_their_limits_are_rejected() -> None:
             ask()
     for ask in (
         lambda: service.put("r", b"k", value_max + b"1"),
-        lambda: service.compare_and_set("r", b"k", b"1", value_max + b"1"),
-        lambda: service.compare_and_set("r", b"k", value_max + b"1", b"1"),
+        lambda: service.propose(CompareAndSet("r", b"k", b"1", value_max + b"1")),
+        lambda: service.propose(CompareAndSet("r", b"k", value_max + b"1", b"1")),
     ):
         with pytest.raises(TooLarge, match="VALUE_BYTES_MAX"):
             _ = ask()
@@ -77,7 +77,7 @@ async def test_keys_and_values_over_their_limits_are_rejected() -> None:
 async def test_each_write_becomes_its_command() -> None:
     bench = ServiceBench()
     _ = bench.service.put("a", b"k", b"1")
-    _ = bench.service.compare_and_set("b", b"k", b"1", b"2")
+    _ = bench.service.propose(CompareAndSet("b", b"k", b"1", b"2"))
     _ = bench.service.delete("c", b"k")
     assert bench.proposed() == [
         Put("a", b"k", b"1", after_index=0),

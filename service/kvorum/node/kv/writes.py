@@ -284,8 +284,8 @@ def _labelled(command: PlainCommand, label: Label) -> InChangeset:
 class ReadWriteService(ReadService):
     """Adds the writes of one caller to its reads, checked against the same permissions.
 
-    Every write goes through :meth:`submit`. The other methods build a request, submit it and
-    return a future of its outcome.
+    Every write goes through :meth:`submit`. The other methods build a request for
+    :meth:`propose`.
     """
 
     def __init__(
@@ -386,9 +386,10 @@ class ReadWriteService(ReadService):
                 index=machine.applied_index,
             )
 
-    def _write(
+    def propose(
         self, request: WriteRequest, label: Label | None = None, is_derived: bool = False
     ) -> "Future[Outcome]":
+        """Submit a write whose id may have been used before, and return a future of its outcome."""
         if label is not None and self._machine.level < CHANGESETS_LEVEL:
             return ensure_future(self._write_after_catch_up(request, label, is_derived))
         future = self._futures.new()
@@ -402,7 +403,7 @@ class ReadWriteService(ReadService):
         with suppress(Rejected):  # Only the write knows whether an earlier attempt is in doubt.
             await self.catch_up()
         has_level = self._machine.level >= CHANGESETS_LEVEL
-        return await self._write(request, label if has_level else None, is_derived)
+        return await self.propose(request, label if has_level else None, is_derived)
 
     # --- Keys --------------------------------------------------------------------------
 
@@ -422,30 +423,18 @@ class ReadWriteService(ReadService):
         ``lease`` attaches the key to an existing lease; ``ttl_ms`` gives it an implicit one.
         """
         put = Put(request_id, key, value, lease=lease, ttl_ms=ttl_ms, content_type=content_type)
-        return self._write(put, label)
-
-    def compare_and_set(
-        self,
-        request_id: str,
-        key: bytes,
-        expected: bytes,
-        value: bytes,
-        *,
-        label: Label | None = None,
-    ) -> "Future[Outcome]":
-        """Set ``key`` to ``value`` if its current value equals ``expected`` as JSON."""
-        return self._write(CompareAndSet(request_id, key, expected, value), label)
+        return self.propose(put, label)
 
     def delete(self, request_id: str, key: bytes, label: Label | None = None) -> "Future[Outcome]":
-        return self._write(Delete(request_id, key), label)
+        return self.propose(Delete(request_id, key), label)
 
     async def increment(
         self, request_id: str, key: bytes, by: int, ttl_ms: int = 0, label: Label | None = None
     ) -> Outcome:
         """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it can expire."""
         if ttl_ms:
-            return await self._write(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms), label)
-        return await self._write(Increment(request_id, key, by), label)
+            return await self.propose(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms), label)
+        return await self.propose(Increment(request_id, key, by), label)
 
     def write(
         self,
@@ -458,7 +447,7 @@ class ReadWriteService(ReadService):
         is_derived: bool = False,
     ) -> "Future[Outcome]":
         """Apply ``then`` atomically if all comparisons hold, and ``orelse`` otherwise."""
-        return self._write(Transaction(request_id, compares, then, orelse), label, is_derived)
+        return self.propose(Transaction(request_id, compares, then, orelse), label, is_derived)
 
     async def txn(
         self,
@@ -469,7 +458,7 @@ class ReadWriteService(ReadService):
         label: Label | None = None,
     ) -> TxnResult:
         """Run a transaction and return the result of each operation, including its reads."""
-        outcome = await self._write(Transaction(request_id, compares, then, orelse), label)
+        outcome = await self.propose(Transaction(request_id, compares, then, orelse), label)
         return await self._txn_reads.any(outcome, then, orelse)
 
     def previous(self, outcome: Outcome, key: bytes) -> Record | None:
@@ -484,15 +473,15 @@ class ReadWriteService(ReadService):
 
     def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
         """Grant a lease. The outcome is CONFLICT if its id is taken."""
-        return self._write(LeaseGrant(request_id, lease, ttl_ms))
+        return self.propose(LeaseGrant(request_id, lease, ttl_ms))
 
     def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]":
         """Restart the TTL of a lease."""
-        return self._write(LeaseKeepAlive(request_id, lease))
+        return self.propose(LeaseKeepAlive(request_id, lease))
 
     def keep_all_alive(self, request_id: str, leases: Sequence[str]) -> "Future[Outcome]":
         """Restart the TTLs of several leases with one command."""
-        return self._write(LeaseKeepAlives(request_id, tuple(leases)))
+        return self.propose(LeaseKeepAlives(request_id, tuple(leases)))
 
     def check_renewal(self, lease: str) -> None:
         """Raise ``PermissionDenied`` unless the caller may renew a lease."""
@@ -502,30 +491,30 @@ class ReadWriteService(ReadService):
         self, request_id: str, lease: str, label: Label | None = None
     ) -> "Future[Outcome]":
         """Revoke a lease and delete its keys."""
-        return self._write(LeaseRevoke(request_id, lease), label)
+        return self.propose(LeaseRevoke(request_id, lease), label)
 
     # --- Administration ----------------------------------------------------------------
 
     async def begin(self, request_id: str) -> None:
         """Move an empty store to revision 1. Any other store stays as it is."""
         await self.formats.require(BEGIN_LEVEL, "the first revision")
-        await self._write(Begin(request_id))
+        await self.propose(Begin(request_id))
 
     def compact(
         self, request_id: str, revision: int, *, is_derived: bool = False
     ) -> "Future[Outcome]":
         """Discard the history before ``revision``."""
-        return self._write(Compact(request_id, revision), None, is_derived)
+        return self.propose(Compact(request_id, revision), None, is_derived)
 
     async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
         """Raise or clear a member's NOSPACE alarm."""
         await self.formats.require(ALARMS_LEVEL, "setting an alarm")
-        return await self._write(SetAlarm(request_id, member, is_on))
+        return await self.propose(SetAlarm(request_id, member, is_on))
 
     def change_retention(self, command: RetentionCommand) -> "Future[Outcome]":
         """Change retained history. The caller must have checked for ``RETENTION_LEVEL``."""
-        return self._write(command)
+        return self.propose(command)
 
     def change_users(self, request_id: str, change: Change) -> "Future[Outcome]":
         """Change users, roles or tokens. The outcome is USERS_REFUSED if the change is invalid."""
-        return self._write(ChangeUsers(request_id, change))
+        return self.propose(ChangeUsers(request_id, change))

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.types import EVERYTHING, Attribution, AuthorKind, Event, KeyRange
+from kvorum.mvcc.types import Attribution, AuthorKind, Event, KeyRange
 from kvorum.node.api import (
     RANGE_BYTES_MAX,
     Age,
@@ -42,7 +42,6 @@ from kvorum.rest.keys import key_text, key_value, preview_fields, staleness_fiel
 from kvorum.rest.openapi import READ_ERRORS, errors
 from kvorum.rest.schemas import PAGE_LIMIT, common_fields, doc
 from kvorum.rest.types import CHARACTER_BYTES_MAX, Cursor, Listing
-from kvorum.rest.urls import check_length
 from kvorum.schemas.retention import RetentionItem
 
 _CURSOR = re.compile(r"([1-9][0-9]{0,18})\.([0-9]{1,12})")
@@ -215,7 +214,7 @@ class HistoryController(Controller):
             raise InvalidRequest("key is empty; name the key whose history you want")
         read = await kv.history(
             request_id,
-            check_length(key.encode(), "the key", request.options.key_bytes_max),
+            request.key(key),
             before=before or 0,
             limit=limit + 1,
             stale=consistency == "stale",
@@ -270,8 +269,7 @@ class HistoryController(Controller):
         Returns writes and deletions, newest first, back to the last page's `oldestRevision`. A page
         may examine 5,000 changes of other keys, so it can be empty and still have a `cursor`.
         """
-        selection = request.selection(key, prefix, start, end)
-        keys = EVERYTHING if selection is None else selection.range
+        keys = request.key_range(key, prefix, start, end)
         revision, ordinal = _position(cursor)
         query = ChangesQuery(
             keys,
@@ -320,8 +318,7 @@ class HistoryController(Controller):
         Unlike `GET /keys`, this also reads retained history, so it reaches as far back as
         `/history/changes`. A page examines 2,000 keys, so it may be empty and have a `cursor`.
         """
-        selection = request.selection(key, prefix, start, end)
-        keys = EVERYTHING if selection is None else selection.range
+        keys = request.key_range(key, prefix, start, end)
         query = PastKeysQuery(
             request_id,
             keys,

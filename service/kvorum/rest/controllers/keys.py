@@ -67,21 +67,20 @@ from kvorum.rest.headers import (
     REVISION_MAX,
     parse_media_type,
     parse_request_id,
-    preconditions,
     prefers_async,
 )
 from kvorum.rest.keys import (
     NULL,
-    authorize_write,
+    authorize_previous,
+    command_for,
     key_text,
     new_value,
+    parse_write,
     read_response,
     record_fields,
     staleness_fields,
-    submit_write,
     swap_values,
     valid_ttl_ms,
-    with_lifetime,
     write_response,
 )
 from kvorum.rest.openapi import (
@@ -103,7 +102,7 @@ from kvorum.rest.types import (
     NewValue,
     TxnRequest,
 )
-from kvorum.rest.urls import check_length, select_explicitly
+from kvorum.rest.urls import Query, select_explicitly
 from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.rest")
@@ -219,7 +218,7 @@ class KeyController(Controller):
         value with the media type it was stored with. With `Prefer: respond-async`, fetch the value
         from `/command/{requestId}` on the same node.
         """
-        name, stale = _key_bytes(request, key), consistency == "stale"
+        name, stale = request.key(key), consistency == "stale"
         if revision:
             result = await kv.read_at(request_id, name, revision, stale=stale)
         elif stale:
@@ -231,6 +230,7 @@ class KeyController(Controller):
         accept = request.header(b"accept")
         return Response(read_response(kv, name, result, accept, _raw(if_none_match)))
 
+    # ruff: disable[ARG002]  # Options are only declared here, and read by `parse_write`.
     @put(operation_id="putKeyAgain", **_PUT)
     async def put_key(
         self,
@@ -253,14 +253,12 @@ class KeyController(Controller):
         stored as it is, except that forms are rejected. To store bytes with a `+json` type, use
         `valueBase64` and `contentType`.
         """
-        name = _key_bytes(request, key)
+        name = request.key(key)
         if isinstance(data, bytes):
             new = NewValue(data, parse_media_type(request.header(b"content-type"), "Content-Type"))
         else:
             new = new_value(data, request.options.value_bytes_max)
-        conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
-        write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
-        return await _write(kv, request_id, write, label, prefer)
+        return await _write(request, kv, request_id, label, name, new)
 
     @post(operation_id="putKey", **_PUT)
     async def post_key(
@@ -282,10 +280,8 @@ class KeyController(Controller):
 
         Creates the key or replaces its value, and returns after the write is applied.
         """
-        name, new = _key_bytes(request, key), new_value(data, request.options.value_bytes_max)
-        conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
-        write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
-        return await _write(kv, request_id, write, label, prefer)
+        name, new = request.key(key), new_value(data, request.options.value_bytes_max)
+        return await _write(request, kv, request_id, label, name, new)
 
     @patch(operation_id="compareAndSetKey", **_SWAP)
     async def swap_key(
@@ -307,10 +303,9 @@ class KeyController(Controller):
         Numbers are compared exactly. If either value exceeds 64 KiB, integers equal only integers,
         and floats are compared as doubles.
         """
-        name = _key_bytes(request, key)
+        name = request.key(key)
         new, expected = swap_values(data, request.options.value_bytes_max)
-        write = KeyWrite(name, new, expected, preconditions(name, _raw(if_match), b""), previous)
-        return await _write(kv, request_id, write, label, prefer)
+        return await _write(request, kv, request_id, label, name, new, expected)
 
     @delete(operation_id="deleteKey", **_DELETE)
     async def delete_key(
@@ -329,14 +324,9 @@ class KeyController(Controller):
 
         Returns after the deletion is applied.
         """
-        name = _key_bytes(request, key)
-        conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
-        write = KeyWrite(name, None, None, conditions, previous)
-        return await _write(kv, request_id, write, label, prefer)
+        return await _write(request, kv, request_id, label, request.key(key))
 
-
-def _key_bytes(request: Request, key: str) -> bytes:
-    return check_length(key.encode(), "the key", request.options.key_bytes_max)
+    # ruff: enable[ARG002]
 
 
 def _raw(header_value: str | None) -> bytes:
@@ -344,14 +334,26 @@ def _raw(header_value: str | None) -> bytes:
 
 
 async def _write(
-    kv: KvService, request_id: str, write: KeyWrite, label: Label | None, prefer: str | None
+    request: Request,
+    kv: KvService,
+    request_id: str,
+    label: Label | None,
+    key: bytes,
+    new: NewValue | None = None,
+    expected: bytes | None = None,
 ) -> Response[schemas.WriteResponse]:
-    kv = authorize_write(kv, write)
+    query = Query(request.scope["query_string"])
+    if_match, if_none_match = request.header(b"if-match"), request.header(b"if-none-match")
+    write = parse_write(
+        key, new, expected, query=query, if_match=if_match, if_none_match=if_none_match
+    )
+    if write.previous:
+        kv = authorize_previous(kv, key)
     if write.expected is not None and any(c.field is Field.MOD_REVISION for c in write.conditions):
         future = await _submit_conditional_swap(kv, request_id, write, label)
     else:
-        future = submit_write(kv, request_id, write, label)
-    if not write.previous and prefers_async(_raw(prefer)):  # A 202 could not return ``previous``.
+        future = kv.propose(command_for(request_id, write), label)
+    if not write.previous and prefers_async(request.header(b"prefer")):  # A 202 has no `previous`.
         return _accepted(kv, request_id, future)
     return Response(write_response(kv, write, await future))
 
@@ -445,7 +447,7 @@ class IncrementController(Controller):
         would leave the range of a signed 64-bit integer.
         """
         ttl_ms = 0 if ttl_seconds is None else valid_ttl_ms(ttl_seconds, "ttlSeconds")
-        outcome = await kv.increment(request_id, _key_bytes(request, key), by, ttl_ms, label)
+        outcome = await kv.increment(request_id, request.key(key), by, ttl_ms, label)
         value = incremented_value(outcome)
         if value is None:
             detail = quota_detail(outcome, kv.store_info())

@@ -22,7 +22,6 @@ from kvorum.rest.errors import (
 from kvorum.rest.framework import Consistency, Kv, Request, RequestId, Response, in_query
 from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, errors, write_route
 from kvorum.rest.schemas import common_fields, doc
-from kvorum.rest.urls import check_length
 from kvorum.schemas.retention import (
     AGE_S_MAX,
     BUDGET_BYTES_MAX,
@@ -119,7 +118,7 @@ class RetentionController(Controller):
         """
         if data.age_seconds_max == 0:
             raise InvalidRequest("ageSecondsMax must be at least 1; omit it for no age limit")
-        name, age_s_max = _name(request, prefix, "the prefix"), data.age_seconds_max or 0
+        name, age_s_max = request.key(prefix, "the prefix"), data.age_seconds_max or 0
         command = SetRetention(request_id, name, data.budget_bytes, age_s_max, data.only_raise)
         return await _change_declaration(kv, command, dry_run=dry_run)
 
@@ -138,7 +137,7 @@ class RetentionController(Controller):
         """
         if not prefix:
             raise InvalidRequest("prefix is empty; name a prefix that `GET /retention` lists")
-        command = RemoveRetention(request_id, _name(request, prefix, "the prefix"))
+        command = RemoveRetention(request_id, request.key(prefix, "the prefix"))
         return await _change_declaration(kv, command, dry_run=dry_run)
 
     @post("/forget", operation_id="forgetKey", **write_route(CONFLICT, TOO_LARGE))
@@ -158,7 +157,7 @@ class RetentionController(Controller):
         """
         if not key:
             raise InvalidRequest("key is empty; name the key whose past values are to be erased")
-        command = ForgetKey(request_id, _name(request, key, "the key"))
+        command = ForgetKey(request_id, request.key(key))
         preview = await kv.retention.preview(command) if dry_run else None
         headers = () if dry_run else await _apply(kv, command)
         body = ForgetResponse(
@@ -170,10 +169,6 @@ class RetentionController(Controller):
             discarded_revisions=UNSET if preview is None else preview.revisions,
         )
         return Response(body, headers)
-
-
-def _name(request: Request, text: str, what: str) -> bytes:
-    return check_length(text.encode(), what, request.options.key_bytes_max)
 
 
 async def _change_declaration(

@@ -4,7 +4,6 @@ from typing import Annotated
 
 from litestar import Controller, get
 
-from kvorum.mvcc.types import EVERYTHING
 from kvorum.node.api import Usage
 from kvorum.rest.errors import TOO_LARGE
 from kvorum.rest.framework import (
@@ -69,10 +68,9 @@ class UsageController(Controller):
         they are those of the top level. The node scans the range while it serves other requests,
         which takes seconds for a million keys. Writes during the scan may or may not be counted.
         """
-        selection = request.selection(key, prefix, start, end)
         report = await kv.usage(
             request_id,
-            EVERYTHING if selection is None else selection.range,
+            request.key_range(key, prefix, start, end),
             (prefix or "").encode(),
             limit=limit,
             stale=consistency == "stale",
@@ -99,8 +97,7 @@ class UsageController(Controller):
         Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may read
         the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached it.
         """
-        selection = request.selection(key, prefix, None, None)
-        keys = EVERYTHING if selection is None else selection.range
+        keys = request.key_range(key, prefix, None, None)
         verdicts = await kv.verdicts(keys, stale=consistency == "stale")
         return VerdictsResponse(**common_fields(kv, request_id), verdicts=verdicts)
 

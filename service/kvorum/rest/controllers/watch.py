@@ -56,6 +56,7 @@ from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_text, key_value, preview_fields
 from kvorum.rest.openapi import READ_ERRORS, errors
 from kvorum.rest.schemas import Model, doc
+from kvorum.rest.urls import SELECTORS
 
 EVENT_STREAM = "text/event-stream"
 STREAM_HEADERS: Headers = (
@@ -226,7 +227,10 @@ class WatchController(Controller):
         """
         if last_event_id and last_event_id.strip():
             from_revision = _event_id(last_event_id.strip()) + 1
-        keys = request.key_range(key, prefix, start, end)
+        selection = request.selection(key, prefix, start, end)
+        if selection is None:
+            raise InvalidRequest(f"the query selects no keys; give {SELECTORS}")
+        keys = selection.range
         if from_revision is None:
             await kv.try_catch_up()
         else:

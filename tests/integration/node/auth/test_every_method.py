@@ -55,7 +55,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "put": (WRITE, lambda s: s.put("1", b"k", b"1")),
     "submit": (WRITE, lambda s: s.submit(Put("n", b"k", b"1"), W)),
     "read": (READ, lambda s: s.read(KeyQuery("o", b"k"), W)),
-    "compare_and_set": (BOTH, lambda s: s.compare_and_set("3", b"k", b"1", b"2")),
+    "propose": (BOTH, lambda s: s.propose(CompareAndSet("3", b"k", b"1", b"2"))),
     "submit CompareAndSet": (BOTH, lambda s: s.submit(CompareAndSet("4", b"k", b"1", b"2"), W)),
     "increment": (BOTH, lambda s: s.increment("p", b"k", 1)),
     "delete": (WRITE, lambda s: s.delete("5", b"k")),
