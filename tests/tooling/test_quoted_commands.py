@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import _actions, make_parser
-from kvorum.cli.parsers.common import may_be_empty
+from kvorum.cli.declarations import may_be_empty
 
 ROOT = Path(__file__).resolve().parents[2]
 TEXTS = (

@@ -10,14 +10,14 @@ from argparse import (
 )
 from collections.abc import Iterator, Mapping, Sequence
 from importlib import import_module
+from typing import Any, cast
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
-from kvorum.cli.declarations import CommandArguments
+from kvorum.cli.declarations import Argument, repeated
 from kvorum.cli.parsers.common import (
-    Arguments,
+    CommandArguments,
     CommandParser,
     Commands,
-    Declarations,
     add_connection_options,
     parser_class,
 )
@@ -99,6 +99,23 @@ _PARSER_MODULES = (
 RUN_VERSION = ".main:run_version"
 _SIGNING_IN = frozenset(("login", "logout"))
 
+COMMANDS = Commands()
+
+
+@COMMANDS.add(
+    "completion", "print a shell completion script", COMPLETION, ".arguments:run_completion"
+)
+class CompletionArguments(CommandArguments):
+    shell = Argument[str]("", None, choices=("bash", "zsh", "tcsh"))
+
+
+@COMMANDS.add("help", "show help for a command", HELP, ".arguments:run_help")
+class HelpArguments(CommandArguments):
+    words = repeated("COMMAND")
+
+
+COMMANDS.add("version", "show the version", VERSION, RUN_VERSION, arguments=CommandArguments)
+
 
 class _TopicFormatter(RawDescriptionHelpFormatter):
     """A help formatter that lists the commands by topic."""
@@ -118,24 +135,18 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
         return "\n".join([*lines, "  * not available in the client-only package, kvorum-client\n"])
 
 
-def _declarations() -> Iterator[Declarations]:
+def _declarations() -> Iterator[Commands]:
     """Import the modules that declare the commands, one at a time."""
     for name in _PARSER_MODULES:
-        yield import_module(f"kvorum.cli.parsers.{name}").DECLARATIONS
+        yield import_module(f"kvorum.cli.parsers.{name}").COMMANDS
+    yield COMMANDS
 
 
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
-    parser, commands = _top_level_parser(kind)
-    for declarations in _declarations():
-        for add in dict.fromkeys(declarations.values()):
-            add(commands)
-    summary = "print a shell completion script"
-    completion = commands.local("completion", summary, COMPLETION, ".arguments:run_completion")
-    completion.parser.add_argument("shell", choices=("bash", "zsh", "tcsh"))
-    shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
-    shown.add("COMMAND", dest="words", nargs="*")
-    commands.local("version", "show the version", VERSION, RUN_VERSION)
+    parser, subparsers = _top_level_parser(kind)
+    for commands in _declarations():
+        commands.build_each(subparsers, commands.entries)
     return parser
 
 
@@ -145,15 +156,15 @@ def _parser_for(words: Sequence[str]) -> ArgumentParser:
     Building all commands takes longer than a request.
     """
     kind = parser_class(words)
-    for declarations in _declarations():
-        if words and (add := declarations.get(words[0])):
-            parser, commands = _top_level_parser(kind)
-            add(commands)
+    for commands in _declarations():
+        if words and words[0] in commands.entries:
+            parser, subparsers = _top_level_parser(kind)
+            commands.build_each(subparsers, words[:1])
             return parser
     return make_parser(kind)
 
 
-def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, Commands]:
+def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, "_SubParsersAction[Any]"]:
     parser = kind(
         prog="kvorum",
         usage="%(prog)s [options] COMMAND ...",
@@ -162,14 +173,12 @@ def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, Comman
         formatter_class=_TopicFormatter,
     )
     parser.add_argument("--version", action="store_true", help="show the version and exit")
-    commands = Commands(parser, title="commands", dest="command", prog=parser.prog)
-    add_connection_options(Arguments(parser), default=None)
-    parser.set_defaults(needs_cluster=False, request_id=None)
-    return parser, commands
-
-
-class HelpArguments(CommandArguments):
-    words: list[str]
+    subparsers = parser.add_subparsers(
+        title="commands", metavar="COMMAND", dest="command", prog=parser.prog
+    )
+    add_connection_options(parser, None)
+    parser.set_defaults(needs_cluster=False, request_id=None, message="")
+    return parser, subparsers
 
 
 def run_help(arguments: HelpArguments, _console: Console) -> int:
@@ -194,14 +203,14 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
             parser.error("a COMMAND is required")
         parser.print_help(sys.stderr)
         parser.exit(Exit.USAGE, "\nkvorum: a COMMAND is required\n")
-    connection = None
+    given, connection = cast("ConnectionOptions", arguments), None
     if arguments.needs_cluster:
         is_signing_in = arguments.command in _SIGNING_IN
         try:
-            connection = Connection.of(arguments, environ, is_signing_in=is_signing_in)
+            connection = Connection.of(given, environ, is_signing_in=is_signing_in)
         except InvalidRequest as error:
             parser.error(str(error))
-    invocation = Invocation(words, _connection_words(arguments))
+    invocation = Invocation(words, _connection_words(given))
     return Namespace(**vars(arguments), connection=connection, invocation=invocation)
 
 
@@ -217,10 +226,6 @@ def _connection_words(arguments: ConnectionOptions) -> list[str]:
         "--token-file": arguments.token_file,
     }
     return [word for name, value in options.items() if value for word in option(name, value)]
-
-
-class CompletionArguments(CommandArguments):
-    shell: str
 
 
 def run_completion(arguments: CompletionArguments, console: Console) -> int:

@@ -10,11 +10,12 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Protocol, Self
+from typing import Self
 from urllib.parse import urlsplit
 
 import msgspec
 
+from kvorum.cli.declarations import duration, endpoints, optional
 from kvorum.client.environment import (
     DEFAULT_ENDPOINT,
     ClientOptions,
@@ -34,17 +35,40 @@ _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
 _TERMINAL = "CONIN$" if sys.platform == "win32" else "/dev/tty"
 
 
-class ConnectionOptions(Protocol):
-    """The options that select a cluster and a user, as the command line gives them."""
+class ConnectionOptions:
+    """The options that select a cluster and a user.
 
-    endpoint: tuple[str, ...] | None
-    cluster_uid: str | None
-    cacert: str | None
-    cert_file: str | None
-    key_file: str | None
-    as_user: str | None
-    token_file: str | None
-    timeout: float | None
+    Commands have their own KEY and --user, so some of these are stored under other names.
+    """
+
+    endpoint = optional(
+        "--endpoint URL,…",
+        "comma-separated REST addresses of nodes, tried in order, or unix:PATH of an admin socket "
+        f"(default: KVORUM_ENDPOINT, or {DEFAULT_ENDPOINT})",
+        type=endpoints,
+    )
+    cluster_uid = optional(
+        "--cluster-uid UID",
+        "use only the cluster with this UID, which `kvorum status -o json` shows (default: "
+        "KVORUM_CLUSTER_UID, or the first cluster reached)",
+    )
+    cacert = optional(
+        "--cacert FILE",
+        "PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or the "
+        "public CAs)",
+    )
+    cert_file = optional("--cert FILE", "PEM file with a client certificate (default: KVORUM_CERT)")
+    key_file = optional("--key FILE", "private key of the client certificate (default: KVORUM_KEY)")
+    as_user = optional(
+        "--user NAME",
+        "user to authenticate as; the password is read from KVORUM_PASSWORD_FILE or "
+        "prompted for (default: KVORUM_USER, the user of --cert, or the last `kvorum login`)",
+    )
+    token_file = optional(
+        "--token-file FILE",
+        "file with an API or OIDC token to use instead of a password (default: KVORUM_TOKEN_FILE)",
+    )
+    timeout = duration("--timeout TIME", "time limit including retries, such as 500ms, 10s or 2m")
 
 
 class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):

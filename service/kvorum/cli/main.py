@@ -12,7 +12,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from kvorum.cli.declarations import CommandArguments
+    from kvorum.cli.parsers.common import CommandArguments
     from kvorum.cli.stdio import Console
 
 

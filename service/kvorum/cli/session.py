@@ -9,8 +9,8 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
-from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import MESSAGE_LOST, report
+from kvorum.cli.parsers.common import ClientArguments, CommandArguments, Declared
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
@@ -26,7 +26,6 @@ UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
 
 T = TypeVar("T")
-Declared = TypeVar("Declared", bound=CommandArguments)
 Connected = TypeVar("Connected", bound=ClientArguments)
 Run = Callable[[Declared, Console], int]
 

@@ -3,7 +3,8 @@
 from typing import cast
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.rollouts.credentials import SecretsArguments, labels_of, new_secrets
+from kvorum.cli.parsers.rollouts import SecretsArguments
+from kvorum.cli.rollouts.credentials import labels_of, new_secrets
 from tests.deploy.chart.helm import Manifest
 
 

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, make_parser, parse
+from kvorum.cli.declarations import duration_s
 from kvorum.cli.main import main
-from kvorum.cli.parsers.common import duration_s, load
+from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.retention import age_s
 from kvorum.cli.parsers.times import time_ms
 from kvorum.cli.stdio import EXIT_CODES, Exit

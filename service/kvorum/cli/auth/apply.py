@@ -22,9 +22,9 @@ from typing import NamedTuple
 from kvorum.cli.auth.applications import FILE_BYTES_MAX, Application, parse_applications
 from kvorum.cli.auth.commands import UNENFORCED, permission_text
 from kvorum.cli.changes.retention import Limits, budget_warnings, retained_prefixes
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.parsers.auth import ApplyArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console
@@ -338,12 +338,6 @@ def _retention_steps(
         for warning in budget_warnings(client, planned.values()):
             warn(f"warning: {warning}")
     return steps
-
-
-class ApplyArguments(ClientArguments):
-    file: str
-    dry_run: bool
-    remove_unlisted: bool
 
 
 @with_client

@@ -27,8 +27,8 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import printable
+from kvorum.cli.parsers.auth import CertsArguments
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.util.directory_lock import locked_directory
@@ -173,13 +173,6 @@ _CHANGE_CA: Final = (
     "Create a new CA by running this command with another directory, then follow "
     "docs/how-to/secure-a-cluster.md#renew-certificates."
 )
-
-
-class CertsArguments(CommandArguments):
-    directory: Path
-    host: list[str]
-    user: list[str]
-    days: int
 
 
 @reports_errors

@@ -14,16 +14,32 @@ from kvorum.cli.auth.passwords import (
     new_password,
 )
 from kvorum.cli.credentials import Connection, Logins
-from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, columns, counted, json_block, printable, printable_key
+from kvorum.cli.parsers.auth import (
+    AddUserArguments,
+    CreateTokenArguments,
+    EnableArguments,
+    GrantPermissionArguments,
+    ListTokensArguments,
+    LoginArguments,
+    OwnUserArguments,
+    PermissionArguments,
+    RevokeTokenArguments,
+    RoleArguments,
+    RotateTokenArguments,
+    SetPasswordArguments,
+    UserArguments,
+    UserRoleArguments,
+)
+from kvorum.cli.parsers.common import ClientArguments, CommandArguments
 from kvorum.cli.session import connection_of, reports_errors, with_client
 from kvorum.cli.shell_commands import check_separator
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.errors import Refused
-from kvorum.client.model import Access, Me, NewToken, Permission, Role, Token, User, UsersMode
+from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
 from kvorum.util.reporting import InvalidOption, ToolError
 
 # --- Text output -----------------------------------------------------------------------------
@@ -136,10 +152,6 @@ _SPARE_S = 60
 # --- auth ------------------------------------------------------------------------------------
 
 
-class EnableArguments(ClientArguments):
-    optional: bool
-
-
 @with_client
 def run_enable(client: Client, arguments: EnableArguments, console: Console) -> None:
     if arguments.optional:
@@ -180,16 +192,6 @@ def run_whoami(client: Client, arguments: ClientArguments, console: Console) -> 
 # --- user ------------------------------------------------------------------------------------
 
 
-class NameArguments(ClientArguments):
-    name: str
-
-
-class AddUserArguments(NameArguments):
-    role: list[str]
-    no_password: bool
-    password_stdin: bool
-
-
 @with_client
 def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> None:
     password = None
@@ -201,17 +203,9 @@ def run_add_user(client: Client, arguments: AddUserArguments, console: Console) 
 
 
 @with_client
-def run_delete_user(client: Client, arguments: NameArguments, console: Console) -> None:
+def run_delete_user(client: Client, arguments: UserArguments, console: Console) -> None:
     deleted = client.users.delete(arguments.name)
     _show(deleted, arguments, console, f"deleted user {arguments.name}")
-
-
-class OptionalNameArguments(ClientArguments):
-    name: str | None
-
-
-class SetPasswordArguments(OptionalNameArguments):
-    password_stdin: bool
 
 
 @with_client
@@ -234,13 +228,9 @@ def run_list_users(client: Client, arguments: ClientArguments, console: Console)
 
 
 @with_client
-def run_show_user(client: Client, arguments: OptionalNameArguments, console: Console) -> None:
+def run_show_user(client: Client, arguments: OwnUserArguments, console: Console) -> None:
     user = client.users.show(_named_user(client, arguments))
     _show(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
-
-
-class UserRoleArguments(NameArguments):
-    role: str
 
 
 @with_client
@@ -259,13 +249,13 @@ def run_revoke_role(client: Client, arguments: UserRoleArguments, console: Conso
 
 
 @with_client
-def run_add_role(client: Client, arguments: NameArguments, console: Console) -> None:
+def run_add_role(client: Client, arguments: RoleArguments, console: Console) -> None:
     added = client.users.roles.add(arguments.name)
     _show(added, arguments, console, f"added role {arguments.name}")
 
 
 @with_client
-def run_delete_role(client: Client, arguments: NameArguments, console: Console) -> None:
+def run_delete_role(client: Client, arguments: RoleArguments, console: Console) -> None:
     deleted = client.users.roles.delete(arguments.name)
     _show(deleted, arguments, console, f"deleted role {arguments.name}")
 
@@ -279,7 +269,7 @@ def run_list_roles(client: Client, arguments: ClientArguments, console: Console)
 
 
 @with_client
-def run_show_role(client: Client, arguments: NameArguments, console: Console) -> None:
+def run_show_role(client: Client, arguments: RoleArguments, console: Console) -> None:
     role = client.users.roles.show(arguments.name)
     _show(role, arguments, console, role_text(role))
 
@@ -294,19 +284,6 @@ class _PermissionsRun(MultiWrite):
             role = request()
             self.journal.record()
         return role
-
-
-class PermissionArguments(NameArguments):
-    key: str | None
-    prefix: str | None
-    start: str | None
-    end: str | None
-    all: bool
-    with_locks: bool
-
-
-class GrantPermissionArguments(PermissionArguments):
-    access: Access
 
 
 @with_client
@@ -369,24 +346,12 @@ def _keys(arguments: PermissionArguments) -> _Keys:
 # --- token -----------------------------------------------------------------------------------
 
 
-class CreateTokenArguments(NameArguments):
-    owner: str | None
-    lasts: float | None
-
-
 @with_client
 def run_create_token(client: Client, arguments: CreateTokenArguments, console: Console) -> None:
     lasts_s = _whole_seconds(arguments.lasts)
     made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
     _warn_of_early_expiry(made, lasts_s or _LASTS_S, console)
     _show(made, arguments, console, made.text)
-
-
-class RotateTokenArguments(ClientArguments):
-    token: str
-    owner: str | None
-    overlap: float | None
-    lasts: float | None
 
 
 @with_client
@@ -401,21 +366,11 @@ def run_rotate_token(client: Client, arguments: RotateTokenArguments, console: C
     _show(made, arguments, console, made.text)
 
 
-class ListTokensArguments(ClientArguments):
-    owner: str | None
-
-
 @with_client
 def run_list_tokens(client: Client, arguments: ListTokensArguments, console: Console) -> None:
     tokens = _tokens(client, arguments.owner)
     ids = "\n".join(token.id for token in tokens)
     _show({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
-
-
-class RevokeTokenArguments(ClientArguments):
-    token: str | None
-    owner: str | None
-    all: bool
 
 
 @with_client
@@ -490,7 +445,7 @@ def _restricted(client: Client) -> Me | None:
     return me if me.user and "root" not in me.roles else None
 
 
-def _named_user(client: Client, arguments: OptionalNameArguments) -> str:
+def _named_user(client: Client, arguments: OwnUserArguments) -> str:
     name = client.users.me().user or None if arguments.name is None else arguments.name
     if name is None:
         raise InvalidOption("give a user NAME: this command is not authenticated as a user")
@@ -516,7 +471,7 @@ def _needs_current_password(client: Client, name: str, connection: Connection) -
 
 
 @reports_errors
-def run_login(arguments: OptionalNameArguments, console: Console) -> None:
+def run_login(arguments: LoginArguments, console: Console) -> None:
     """Exchange a password for a token, and save the token for later commands."""
     user = arguments.name or arguments.connection.user
     if not user:

@@ -21,9 +21,10 @@ from kvorum.backup.files import time_text
 from kvorum.backup.keys import BackupKeys
 from kvorum.backup.location import S3Location, newest_backups
 from kvorum.backup.source import is_target, open_target
-from kvorum.cli.backups.selection import BackupArguments, BackupSelection
+from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.backups.snapshot import load_single, show_status
 from kvorum.cli.output import columns, counted, json_block
+from kvorum.cli.parsers.backups import StatusArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit
@@ -174,11 +175,6 @@ def keys_of(
 
 
 # --- snapshot status -------------------------------------------------------------------------
-
-
-class StatusArguments(BackupArguments):
-    source: Path | S3Location
-    verify: bool
 
 
 @reports_errors

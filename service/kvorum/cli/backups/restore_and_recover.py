@@ -10,14 +10,12 @@ from msgspec import to_builtins
 from msgspec.structs import replace
 
 from kvorum.backup.archive import Users
-from kvorum.backup.location import S3Location
 from kvorum.cli.backups.point_in_time import Loaded, load
-from kvorum.cli.backups.selection import BackupSelection, PointArguments
+from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.backups.snapshot import load_single
-from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, printable
-from kvorum.cli.parsers.backups import BUMP
+from kvorum.cli.parsers.backups import BUMP, RecoverArguments, RestoreArguments
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit
@@ -66,22 +64,6 @@ To undo the restore, save that data and restore the file in the same way:
   {save}"""
 _UNDO_WHERE = """\
 Save it on the machine whose old data has the highest term and, among those, the highest entry."""
-
-
-class RestoreArguments(PointArguments):
-    source: Path | S3Location
-    env_file: Path | None
-    data_dir: Path | None
-    replace: bool
-    self_id: str | None
-    self_address: str | None
-    other_nodes: str | None
-    bump_revision: int
-    restore_id: RestoreId | None
-    allow_incomplete: bool
-    backup_users: bool
-    users_from: Path | None
-    without_users: bool
 
 
 @reports_errors
@@ -389,11 +371,6 @@ are, and do not start this node. Save the keys that differ from theirs, and impo
   {rescue}
 Only if they are permanently lost, continue with "Recover from quorum loss" in
 docs/how-to/restore.md."""
-
-
-class RecoverArguments(CommandArguments):
-    data_dir: Path
-    yes: bool
 
 
 def run_recover(arguments: RecoverArguments, console: Console) -> int:

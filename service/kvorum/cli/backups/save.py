@@ -13,9 +13,10 @@ from msgspec.structs import astuple, replace
 
 from kvorum.backup.age import recipients_of
 from kvorum.backup.files import SUFFIX
-from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import CommandFailed, is_unreachable
 from kvorum.cli.output import json_block
+from kvorum.cli.parsers.backups import SaveArguments
+from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors, with_client
 from kvorum.cli.signals import graceful_termination
@@ -48,15 +49,6 @@ class SaveResult(Struct, frozen=True, rename="camel"):
     revision: int
     keys: int
     leases: int
-
-
-class SaveArguments(ClientArguments):
-    file: str
-    force: bool
-    encrypt_to: list[str]
-    source: Path | None
-    stale: bool
-    allow_incomplete: bool
 
 
 @reports_errors

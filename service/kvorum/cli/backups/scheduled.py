@@ -5,7 +5,6 @@ import secrets
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
 from functools import partial
-from pathlib import Path
 from signal import SIGINT
 
 from msgspec.structs import replace
@@ -14,15 +13,14 @@ from kvorum.backup.age import recipients_of
 from kvorum.backup.cluster import RemoteCluster
 from kvorum.backup.files import File, time_text
 from kvorum.backup.follower import Follower, FollowOptions
-from kvorum.backup.location import Names, S3Location
+from kvorum.backup.location import Names
 from kvorum.backup.ports import Clock
 from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
 from kvorum.cli.credentials import Connection, password_file_of
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.output import json_block, json_line
-from kvorum.cli.parsers.backups import FULL_EVERY_S, MAX_LAG_S
+from kvorum.cli.parsers.backups import FULL_EVERY_S, MAX_LAG_S, ScheduledArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors, with_client
 from kvorum.cli.signals import ENDING, Interrupted, graceful_termination, handling
@@ -31,17 +29,6 @@ from kvorum.client.environment import ClientOptions, reread_token
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.sizes import size_text
-
-
-class ScheduledArguments(ClientArguments):
-    destination: Path | S3Location
-    keep: int | None
-    prefix: str
-    read_back: bool
-    encrypt_to: list[str]
-    max_lag: float | None
-    full_every: float | None
-    probe_port: int | None
 
 
 @with_client

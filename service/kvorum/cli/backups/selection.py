@@ -8,22 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.backup.location import S3Location
-from kvorum.cli.declarations import CommandArguments
-
-
-class BackupArguments(CommandArguments):
-    """The arguments of a command that reads a backup."""
-
-    chain: str | None
-    identity: list[Path]
-    skip_hash_check: bool
-
-
-class PointArguments(BackupArguments):
-    """The arguments of a command that can read a point of a continuous backup."""
-
-    until: int | None
-    until_revision: int | None
+from kvorum.cli.parsers.backups import BackupArguments, PointArguments
 
 
 class BackupSelection(Struct, frozen=True, kw_only=True):

@@ -9,8 +9,8 @@ from typing import TextIO
 
 from kvorum.bulk.change_set import KINDS, KeyChange, Value
 from kvorum.bulk.planning.differences import WIDTH, Difference, json_differences, text_differences
-from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import LISTED_MAX, counted, printable, shortened, value_fields, value_text
+from kvorum.cli.parsers.changes import ValuesArguments
 from kvorum.cli.stdio import Console
 from kvorum.client.model import KeyValue
 from kvorum.util.reporting import ToolError
@@ -20,10 +20,6 @@ DIFFERENCES_MAX = 20
 """The differences within one value that the text form lists."""
 _OF_OTHERS = "of others"
 _SIGNS = {_OF_OTHERS: "!", "added": "+", "changed": "~", "deleted": "-"}
-
-
-class ValuesArguments(CommandArguments):
-    values: bool
 
 
 def shows_values(arguments: ValuesArguments, stream: TextIO) -> bool:

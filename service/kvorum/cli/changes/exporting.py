@@ -22,11 +22,10 @@ from kvorum.bulk.recovery.merging import Merge
 from kvorum.bulk.selection import Scope
 from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.changes.change_set import change_counts, shows_values
-from kvorum.cli.changes.declarations import ExportArguments, has_etcd_options
 from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
 from kvorum.cli.errors import as_failure
 from kvorum.cli.output import counted, json_block, printable
-from kvorum.cli.parsers.changes import Everything
+from kvorum.cli.parsers.changes import Everything, ExportArguments, has_etcd_options
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination

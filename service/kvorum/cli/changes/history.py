@@ -15,16 +15,11 @@ from kvorum.bulk.history.past_states import (
     summarize_changesets,
 )
 from kvorum.bulk.selection import Scope, Selection
-from kvorum.cli.changes.change_set import (
-    ValuesArguments,
-    change_fields,
-    describe,
-    describe_unchanged,
-    shows_values,
-)
-from kvorum.cli.declarations import ClientArguments, CommandArguments
+from kvorum.cli.changes.change_set import change_fields, describe, describe_unchanged, shows_values
 from kvorum.cli.keys.commands import prefix_hint
 from kvorum.cli.output import columns, counted, json_block_from_list, printable, shortened
+from kvorum.cli.parsers.changes import HistoryArguments
+from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.progress import progress
 from kvorum.cli.session import with_client
@@ -74,15 +69,6 @@ def _prefix_to_retain(client: ToolClient, scope: Selection) -> str:
         return scope.name
     is_taken = any(item.prefix.startswith(folder) for item in client.retention.list())
     return scope.name if is_taken else folder
-
-
-class HistoryArguments(ClientArguments, ValuesArguments):
-    key: str | None
-    prefix: str | None
-    changeset: int | None
-    changesets: bool
-    since: int | None
-    limit: int | None
 
 
 def _scope_of(arguments: HistoryArguments) -> Scope:

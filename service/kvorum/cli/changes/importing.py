@@ -13,12 +13,12 @@ from kvorum.bulk.importing import (
 )
 from kvorum.bulk.settings_types.validating import load_type
 from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
-from kvorum.cli.changes.declarations import ImportArguments, has_etcd_options
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
+from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination

@@ -9,12 +9,16 @@ from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.writing.journal import Journal
 from kvorum.cli.changes.change_set import change_fields, change_lines, confirm
-from kvorum.cli.changes.declarations import ExportArguments, ImportArguments, MigrationArguments
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block
-from kvorum.cli.parsers.changes import EtcdAddresses
+from kvorum.cli.parsers.changes import (
+    EtcdAddresses,
+    ExportArguments,
+    ImportArguments,
+    MigrationArguments,
+)
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
 from kvorum.cli.shell_commands import Invocation, option, separator_problem

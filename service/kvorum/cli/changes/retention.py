@@ -5,7 +5,6 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kvorum.bulk.history.mirror_copies import ReleaseCopy, copies_of
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import (
@@ -17,10 +16,15 @@ from kvorum.cli.output import (
     printable_key,
     start_text,
 )
+from kvorum.cli.parsers.common import ClientArguments
 from kvorum.cli.parsers.retention import (
     DEFAULT_AGE,
     DEFAULT_BYTES,
     UNLIMITED,
+    ConfirmArguments,
+    ForgetArguments,
+    RemoveArguments,
+    SetArguments,
     age_s,
     budget_bytes,
 )
@@ -115,11 +119,6 @@ def _discarded(preview: RetentionResult) -> list[str]:
     return [f"{changes} of {printable(retention.prefix)} ({size}), up to {until}"]
 
 
-class ConfirmArguments(ClientArguments):
-    dry_run: bool
-    yes: bool
-
-
 def _confirm(losses: Sequence[str], arguments: ConfirmArguments, console: Console) -> None:
     """Show what will be lost, and ask unless --yes is given. Raises ``ToolError`` if refused."""
     if not losses:
@@ -151,12 +150,6 @@ def _fields(
 
 
 # --- Commands --------------------------------------------------------------------------------
-
-
-class SetArguments(ConfirmArguments):
-    prefix: str
-    age: float | None
-    bytes: int | None
 
 
 @with_client
@@ -200,10 +193,6 @@ def _row(item: RetainedPrefix) -> tuple[str, ...]:
     return prefix, Limits.of(item).age_text, *sizes, start_text(item), item.start_reason
 
 
-class RemoveArguments(ConfirmArguments):
-    prefix: str
-
-
 @with_client
 def run_remove(client: Client, arguments: RemoveArguments, console: Console) -> None:
     prefix = arguments.prefix
@@ -225,11 +214,6 @@ class _ForgetRun(MultiWrite):
         # If the key is deleted and its history was erased, nothing shows that it ever existed.
         added = ["--force"] if self.journal.may_have_changed else []
         return self.invocation.repeated(*added)
-
-
-class ForgetArguments(ConfirmArguments):
-    key: str
-    force: bool
 
 
 @with_client

@@ -8,18 +8,12 @@ from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.authors import author_name
 from kvorum.bulk.history.past_states import revert_preview
 from kvorum.bulk.writing.batching import OPERATIONS_MAX
-from kvorum.cli.changes.change_set import (
-    ValuesArguments,
-    change_fields,
-    confirm,
-    show_preview,
-    shows_values,
-)
-from kvorum.cli.declarations import MessageArguments
+from kvorum.cli.changes.change_set import change_fields, confirm, show_preview, shows_values
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, counted, json_block_from_list, printable
+from kvorum.cli.parsers.changes import RevertArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import Compacted
@@ -29,12 +23,6 @@ from kvorum.client.wire.revert_calls import RevertItem, RevertPage, RevertTally
 from kvorum.util.text import ELLIPSIS, printable_key
 
 _COMPACTED_HINT = "For an older state, use `kvorum rollback --from BACKUP`."
-
-
-class RevertArguments(MessageArguments, ValuesArguments):
-    changeset: int
-    dry_run: bool
-    yes: bool
 
 
 class _Pages:

@@ -13,21 +13,15 @@ from kvorum.bulk.history.past_states import BeyondHistory, histories_of, past_ke
 from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.bulk.writing.journal import Journal
-from kvorum.cli.backups.selection import BackupSelection, PointArguments
-from kvorum.cli.changes.change_set import (
-    ValuesArguments,
-    change_counts,
-    change_fields,
-    confirm,
-    show_preview,
-)
+from kvorum.cli.backups.selection import BackupSelection
+from kvorum.cli.changes.change_set import change_counts, change_fields, confirm, show_preview
 from kvorum.cli.changes.history import retention_advice
-from kvorum.cli.declarations import MessageArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
+from kvorum.cli.parsers.changes import RollbackArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import Invocation, check_separator
@@ -76,19 +70,6 @@ class _RollbackRun(MultiWrite):
 
     def hides_error_kind(self) -> bool:
         return bool(self.journal.writes)
-
-
-class RollbackArguments(MessageArguments, ValuesArguments, PointArguments):
-    keys: list[str]
-    prefix: str | None
-    start: str | None
-    end: str | None
-    all: bool
-    to: tuple[int, None] | tuple[None, int] | None
-    dry_run: bool
-    batched: bool
-    yes: bool
-    source: Path | S3Location | None
 
 
 @with_client

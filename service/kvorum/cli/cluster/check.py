@@ -18,8 +18,8 @@ from msgspec import Struct
 
 from kvorum.cli.cluster.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, sample_metrics
 from kvorum.cli.credentials import Connection
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.output import columns, json_block, printable
+from kvorum.cli.parsers.cluster import CheckArguments
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
@@ -470,13 +470,6 @@ _BUSY = 0.7
 _SAMPLE_S = 5.0
 """The timeout of each status or metrics request."""
 _MOUNTS = Path("/proc/self/mounts")
-
-
-class CheckArguments(ClientArguments):
-    disk: Path | None
-    seconds: float
-    writers: str
-    value_bytes: int
 
 
 @reports_errors

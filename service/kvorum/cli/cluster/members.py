@@ -10,9 +10,15 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.cli.cluster.view import status_call
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns, counted
+from kvorum.cli.parsers.cluster import (
+    AddArguments,
+    PromoteArguments,
+    RemoveArguments,
+    TransferArguments,
+)
+from kvorum.cli.parsers.common import ClientArguments
 from kvorum.cli.session import Connected, Run, options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import ClientOptions
@@ -214,20 +220,12 @@ def run_list(cluster: Cluster, _arguments: ClientArguments, _console: Console) -
     return body, member_table(members)
 
 
-class AddArguments(ClientArguments):
-    address: str
-
-
 @_member_command
 def run_add(cluster: Cluster, arguments: AddArguments, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.send(_with_body(calls.add_member(arguments.address)))
     if members.member is None:
         return body, f"{arguments.address} was added, but has since been removed"
     return body, learner_instructions(members.member, members)
-
-
-class PromoteArguments(ClientArguments):
-    id: str
 
 
 @_member_command
@@ -239,11 +237,6 @@ def run_promote(
     if member := members.member:
         promoted = f"{member.id} ({member.name})" if member.name else member.id
     return body, f"promoted {promoted} to voter: {_voters_text(members)}"
-
-
-class RemoveArguments(ClientArguments):
-    id: str
-    yes: bool
 
 
 @_member_command
@@ -268,10 +261,6 @@ def _margins_if_removed(cluster: Cluster) -> dict[str, int | None]:
     except ToolError:  # The removal may still succeed, and reports its own error.
         return {}
     return {member.id: member.margin_if_removed for member in status.members}
-
-
-class TransferArguments(ClientArguments):
-    id: str | None
 
 
 @_member_command

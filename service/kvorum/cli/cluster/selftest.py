@@ -9,9 +9,9 @@ from secrets import token_hex
 from time import perf_counter
 
 from kvorum.cli.credentials import Connection
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import json_line, printable
+from kvorum.cli.parsers.common import ClientArguments
 from kvorum.cli.session import options_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit

@@ -13,10 +13,11 @@ from msgspec.structs import replace
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
-from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.keys.verdicts import standing_rejections
 from kvorum.cli.output import columns, counted, json_block, printable, start_text
+from kvorum.cli.parsers.cluster import StatusArguments
+from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
@@ -448,11 +449,6 @@ def screen(overview: Overview, width: int) -> Iterator[Line]:
 
 _TIMEOUT_S = 2.0
 """The default timeout of each request to an endpoint."""
-
-
-class StatusArguments(ClientArguments):
-    once: bool
-    interval: float
 
 
 @with_client

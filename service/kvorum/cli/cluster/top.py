@@ -8,8 +8,8 @@ from os import terminal_size
 from msgspec import to_builtins
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, Line, show_live
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.output import columns, json_block, printable, printable_key, shortened, width_of
+from kvorum.cli.parsers.cluster import TopArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
@@ -36,14 +36,6 @@ _LESS = ("WRITE/S", "TIME/S", "ERR/S", "LEASES", "IN/S", "WATCHES")
 _NAME_WIDTH_MIN = 18
 _LINES_PER_TABLE = 2
 _OTHER_LINES = 5
-
-
-class TopArguments(ClientArguments):
-    by: str | None
-    sort: str
-    limit: int
-    once: bool
-    interval: float
 
 
 def _fetch(client: ToolClient, arguments: TopArguments) -> ClusterLoad:

@@ -11,23 +11,9 @@ import msgspec
 from msgspec import Raw, Struct
 from msgspec.structs import replace
 
-from kvorum.cli.declarations import (
-    ClientArguments,
-    CommandArguments,
-    MessageArguments,
-    WriteArguments,
-)
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.readable import AFTER_ALL, StoredEncodings, end_of_prefix, readable_spans
-from kvorum.cli.keys.values import (
-    NewValueArguments,
-    ValueArguments,
-    from_word,
-    given,
-    new_value,
-    read_value,
-    text_of,
-)
+from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import (
     as_fields,
@@ -39,6 +25,16 @@ from kvorum.cli.output import (
     printable_lines,
     shortened,
     value_text,
+)
+from kvorum.cli.parsers.common import CommandArguments
+from kvorum.cli.parsers.keys import (
+    CasArguments,
+    CompactArguments,
+    GetArguments,
+    IncrementArguments,
+    ListArguments,
+    PutArguments,
+    WatchArguments,
 )
 from kvorum.cli.session import changeset_for, note_replay, send, with_client
 from kvorum.cli.shell_commands import separator_problem
@@ -71,15 +67,6 @@ def prefix_hint(key: str) -> str:
     return f"To select all keys under it, use {option_text('--prefix', key.removesuffix('*'))}"
 
 
-class PutArguments(WriteArguments, MessageArguments, ValueArguments):
-    key: str
-    ttl: float | None
-    lease: str | None
-    if_revision: int | None
-    if_absent: bool
-    previous: bool
-
-
 @with_client
 def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> None:
     value = given(arguments, console)
@@ -104,11 +91,6 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     show_verdicts(
         client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
     )
-
-
-class CasArguments(WriteArguments, MessageArguments, NewValueArguments):
-    key: str
-    expected: str
 
 
 @with_client
@@ -140,12 +122,6 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
     show_verdicts(
         client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
     )
-
-
-class IncrementArguments(WriteArguments, MessageArguments):
-    key: str
-    by: int
-    ttl: float | None
 
 
 class _Counter(Struct):
@@ -224,20 +200,6 @@ class _Level(Struct):
     folders: tuple[_Folder, ...]
     more: bool = False
     cursor: str = ""
-
-
-class ListArguments(ClientArguments):
-    prefix: str | None
-    same_prefix: str | None
-    start: str | None
-    end: str | None
-    limit: int | None
-    reverse: bool
-    keys_only: bool
-    count: bool
-    folders: bool
-    revision: int | None
-    stale: bool
 
 
 def _listed_prefix(arguments: ListArguments) -> str | None:
@@ -319,13 +281,6 @@ KeySpan = tuple[str | None, str | None, str | None]
 """A prefix, or a start and an end."""
 _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
-
-
-class GetArguments(ClientArguments):
-    key: str | None
-    prefix: str | None
-    revision: int | None
-    stale: bool
 
 
 @with_client
@@ -485,17 +440,6 @@ def _show_table(items: Iterator[KeyValue], console: Console) -> None:
 # --- watch -----------------------------------------------------------------------------------
 
 
-class WatchArguments(ClientArguments):
-    key: str | None
-    prefix: str | None
-    start: str | None
-    end: str | None
-    from_revision: int | None
-    previous: bool
-    types: tuple[str, ...] | None
-    changes: int | None
-
-
 @with_client
 def run_watch(client: ToolClient, arguments: WatchArguments, console: Console) -> None:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
@@ -554,11 +498,6 @@ def _show(revision: int, event: Event, arguments: WatchArguments, console: Conso
 
 
 # --- compact ---------------------------------------------------------------------------------
-
-
-class CompactArguments(WriteArguments):
-    revision: int | None
-    keep: int | None
 
 
 @with_client

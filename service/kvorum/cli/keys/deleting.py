@@ -6,12 +6,12 @@ from typing import NamedTuple
 
 from kvorum.bulk.planning.lookups import leased_count
 from kvorum.bulk.writing.journal import current_revision
-from kvorum.cli.declarations import MessageArguments, WriteArguments
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import LISTED_MAX, counted, json_block, json_block_with_list, printable
+from kvorum.cli.parsers.keys import DeleteArguments
 from kvorum.cli.session import changeset_for, note_replay, with_client
 from kvorum.cli.shell_commands import check_separator, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
@@ -65,17 +65,6 @@ class _Options(NamedTuple):
             )
         if not self.keys and (self.if_revision is not None or self.previous):
             raise InvalidOption("--if-revision and --previous cannot be used with a range")
-
-
-class DeleteArguments(WriteArguments, MessageArguments):
-    keys: list[str]
-    prefix: str | None
-    start: str | None
-    end: str | None
-    all: bool
-    if_revision: int | None
-    previous: bool
-    dry_run: bool
 
 
 @with_client

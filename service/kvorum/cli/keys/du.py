@@ -5,10 +5,10 @@ import json
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
-from kvorum.cli.declarations import ClientArguments
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.readable import end_of_prefix
 from kvorum.cli.output import columns, printable, printable_key
+from kvorum.cli.parsers.keys import DuArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import PermissionDenied
@@ -31,12 +31,6 @@ class _Usage(Struct):
     total: _Item
     items: list[_Item]
     more: bool
-
-
-class DuArguments(ClientArguments):
-    prefix: str
-    limit: int
-    stale: bool
 
 
 @with_client

@@ -11,16 +11,19 @@ from typing import NoReturn
 from msgspec import Raw
 
 from kvorum.cli import signals
-from kvorum.cli.declarations import (
-    ClientArguments,
-    CommandArguments,
-    MessageArguments,
-    WriteArguments,
-)
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
-from kvorum.cli.keys.values import TextArguments, from_word
+from kvorum.cli.keys.values import from_word
 from kvorum.cli.output import columns, counted, json_block, json_line, printable, printable_key
+from kvorum.cli.parsers.common import ClientArguments, CommandArguments
+from kvorum.cli.parsers.leases import (
+    ElectArguments,
+    GrantArguments,
+    KeepAliveArguments,
+    LockArguments,
+    RevokeArguments,
+    ShowArguments,
+)
 from kvorum.cli.session import send, with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.waiting import InterruptibleEvent
@@ -49,14 +52,6 @@ def reason_of(lost: Lost) -> str:
 
 
 # --- elect -----------------------------------------------------------------------------------
-
-
-class ElectArguments(ClientArguments, TextArguments):
-    name: str
-    value: str | None
-    ttl: float
-    observe: bool
-    leader: bool
 
 
 @with_client
@@ -123,11 +118,6 @@ _OVERDUE_S = 1.0
 """The retry interval once the TTL has passed. The lease may still exist if the cluster stalled."""
 
 
-class GrantArguments(WriteArguments):
-    ttl: float
-    id: str
-
-
 @with_client
 def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -> None:
     call = grant_lease(arguments.ttl, arguments.id, request_id=arguments.request_id)
@@ -140,12 +130,6 @@ def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -
         raw=lease.id,
         text=f"lease {lease.id} {state}",
     )
-
-
-class KeepAliveArguments(ClientArguments):
-    id: str
-    forever: bool
-    revoke: bool
 
 
 @with_client
@@ -209,10 +193,6 @@ def _show_renewed(lease: LeaseInfo, arguments: CommandArguments, console: Consol
     )
 
 
-class RevokeArguments(WriteArguments, MessageArguments):
-    id: str
-
-
 @with_client
 def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> None:
     call = revoke_lease(arguments.id, request_id=arguments.request_id)
@@ -259,10 +239,6 @@ def _visible_leases(
         yield from leases
 
 
-class ShowArguments(ClientArguments):
-    id: str
-
-
 @with_client
 def run_show(client: ToolClient, arguments: ShowArguments, console: Console) -> None:
     lease = client.leases.show(arguments.id, keys=True)
@@ -295,16 +271,6 @@ def _seconds(seconds: float) -> str:
 
 
 # --- lock ------------------------------------------------------------------------------------
-
-
-class LockArguments(ClientArguments):
-    name: str
-    ttl: float
-    wait: float | None
-    no_wait: bool
-    show: bool
-    lost: str
-    command_line: list[str]
 
 
 @with_client

@@ -14,12 +14,13 @@ from msgspec import Raw
 
 from kvorum.bulk.formats.entries import Unreadable
 from kvorum.bulk.formats.json_files import check_document
-from kvorum.cli.declarations import CommandArguments, MessageArguments, WriteArguments
+from kvorum.cli.declarations import duration_s
 from kvorum.cli.keys.readable import StoredEncodings
 from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin, text_of
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
-from kvorum.cli.parsers.common import duration_s
+from kvorum.cli.parsers.common import CommandArguments
+from kvorum.cli.parsers.keys import TxnArguments
 from kvorum.cli.session import changeset_for, note_replay, with_client
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.stdio import Console, Exit
@@ -334,10 +335,6 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
     compare: list[dict[str, msgspec.Raw]] = []
     then: list[dict[str, dict[str, msgspec.Raw]]] = []
     otherwise: list[dict[str, dict[str, msgspec.Raw]]] = msgspec.field(name="else", default=[])
-
-
-class TxnArguments(WriteArguments, MessageArguments):
-    file: Path | None
 
 
 @with_client

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from kvorum.cli.declarations import CommandArguments
+from kvorum.cli.parsers.keys import CasArguments, PutArguments, TextArguments
 from kvorum.cli.stdio import Console
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
@@ -70,11 +70,6 @@ def strict(text: str) -> bytes:
         raise InvalidOption(f"the value is not JSON: {error}") from error
 
 
-class TextArguments(CommandArguments):
-    string: bool
-    json: bool
-
-
 def from_word(word: str, arguments: TextArguments) -> Value:
     """Convert a value argument to JSON text, as --string and --json specify."""
     if arguments.string:
@@ -87,18 +82,7 @@ def from_word(word: str, arguments: TextArguments) -> Value:
         raise InvalidOption(str(error)) from error
 
 
-class NewValueArguments(TextArguments):
-    value: str | None
-    file: Path | None
-    allow_empty: bool
-
-
-class ValueArguments(NewValueArguments):
-    raw: bool
-    content_type: str | None
-
-
-def given(arguments: ValueArguments, console: Console) -> Value:
+def given(arguments: PutArguments, console: Console) -> Value:
     """Return the value for `kvorum put` from its argument, standard input or --file."""
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of VALUE, - for standard input, or --file FILE")
@@ -110,14 +94,14 @@ def given(arguments: ValueArguments, console: Console) -> Value:
     return value._replace(text=None) if arguments.content_type else value
 
 
-def new_value(word: str, arguments: NewValueArguments) -> Value:
+def new_value(word: str, arguments: PutArguments | CasArguments) -> Value:
     """Convert the value argument of a write. An empty one usually comes from a failed command."""
     if not (word or arguments.string or arguments.allow_empty):
         raise InvalidOption("the value is empty; add --allow-empty to store it")
     return from_word(word, arguments)
 
 
-def read_value(arguments: NewValueArguments, console: Console) -> bytes:
+def read_value(arguments: PutArguments | CasArguments, console: Console) -> bytes:
     """Read --file, or else standard input. A blank value usually comes from a failed command."""
     file = arguments.file
     raw = read_stdin(console, INPUT_BYTES_MAX) if file is None else read_file(file, INPUT_BYTES_MAX)
@@ -149,7 +133,7 @@ def text_of(raw: bytes, of_what: str = "") -> str:
         raise InvalidOption(f"byte {error.start}{of_what} is not UTF-8") from error
 
 
-def _from_bytes(raw: bytes, arguments: ValueArguments) -> Value:
+def _from_bytes(raw: bytes, arguments: PutArguments) -> Value:
     """Convert the bytes of a file or stdin to a value to store: binary unless options say JSON."""
     is_json = arguments.json or arguments.content_type == JSON_TYPE
     if not arguments.string and not is_json:

@@ -21,8 +21,8 @@ from typing import NamedTuple, Unpack
 from msgspec.structs import replace
 
 from kvorum.cli.credentials import first_line
-from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import counted
+from kvorum.cli.parsers.node import DevArguments
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import AsyncClient
@@ -657,14 +657,6 @@ class Supervisor:
 
 
 # --- The command -----------------------------------------------------------------------------
-
-
-class DevArguments(CommandArguments):
-    env_file: list[Path] | None
-    size: int | None
-    dir: Path | None
-    tls: bool
-    users: bool
 
 
 @reports_errors

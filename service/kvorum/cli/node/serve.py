@@ -6,10 +6,10 @@ The server is imported only after its signal handler and gRPC's environment are 
 import gc
 import os
 import sys
-from pathlib import Path
 
 from kvorum.app.signals import install_early_sighup_handler
-from kvorum.cli.declarations import CommandArguments
+from kvorum.cli.parsers.common import CommandArguments
+from kvorum.cli.parsers.node import ServeArguments
 from kvorum.cli.stdio import Console, Exit
 
 GRPC_ENVIRONMENT = {
@@ -28,10 +28,6 @@ _INJECTED = "opentelemetry/instrumentation/auto_instrumentation"
 
 It removes itself from PYTHONPATH when it is loaded, but stays in ``sys.path``.
 """
-
-
-class ServeArguments(CommandArguments):
-    env_file: Path | None
 
 
 def run_serve(arguments: ServeArguments, console: Console) -> int:

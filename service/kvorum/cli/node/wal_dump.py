@@ -6,8 +6,8 @@ from pathlib import Path
 
 import msgspec
 
-from kvorum.cli.declarations import CommandArguments
 from kvorum.cli.output import counted, json_line, printable, shortened
+from kvorum.cli.parsers.node import WalDumpArguments
 from kvorum.cli.stdio import Console, Exit
 from kvorum.errors import DataDirectoryError
 from kvorum.mvcc.auth import described
@@ -283,12 +283,6 @@ def _last(recovered: Recovered) -> EntryId:
 
 
 # --- The command -----------------------------------------------------------------------------
-
-
-class WalDumpArguments(CommandArguments):
-    data_dir: Path
-    first: int
-    to: int | None
 
 
 def run_wal_dump(arguments: WalDumpArguments, console: Console) -> int:

@@ -1,9 +1,23 @@
 """Arguments and help of the commands for logins, users, roles, tokens and certificates."""
 
-from functools import partial
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Arguments, Commands, Declarations, number
+from kvorum.cli.declarations import (
+    Argument,
+    duration,
+    flag,
+    number,
+    optional,
+    repeated,
+    required,
+)
+from kvorum.cli.parsers.common import (
+    ClientArguments,
+    Command,
+    CommandArguments,
+    Commands,
+)
+from kvorum.client.model import Access
 
 # --- Authentication --------------------------------------------------------------------------
 
@@ -118,159 +132,185 @@ examples:
   kvorum user passwd ann < password.txt
 """
 
-_ROLE_NAME, _TOKEN_ID = "role name", "name or ID of the token"
 _PASSWORD_STDIN = "read the password from a pipe on standard input"
 
 
-def _add_auth_commands(commands: Commands) -> None:
-    summary = "log in and save a token for later commands"
-    commands.client("login", summary, LOGIN, ".auth.commands:run_login").add("[NAME]", "user name")
-    commands.client(
-        "logout", "log out and delete the saved token", LOGOUT, ".auth.commands:run_logout"
+def _brief(group: Commands, example: str, summary: str, run: str) -> Command:
+    """Add the subcommand that an example such as "user add ann" runs. Its help has only these."""
+    about = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n  kvorum {example}\n"
+    return group.add(example.split()[1], summary, about, f".auth.commands:{run}")
+
+
+COMMANDS = Commands()
+
+
+@COMMANDS.add(
+    "login", "log in and save a token for later commands", LOGIN, ".auth.commands:run_login"
+)
+class LoginArguments(ClientArguments):
+    name = optional("NAME", "user name")
+
+
+COMMANDS.add("logout", "log out and delete the saved token", LOGOUT, ".auth.commands:run_logout")
+COMMANDS.add("whoami", "show your user, roles and permissions", WHOAMI, ".auth.commands:run_whoami")
+_auth = COMMANDS.group("auth", "enable or disable authentication, and set up applications", AUTH)
+_user = COMMANDS.group("user", "manage users", USER)
+_role = COMMANDS.group("role", "manage roles and their permissions", ROLE)
+_token = COMMANDS.group("token", "manage API tokens", TOKEN)
+
+
+@_auth.add(
+    "enable",
+    "enable authentication (requires root's password)",
+    ENABLE,
+    ".auth.commands:run_enable",
+)
+class EnableArguments(ClientArguments):
+    optional = flag(
+        "--optional", "do not enforce it yet, but record the clients that it would reject"
     )
-    commands.client(
-        "whoami", "show your user, roles and permissions", WHOAMI, ".auth.commands:run_whoami"
-    )
-    auth = commands.group("auth", "enable or disable authentication, and set up applications", AUTH)
-    command = partial(_command, auth)
-    summary = "enable authentication (requires root's password)"
-    enable = auth.client("enable", summary, ENABLE, ".auth.commands:run_enable")
-    enable.flag("--optional", "do not enforce it yet, but record the clients that it would reject")
-    command("auth disable", "disable authentication", ".auth.commands:run_disable")
-    summary = "show the authentication mode and the clients that would be rejected"
-    command("auth status", summary, ".auth.commands:run_status")
-    apply = auth.client(
-        "apply", "make users and roles match a file", APPLY, ".auth.apply:run_apply"
-    )
-    apply.add("FILE", "YAML file with the applications, or - for standard input")
-    apply.flag("--dry-run", "print the changes without making them")
-    apply.flag(
+
+
+_brief(_auth, "auth disable", "disable authentication", "run_disable")
+_brief(
+    _auth,
+    "auth status",
+    "show the authentication mode and the clients that would be rejected",
+    "run_status",
+)
+
+
+@_auth.add("apply", "make users and roles match a file", APPLY, ".auth.apply:run_apply")
+class ApplyArguments(ClientArguments):
+    file = required("FILE", "YAML file with the applications, or - for standard input")
+    dry_run = flag("--dry-run", "print the changes without making them")
+    remove_unlisted = flag(
         "--remove-unlisted", "for the cluster's only file without a name: let it remove users"
     )
-    _add_user(commands.group("user", "manage users", USER))
-    _add_role(commands.group("role", "manage roles and their permissions", ROLE))
-    _add_token(commands.group("token", "manage API tokens", TOKEN))
 
 
-def _add_user(of: Commands) -> None:
-    named = partial(_command, of, named="user name")
-    new = of.client("add", "add a user", ADD_USER, ".auth.commands:run_add_user")
-    new.add("NAME", "user name")
-    new.repeated("--role ROLE", "grant this role (repeatable)")
-    password = new.one_of()
-    password.flag("--password-stdin", _PASSWORD_STDIN)
-    password.flag("--no-password", "add a user that authenticates only by token or certificate")
-    named(
-        "user delete ann", "delete a user and the user's tokens", ".auth.commands:run_delete_user"
+@_user.add("add", "add a user", ADD_USER, ".auth.commands:run_add_user")
+class AddUserArguments(ClientArguments):
+    name = required("NAME", "user name")
+    role = repeated("--role ROLE", "grant this role (repeatable)")
+    password_stdin = flag("--password-stdin", _PASSWORD_STDIN, one_of="password")
+    no_password = flag(
+        "--no-password",
+        "add a user that authenticates only by token or certificate",
+        one_of="password",
     )
-    passwd = of.client(
-        "passwd", "change a user's password", PASSWD, ".auth.commands:run_set_password"
-    )
-    passwd.flag("--password-stdin", _PASSWORD_STDIN)
-    _command(
-        of,
-        "user list",
-        "list users (all for root, otherwise yourself)",
-        ".auth.commands:run_list_users",
-    )
-    for own in (
-        passwd,
-        _command(of, "user get ann", "show a user", ".auth.commands:run_show_user"),
-    ):
-        own.add("[NAME]", "user name (default: you)")
-    grant = named(
-        "user grant ann kvorum:operator", "grant a role to a user", ".auth.commands:run_grant_role"
-    )
-    grant.add("ROLE", _ROLE_NAME)
-    revoke = named(
-        "user revoke ann jobs", "revoke a role from a user", ".auth.commands:run_revoke_role"
-    )
-    revoke.add("ROLE", _ROLE_NAME)
 
 
-def _add_role(of: Commands) -> None:
-    named = partial(_command, of, named=_ROLE_NAME)
-    named("role add jobs", "add a role", ".auth.commands:run_add_role")
-    named(
-        "role delete jobs",
-        "delete a role and revoke it from all users",
-        ".auth.commands:run_delete_role",
-    )
-    _command(
-        of,
-        "role list",
-        "list roles (all for root, otherwise your own)",
-        ".auth.commands:run_list_roles",
-    )
-    named("role get jobs", "show a role", ".auth.commands:run_show_role")
-    example = "role grant jobs both --prefix jobs/ --with-locks"
-    grant = named(example, "grant a permission to a role", ".auth.commands:run_grant_permission")
-    grant.parser.add_argument("access", choices=("read", "write", "both"), help="type of access")
-    example = "role revoke jobs --prefix jobs/"
-    for change in (
-        grant,
-        named(example, "revoke a permission from a role", ".auth.commands:run_revoke_permission"),
-    ):
-        keys = change.one_of()
-        keys.add("[KEY]", "a single key")
-        keys.add(
-            "--prefix TEXT", "all keys with this prefix; in a grant, it must end in a separator"
-        )
-        keys.flag("--all", "every key")
-        keys.add("--start KEY", "first key of a range")
-        change.add("--end KEY", "end of a range (exclusive)")
-        summary = "with --prefix: include the locks and elections whose names start with it"
-        change.flag("--with-locks", summary)
+@_brief(_user, "user delete ann", "delete a user and the user's tokens", "run_delete_user")
+class UserArguments(ClientArguments):
+    name = required("NAME", "user name")
 
 
-def _add_token(of: Commands) -> None:
-    def add_owner(command: Arguments, summary: str) -> None:
-        command.add("--for USER", summary, dest="owner")
+class OwnUserArguments(ClientArguments):
+    name = optional("NAME", "user name (default: you)")
 
-    example = "token create nightly --for ann --lasts 30d"
-    create = _command(of, example, "create a token and print it", ".auth.commands:run_create_token")
-    create.add("NAME", "label that describes the token's purpose")
-    add_owner(create, "owner of the token (default: you)")
-    create.duration("--lasts TIME", "lifetime of the token (default: 90d)")
-    show = _command(
-        of,
-        "token list --for ann",
-        "list tokens, without their secrets",
-        ".auth.commands:run_list_tokens",
+
+@_user.add("passwd", "change a user's password", PASSWD, ".auth.commands:run_set_password")
+class SetPasswordArguments(OwnUserArguments):
+    password_stdin = flag("--password-stdin", _PASSWORD_STDIN)
+
+
+_brief(_user, "user list", "list users (all for root, otherwise yourself)", "run_list_users")
+_brief(_user, "user get ann", "show a user", "run_show_user")(OwnUserArguments)
+
+
+@_brief(_user, "user grant ann kvorum:operator", "grant a role to a user", "run_grant_role")
+@_brief(_user, "user revoke ann jobs", "revoke a role from a user", "run_revoke_role")
+class UserRoleArguments(ClientArguments):
+    name = required("NAME", "user name")
+    role = required("ROLE", "role name")
+
+
+@_brief(_role, "role add jobs", "add a role", "run_add_role")
+@_brief(_role, "role delete jobs", "delete a role and revoke it from all users", "run_delete_role")
+class RoleArguments(ClientArguments):
+    name = required("NAME", "role name")
+
+
+_brief(_role, "role list", "list roles (all for root, otherwise your own)", "run_list_roles")
+_brief(_role, "role get jobs", "show a role", "run_show_role")(RoleArguments)
+
+
+class PermissionArguments(ClientArguments):
+    name = required("NAME", "role name")
+    key = optional("KEY", "a single key", one_of="keys")
+    prefix = optional(
+        "--prefix TEXT",
+        "all keys with this prefix; in a grant, it must end in a separator",
+        one_of="keys",
     )
-    add_owner(show, "list only this user's tokens (default: all for root, otherwise your own)")
-    revoke = _command(
-        of, "token revoke backup --for jobs", "revoke tokens", ".auth.commands:run_revoke_token"
+    all = flag("--all", "every key", one_of="keys")
+    start = optional("--start KEY", "first key of a range", one_of="keys")
+    end = optional("--end KEY", "end of a range (exclusive)")
+    with_locks = flag(
+        "--with-locks", "with --prefix: include the locks and elections whose names start with it"
     )
-    revoke.add("[TOKEN]", _TOKEN_ID)
-    add_owner(revoke, "owner of TOKEN; without TOKEN, revoke all tokens of this user")
-    revoke.flag("--all", "revoke all tokens of all users")
-    example = "token rotate backup --for jobs --overlap 1d"
-    rotate = _command(
-        of,
-        example,
-        "replace a token's secret and print the new one",
-        ".auth.commands:run_rotate_token",
+
+
+@_brief(
+    _role,
+    "role grant jobs both --prefix jobs/ --with-locks",
+    "grant a permission to a role",
+    "run_grant_permission",
+)
+class GrantPermissionArguments(PermissionArguments):
+    name = required("NAME", "role name")
+    access = Argument[Access]("", "type of access", choices=("read", "write", "both"))
+
+
+_brief(
+    _role,
+    "role revoke jobs --prefix jobs/",
+    "revoke a permission from a role",
+    "run_revoke_permission",
+)(PermissionArguments)
+
+
+@_brief(
+    _token,
+    "token create nightly --for ann --lasts 30d",
+    "create a token and print it",
+    "run_create_token",
+)
+class CreateTokenArguments(ClientArguments):
+    name = required("NAME", "label that describes the token's purpose")
+    owner = optional("--for USER", "owner of the token (default: you)")
+    lasts = duration("--lasts TIME", "lifetime of the token (default: 90d)")
+
+
+@_brief(_token, "token list --for ann", "list tokens, without their secrets", "run_list_tokens")
+class ListTokensArguments(ClientArguments):
+    owner = optional(
+        "--for USER", "list only this user's tokens (default: all for root, otherwise your own)"
     )
-    rotate.add("TOKEN", _TOKEN_ID)
-    add_owner(rotate, "owner of TOKEN, if several users have a token of that name")
-    rotate.duration(
+
+
+@_brief(_token, "token revoke backup --for jobs", "revoke tokens", "run_revoke_token")
+class RevokeTokenArguments(ClientArguments):
+    token = optional("TOKEN", "name or ID of the token")
+    owner = optional("--for USER", "owner of TOKEN; without TOKEN, revoke all tokens of this user")
+    all = flag("--all", "revoke all tokens of all users")
+
+
+@_brief(
+    _token,
+    "token rotate backup --for jobs --overlap 1d",
+    "replace a token's secret and print the new one",
+    "run_rotate_token",
+)
+class RotateTokenArguments(ClientArguments):
+    token = required("TOKEN", "name or ID of the token")
+    owner = optional("--for USER", "owner of TOKEN, if several users have a token of that name")
+    overlap = duration(
         "--overlap TIME",
         "keep the previous secret valid for this long; any older secret is revoked immediately",
     )
-    rotate.duration("--lasts TIME", "new lifetime, counted from now (default: unchanged)")
-
-
-def _command(of: Commands, example: str, summary: str, run: str, named: str = "") -> Arguments:
-    """Add the subcommand that an example such as "user add ann" runs.
-
-    If ``named`` is given, the command takes a NAME argument with that help text.
-    """
-    about = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n  kvorum {example}\n"
-    command = of.client(example.split()[1], summary, about, run)
-    if named:
-        command.add("NAME", named)
-    return command
+    lasts = duration("--lasts TIME", "new lifetime, counted from now (default: unchanged)")
 
 
 # --- Certificates ----------------------------------------------------------------------------
@@ -294,27 +334,20 @@ examples:
 """
 
 
-def _add_certs(commands: Commands) -> None:
-    certs = commands.local("certs", "create TLS certificates", CERTS, ".auth.certs:run_certs")
-    summary = "output directory (default: certs)"
-    certs.add("[DIR]", summary, dest="directory", type=Path, default="certs")
-    certs.repeated(
+@COMMANDS.add("certs", "create TLS certificates", CERTS, ".auth.certs:run_certs")
+class CertsArguments(CommandArguments):
+    directory = Argument[Path](
+        "DIR", "output directory (default: certs)", nargs="?", type=Path, default="certs"
+    )
+    host = repeated(
         "--host NAME,…",
         "host names and IP addresses that clients and peers use to reach the nodes; "
         "wildcards (*.example.com) are allowed",
     )
-    certs.repeated("--user NAME", "create a client certificate for this user (repeatable)")
-    days = number("number of days", 1, 3650)
-    certs.add("--days N", "validity in days (default: 365)", type=days, default=365)
-
-
-DECLARATIONS: Declarations = {
-    "login": _add_auth_commands,
-    "logout": _add_auth_commands,
-    "whoami": _add_auth_commands,
-    "auth": _add_auth_commands,
-    "user": _add_auth_commands,
-    "role": _add_auth_commands,
-    "token": _add_auth_commands,
-    "certs": _add_certs,
-}
+    user = repeated("--user NAME", "create a client certificate for this user (repeatable)")
+    days = optional(
+        "--days N",
+        "validity in days (default: 365)",
+        type=number("number of days", 1, 3650),
+        default=365,
+    )

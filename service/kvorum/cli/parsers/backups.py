@@ -6,20 +6,30 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kvorum.backup.location import PREFIX, S3Location, is_s3, parse_location
-from kvorum.cli.parsers.common import (
-    Arguments,
-    Commands,
-    Declarations,
-    Switch,
-    add_output,
+from kvorum.cli.declarations import (
+    Argument,
+    Inherited,
+    duration,
+    flag,
     may_be_empty,
     number,
+    optional,
+    repeated,
+    required,
+)
+from kvorum.cli.parsers.common import (
+    OUTPUT,
+    ClientArguments,
+    CommandArguments,
+    Commands,
+    switch,
 )
 from kvorum.cli.parsers.times import time_ms
 
 if TYPE_CHECKING:
     from kvorum.restore.load import RestoreId
 
+COMMANDS = Commands()
 
 # --- Snapshots -------------------------------------------------------------------------------
 
@@ -105,27 +115,6 @@ BUMP_MAX = 10**15
 """The largest revision bump. It is far below 2^53, where JavaScript numbers lose precision."""
 
 
-def _add_snapshot_commands(commands: Commands) -> None:
-    ones = commands.group("snapshot", "save, verify and restore backups", SNAPSHOT)
-    save = ones.client("save", "download a backup", SAVE, ".backups.save:run_save", timeout="10m")
-    save.add("FILE", "destination file or directory", type=_target)
-    save.flag("--force", "replace FILE if it exists")
-    _add_recipients(save)
-    source = save.one_of()
-    source.add("--from DIR", "save the data in this data directory", dest="source", type=Path)
-    source.flag("--stale", "save one node's memory, which may lack acknowledged writes")
-    save.flag("--allow-incomplete", "with --from, save the data up to the damage in its log")
-    status = ones.local(
-        "status", "verify a backup and show a summary", STATUS, ".backups.point_in_time:run_status"
-    )
-    status.add("FILE", _FILE, dest="source", type=backup_source)
-    summary = "read and replay all of a continuous backup (default); otherwise only list it"
-    status.add("--verify", summary, action=Switch, default=True)
-    add_point_options(status, has_until=False)
-    add_output(status)
-    _add_restore(ones)
-
-
 def _target(text: str) -> str:
     """Validate a backup's destination path, rejecting "-".
 
@@ -139,71 +128,8 @@ def _target(text: str) -> str:
     return text
 
 
-def _add_restore(ones: Commands) -> None:
-    summary = "restore one node of a new cluster from a backup"
-    restore = ones.local("restore", summary, RESTORE, ".backups.restore_and_recover:run_restore")
-    restore.add("FILE", _FILE, dest="source", type=backup_source)
-    restore.add("--env-file FILE", "file with the node's settings", type=Path)
-    restore.add("--data-dir DIR", "DATA_DIR of the node", type=Path)
-    restore.flag("--replace", "replace the stopped node's data, and keep it in before-restore-N")
-    restore.add("--self-id NAME", "SELF_ID of the node")
-    restore.add("--self-address HOST:PORT", "SELF_ADDRESS of the node")
-    restore.add(
-        "--other-nodes HOST:PORT,…",
-        "OTHER_NODES: the other nodes of the new cluster",
-        type=may_be_empty,
-    )
-    summary = f"raise revisions by at least BUMP, the same for all nodes (default: {BUMP:,})"
-    restore.add("--bump-revision BUMP", summary, type=_bump, default=BUMP)
-    summary = "ID printed by the first node's restore; without it, a separate cluster is created"
-    restore.add("--restore-id ID", summary, type=_restore_id)
-    add_point_options(restore)
-    summary = "restore a data directory up to the damage in its log, or replace one without a log"
-    restore.flag("--allow-incomplete", summary)
-    users = restore.one_of()
-    summary = "restore the backup's own users, roles and tokens, even if newer ones are known"
-    users.flag("--backup-users", summary)
-    summary = "take users, roles and tokens from this backup file or data directory"
-    users.add("--users-from FILE", summary, type=Path)
-    users.flag("--without-users", "omit users, roles and tokens, which disables authentication")
-    add_output(restore)
-
-
 def backup_source(text: str) -> Path | S3Location:
     return parse_location(text) if is_s3(text) else Path(text)
-
-
-def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
-    """Add the options for reading a backup."""
-    add_point_choice(parser, has_until=has_until)
-    summary = "decrypt with the age or SSH private key in FILE (repeatable)"
-    parser.repeated("--identity FILE", summary, type=Path)
-    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
-    parser.flag("--skip-hash-check", summary)
-
-
-def add_point_choice(parser: Arguments, *, has_until: bool = True) -> None:
-    """Add the options that select a point of a continuous backup."""
-    if has_until:
-        until = parser.one_of()
-        until.add(
-            "--until TIME",
-            "use a continuous backup's state at TIME, such as '15m ago', 14:30 or "
-            "2026-11-23T14:30:00Z; local time unless a zone is given (default: the newest state)",
-            type=time_ms,
-        )
-        summary = "use a continuous backup's state at revision N"
-        until.add("--until-revision N", summary, type=number("revision", 0))
-    parser.add(
-        "--chain NAME",
-        "use only this timeline (one cluster's history since its creation or restore, as `kvorum "
-        "snapshot status` lists it), or only the full backups whose names start with NAME",
-    )
-
-
-def _add_recipients(parser: Arguments) -> None:
-    summary = "encrypt with age for this public key, age1… or 'ssh-ed25519 …' (repeatable)"
-    parser.repeated("--encrypt-to RECIPIENT", summary)
 
 
 def _bump(text: str) -> int:
@@ -219,6 +145,136 @@ def _restore_id(text: str) -> "RestoreId":
         raise ArgumentTypeError(
             f"{error}; use the ID printed by the first node's restore"
         ) from error
+
+
+_ENCRYPT_TO = repeated(
+    "--encrypt-to RECIPIENT",
+    "encrypt with age for this public key, age1… or 'ssh-ed25519 …' (repeatable)",
+)
+CHAIN = optional(
+    "--chain NAME",
+    "use only this timeline (one cluster's history since its creation or restore, as `kvorum "
+    "snapshot status` lists it), or only the full backups whose names start with NAME",
+)
+
+
+class BackupArguments(CommandArguments):
+    """The options of a command that reads a backup."""
+
+    chain = CHAIN
+    identity = repeated(
+        "--identity FILE", "decrypt with the age or SSH private key in FILE (repeatable)", type=Path
+    )
+    skip_hash_check = flag(
+        "--skip-hash-check",
+        "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db",
+    )
+
+
+class UntilArguments(CommandArguments):
+    """The options that select a point of a continuous backup."""
+
+    until = optional(
+        "--until TIME",
+        "use a continuous backup's state at TIME, such as '15m ago', 14:30 or "
+        "2026-11-23T14:30:00Z; local time unless a zone is given (default: the newest state)",
+        type=time_ms,
+        one_of="point",
+    )
+    until_revision = optional(
+        "--until-revision N",
+        "use a continuous backup's state at revision N",
+        type=number("revision", 0),
+        one_of="point",
+    )
+
+
+class PointArguments(UntilArguments, BackupArguments):
+    """The options of a command that can read a point of a continuous backup."""
+
+
+_snapshot = COMMANDS.group("snapshot", "save, verify and restore backups", SNAPSHOT)
+
+
+@_snapshot.add("save", "download a backup", SAVE, ".backups.save:run_save", timeout="10m")
+class SaveArguments(ClientArguments):
+    file = required("FILE", "destination file or directory", type=_target)
+    force = flag("--force", "replace FILE if it exists")
+    encrypt_to = _ENCRYPT_TO
+    source = optional(
+        "--from DIR", "save the data in this data directory", type=Path, one_of="from"
+    )
+    stale = flag(
+        "--stale", "save one node's memory, which may lack acknowledged writes", one_of="from"
+    )
+    allow_incomplete = flag(
+        "--allow-incomplete", "with --from, save the data up to the damage in its log"
+    )
+
+
+@_snapshot.add(
+    "status", "verify a backup and show a summary", STATUS, ".backups.point_in_time:run_status"
+)
+class StatusArguments(BackupArguments):
+    source = required("FILE", _FILE, type=backup_source)
+    verify = switch(
+        "--verify", "read and replay all of a continuous backup (default); otherwise only list it"
+    )
+    _backup = Inherited(BackupArguments)
+    output = OUTPUT
+
+
+@_snapshot.add(
+    "restore",
+    "restore one node of a new cluster from a backup",
+    RESTORE,
+    ".backups.restore_and_recover:run_restore",
+)
+class RestoreArguments(PointArguments):
+    source = required("FILE", _FILE, type=backup_source)
+    env_file = optional("--env-file FILE", "file with the node's settings", type=Path)
+    data_dir = optional("--data-dir DIR", "DATA_DIR of the node", type=Path)
+    replace = flag("--replace", "replace the stopped node's data, and keep it in before-restore-N")
+    self_id = optional("--self-id NAME", "SELF_ID of the node")
+    self_address = optional("--self-address HOST:PORT", "SELF_ADDRESS of the node")
+    other_nodes = optional(
+        "--other-nodes HOST:PORT,…",
+        "OTHER_NODES: the other nodes of the new cluster",
+        type=may_be_empty,
+    )
+    bump_revision = optional(
+        "--bump-revision BUMP",
+        f"raise revisions by at least BUMP, the same for all nodes (default: {BUMP:,})",
+        type=_bump,
+        default=BUMP,
+    )
+    restore_id = optional(
+        "--restore-id ID",
+        "ID printed by the first node's restore; without it, a separate cluster is created",
+        type=_restore_id,
+    )
+    _point = Inherited(PointArguments)
+    allow_incomplete = flag(
+        "--allow-incomplete",
+        "restore a data directory up to the damage in its log, or replace one without a log",
+    )
+    backup_users = flag(
+        "--backup-users",
+        "restore the backup's own users, roles and tokens, even if newer ones are known",
+        one_of="users",
+    )
+    users_from = optional(
+        "--users-from FILE",
+        "take users, roles and tokens from this backup file or data directory",
+        type=Path,
+        one_of="users",
+    )
+    without_users = flag(
+        "--without-users",
+        "omit users, roles and tokens, which disables authentication",
+        one_of="users",
+    )
+    output = OUTPUT
 
 
 # --- Scheduled backups -----------------------------------------------------------------------
@@ -261,48 +317,12 @@ FULL_EVERY_S = 86_400.0
 _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
-def _add_backup(commands: Commands) -> None:
-    summary = "back up to a directory or S3, with retention"
-    backup = commands.client(
-        "backup", summary, BACKUP, ".backups.scheduled:run_backup", timeout="10m"
-    )
-    backup.add("DEST", "a directory, or s3://bucket/path", dest="destination", type=_destination)
-    summary = "delete this cluster's backups with this --prefix, except the N newest"
-    backup.add("--keep N", summary, type=number("number of backups", 1, KEEP_MAX))
-    summary = "prefix of the backup names"
-    backup.add("--prefix NAME", f"{summary} (default: {PREFIX})", type=_prefix, default=PREFIX)
-    backup.add(
-        "--read-back",
-        "verify an S3 upload by downloading it again (default); otherwise compare only its "
-        "ETag or size",
-        action=Switch,
-        default=True,
-    )
-    _add_recipients(backup)
-    backup.add(
-        "--follow",
-        "keep running, and store all changes for point-in-time restores",
-        action="store_const",
-        dest="run",
-        const=".backups.scheduled:run_follow",
-        default=".backups.scheduled:run_backup",
-    )
-    summary = f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)"
-    backup.duration("--max-lag DURATION", summary)
-    summary = "with --follow, take a full backup at this interval (default: 1d)"
-    backup.duration("--full-every DURATION", summary)
-    summary = "with --follow, serve /livez and /readyz on this port"
-    backup.add("--probe-port PORT", summary, type=number("port", 1, 65535))
-
-
 def _destination(text: str) -> Path | S3Location:
     if is_s3(text):
         return parse_location(text)
     if "://" in text or text.lower().startswith("s3:"):
         shown = "the URL" if "@" in text else repr(text)  # it may contain a password
         raise ArgumentTypeError(f"{shown} is neither a directory nor s3://bucket/path")
-    if not text:
-        raise ArgumentTypeError("must not be empty; give a directory or s3://bucket/path")
     return Path(text)
 
 
@@ -313,6 +333,53 @@ def _prefix(text: str) -> str:
             "starting with a letter or digit"
         )
     return text
+
+
+@COMMANDS.add(
+    "backup",
+    "back up to a directory or S3, with retention",
+    BACKUP,
+    ".backups.scheduled:run_backup",
+    timeout="10m",
+)
+class ScheduledArguments(ClientArguments):
+    destination = required("DEST", "a directory, or s3://bucket/path", type=_destination)
+    keep = optional(
+        "--keep N",
+        "delete this cluster's backups with this --prefix, except the N newest",
+        type=number("number of backups", 1, KEEP_MAX),
+    )
+    prefix = optional(
+        "--prefix NAME",
+        f"prefix of the backup names (default: {PREFIX})",
+        type=_prefix,
+        default=PREFIX,
+    )
+    read_back = switch(
+        "--read-back",
+        "verify an S3 upload by downloading it again (default); otherwise compare only its "
+        "ETag or size",
+    )
+    encrypt_to = _ENCRYPT_TO
+    run = Argument[str](
+        "--follow",
+        "keep running, and store all changes for point-in-time restores",
+        action="store_const",
+        const=".backups.scheduled:run_follow",
+        default=".backups.scheduled:run_backup",
+    )
+    max_lag = duration(
+        "--max-lag DURATION",
+        f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)",
+    )
+    full_every = duration(
+        "--full-every DURATION", "with --follow, take a full backup at this interval (default: 1d)"
+    )
+    probe_port = optional(
+        "--probe-port PORT",
+        "with --follow, serve /livez and /readyz on this port",
+        type=number("port", 1, 65535),
+    )
 
 
 # --- Recovery --------------------------------------------------------------------------------
@@ -329,17 +396,12 @@ examples:
 """
 
 
-def _add_recover(commands: Commands) -> None:
-    summary = "UNSAFE: recover from quorum loss using one node's data"
-    recover = commands.local(
-        "recover", summary, RECOVER, ".backups.restore_and_recover:run_recover"
-    )
-    recover.add("--data-dir DIR", "DATA_DIR of the surviving node", type=Path, required=True)
-    recover.flag("--yes", "do not ask for confirmation")
-
-
-DECLARATIONS: Declarations = {
-    "snapshot": _add_snapshot_commands,
-    "backup": _add_backup,
-    "recover": _add_recover,
-}
+@COMMANDS.add(
+    "recover",
+    "UNSAFE: recover from quorum loss using one node's data",
+    RECOVER,
+    ".backups.restore_and_recover:run_recover",
+)
+class RecoverArguments(CommandArguments):
+    data_dir = required("--data-dir DIR", "DATA_DIR of the surviving node", type=Path)
+    yes = flag("--yes", "do not ask for confirmation")

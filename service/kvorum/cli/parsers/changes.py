@@ -4,12 +4,27 @@ import time
 from argparse import ArgumentTypeError
 from typing import NamedTuple
 
-from kvorum.cli.parsers.backups import add_point_options, backup_source
-from kvorum.cli.parsers.common import Arguments, Commands, Declarations, may_be_empty, number
-from kvorum.cli.parsers.keys import COUNT, REVISION, add_message, add_values
+from kvorum.cli.declarations import (
+    Argument,
+    Inherited,
+    flag,
+    may_be_empty,
+    number,
+    optional,
+    repeated,
+    required,
+)
+from kvorum.cli.parsers.backups import PointArguments, backup_source
+from kvorum.cli.parsers.common import (
+    ClientArguments,
+    Commands,
+)
+from kvorum.cli.parsers.keys import COUNT, END, MESSAGE, PREFIX_HELP, REVISION, START_HELP
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
+
+COMMANDS = Commands()
 
 # --- History and rollback --------------------------------------------------------------------
 
@@ -72,54 +87,8 @@ examples:
   kvorum rollback --prefix shop/settings/ --from /var/backups/kvorum --to 'yesterday 14:30'
 """
 
-_BACKUP = "read a backup file, the DEST of `kvorum backup --follow`, or a data directory"
 _ROUNDING_MS = 1000
 """`kvorum history` rounds times up, so they can be this far in the future."""
-
-
-def _add_history(commands: Commands) -> None:
-    summary = "list the changes of a key or prefix"
-    history = commands.client("history", summary, HISTORY, ".changes.history:run_history")
-    history.add("[KEY]")
-    history.add("--prefix PREFIX", "select all keys that start with PREFIX", type=may_be_empty)
-    history.flag("--changesets", "list one line for each changeset")
-    history.add(
-        "--changeset N", "list only the changes of changeset N", type=number("changeset", 1)
-    )
-    summary = "list only the changes from TIME on, such as '2h ago' or 'yesterday 14:30'"
-    history.add("--since TIME", summary, type=_since)
-    history.add("--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT)
-    add_values(history)
-
-
-def _add_revert(commands: Commands) -> None:
-    revert = commands.client("revert", "undo a changeset", REVERT, ".changes.revert:run_revert")
-    summary = "the number that `kvorum history` shows, or that a command has printed"
-    revert.add("CHANGESET", summary, type=number("changeset", 1))
-    revert.flag("--dry-run", "only show the changes")
-    revert.flag("--yes", "do not ask for confirmation")
-    add_message(revert)
-    add_values(revert)
-
-
-def _add_rollback(commands: Commands) -> None:
-    summary = "restore the earlier values of keys"
-    rollback = commands.client("rollback", summary, ROLLBACK, ".changes.rollback:run_rollback")
-    # Without a default, Python 3.11 marks the argument as required.
-    rollback.add("KEY", dest="keys", nargs="*", default=None)
-    rollback.add("--prefix PREFIX", "select all keys that start with PREFIX")
-    rollback.add("--start KEY", "first key of the range")
-    rollback.add("--end KEY", "end of the range (exclusive)")
-    rollback.flag("--all", "select all keys")
-    summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
-    rollback.add("--to POINT", summary, type=_point)
-    rollback.flag("--dry-run", "only show the changes")
-    rollback.flag("--batched", "use several transactions if the changes do not fit one")
-    rollback.flag("--yes", "do not ask for confirmation")
-    add_message(rollback)
-    add_values(rollback)
-    rollback.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)
-    add_point_options(rollback)
 
 
 def _point(text: str) -> tuple[int, None] | tuple[None, int]:
@@ -142,6 +111,75 @@ def _past_ms(text: str, complaint: str) -> int:
     if point_ms > time.time() * 1000 + _ROUNDING_MS:
         raise ArgumentTypeError(f"{text!r} is in the future; give a past date, or use 'yesterday'")
     return point_ms
+
+
+_SOURCE = optional(
+    "--from BACKUP",
+    "read a backup file, the DEST of `kvorum backup --follow`, or a data directory",
+    type=backup_source,
+)
+_DRY_RUN = flag("--dry-run", "only show the changes")
+_YES = flag("--yes", "do not ask for confirmation")
+
+
+class ValuesArguments(ClientArguments):
+    """The options of a command that prints a change set."""
+
+    values = flag("--values", "show the values of changed keys, also in JSON or without a terminal")
+
+
+@COMMANDS.add(
+    "history", "list the changes of a key or prefix", HISTORY, ".changes.history:run_history"
+)
+class HistoryArguments(ValuesArguments):
+    key = optional("KEY")
+    prefix = optional("--prefix PREFIX", PREFIX_HELP, type=may_be_empty)
+    changesets = flag("--changesets", "list one line for each changeset")
+    changeset = optional(
+        "--changeset N", "list only the changes of changeset N", type=number("changeset")
+    )
+    since = optional(
+        "--since TIME",
+        "list only the changes from TIME on, such as '2h ago' or 'yesterday 14:30'",
+        type=_since,
+    )
+    limit = optional(
+        "--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT
+    )
+
+
+@COMMANDS.add("revert", "undo a changeset", REVERT, ".changes.revert:run_revert")
+class RevertArguments(ValuesArguments):
+    changeset = required(
+        "CHANGESET",
+        "the number that `kvorum history` shows, or that a command has printed",
+        type=number("changeset"),
+    )
+    dry_run = _DRY_RUN
+    yes = _YES
+    message = MESSAGE
+
+
+@COMMANDS.add(
+    "rollback", "restore the earlier values of keys", ROLLBACK, ".changes.rollback:run_rollback"
+)
+class RollbackArguments(ValuesArguments, PointArguments):
+    keys = repeated("KEY")
+    prefix = optional("--prefix PREFIX", PREFIX_HELP)
+    start = optional("--start KEY", START_HELP)
+    end = END
+    all = flag("--all", "select all keys")
+    to = optional(
+        "--to POINT",
+        "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z",
+        type=_point,
+    )
+    dry_run = _DRY_RUN
+    batched = flag("--batched", "use several transactions if the changes do not fit one")
+    yes = _YES
+    message = MESSAGE
+    _values = Inherited(ValuesArguments)
+    source = _SOURCE
 
 
 # --- Import and export -----------------------------------------------------------------------
@@ -246,88 +284,6 @@ examples:
 """
 
 
-def _add_import(commands: Commands) -> None:
-    load = commands.client(
-        "import", "import keys from a file or from etcd", IMPORT, ".changes.importing:run_import"
-    )
-    load.add("[FILE]", "file to import, or `-` for standard input")
-    load.add("--format", _FORMAT, choices=IMPORT_FORMATS)
-    _add_move(load, "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes")
-    load.add("--only PREFIX", "import only keys that already start with PREFIX")
-    load.add("--prefix PREFIX", "prepend PREFIX, such as app/, to each key", default="")
-    load.flag("--flatten", "store each nested member as a key, such as db/port")
-    load.flag(
-        "--raw", "store strings as raw bytes, so that etcd clients read them without JSON quotes"
-    )
-    load.flag(
-        "--replace",
-        "delete the keys under --prefix or --only that the file lacks; with --from-etcd, overwrite "
-        "or delete the keys that already exist in kvorum",
-    )
-    load.add("--document N", "read the Nth of several YAML documents, from 1", type=COUNT)
-    load.flag("--dry-run", "validate the file and show its changes, without importing it")
-    load.flag("--exit-code", "with --dry-run: exit with 4 if a key would change")
-    add_message(load)
-    add_values(load)
-    summary = (
-        "validate the resulting settings with this type, and write nothing if they are invalid "
-        "(repeatable)"
-    )
-    load.add("--type MODULE:CLASS", summary, action="append")
-    load.flag("--again", "start from the beginning instead of resuming")
-    load.flag("--yes", "with --from-etcd --replace: do not ask for confirmation")
-    summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
-    load.add("--batch N", summary, type=COUNT, default=100)
-    load.add("--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4)
-
-
-def _add_export(commands: Commands) -> None:
-    save = commands.client(
-        "export", "export keys to a file or to etcd", EXPORT, ".changes.exporting:run_export"
-    )
-    save.add("[FILE]", "output file (default or `-`: standard output)", type=_target, default="-")
-    save.add("--format", _FORMAT, choices=EXPORT_FORMATS)
-    moving = _add_move(save, "--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
-    moving.flag("--replace", "overwrite or delete keys that already exist in the target")
-    save.add(
-        "--prefix PREFIX",
-        "export only keys that start with PREFIX",
-        type=may_be_empty,
-        default=Everything(),
-    )
-    save.flag("--strip", "remove PREFIX from the keys")
-    save.flag("--leased", "include keys with a lease")
-    save.add("--revision N", "export the data at revision N", type=REVISION)
-    save.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)
-    save.flag(
-        "--changes", "with --from: export only the writes and deletes that the cluster missed"
-    )
-    summary = "with --changes: resolve the conflict of KEY with the source's version (repeatable)"
-    save.repeated("--take KEY", summary)
-    save.flag("--take-all", "with --changes: resolve all conflicts with the source's versions")
-    add_values(save)
-    add_point_options(save)
-
-
-def _add_move(parser: Arguments, name: str, summary: str) -> Arguments:
-    moving = parser.section("etcd migration options")
-    summary += "; addresses are tried in order"
-    moving.add(f"{name} HOST:PORT,…", summary, dest="etcd", type=_addresses)
-    moving.add(
-        "--etcd-cacert FILE",
-        "PEM file with the CA of an https:// etcd (default: SSL_CERT_FILE, or the public CAs)",
-    )
-    moving.add("--etcd-cert FILE", "PEM file with a client certificate for etcd")
-    moving.add("--etcd-key FILE", "private key of that certificate")
-    moving.add(
-        "--etcd-user NAME[:PASSWORD]",
-        "log in to etcd as this user; without a password or password file, prompt for it",
-    )
-    moving.add("--etcd-password-file FILE", "file with the password of that user")
-    moving.flag("--once", "exit after the initial copy")
-    return moving
-
-
 class EtcdAddresses(NamedTuple):
     """The client addresses of an etcd cluster. ``by_tls`` is true if they use https://."""
 
@@ -360,10 +316,118 @@ def _target(text: str) -> str:
     return text
 
 
-DECLARATIONS: Declarations = {
-    "history": _add_history,
-    "revert": _add_revert,
-    "rollback": _add_rollback,
-    "import": _add_import,
-    "export": _add_export,
-}
+_ETCD = "etcd migration options"
+
+
+def _etcd_option(name: str, summary: str) -> Argument[EtcdAddresses | None]:
+    summary += "; addresses are tried in order"
+    return optional(f"{name} HOST:PORT,…", summary, type=_addresses, section=_ETCD)
+
+
+class MigrationArguments(ClientArguments):
+    """The options of `import --from-etcd` and `export --to-etcd`."""
+
+    etcd_cacert = optional(
+        "--etcd-cacert FILE",
+        "PEM file with the CA of an https:// etcd (default: SSL_CERT_FILE, or the public CAs)",
+        section=_ETCD,
+    )
+    etcd_cert = optional(
+        "--etcd-cert FILE", "PEM file with a client certificate for etcd", section=_ETCD
+    )
+    etcd_key = optional("--etcd-key FILE", "private key of that certificate", section=_ETCD)
+    etcd_user = optional(
+        "--etcd-user NAME[:PASSWORD]",
+        "log in to etcd as this user; without a password or password file, prompt for it",
+        section=_ETCD,
+    )
+    etcd_password_file = optional(
+        "--etcd-password-file FILE", "file with the password of that user", section=_ETCD
+    )
+    once = flag("--once", "exit after the initial copy", section=_ETCD)
+    replace: Argument[bool]
+
+
+def has_etcd_options(arguments: MigrationArguments) -> bool:
+    files = arguments.etcd_cacert, arguments.etcd_cert, arguments.etcd_key
+    return any((*files, arguments.etcd_user, arguments.etcd_password_file))
+
+
+@COMMANDS.add(
+    "import", "import keys from a file or from etcd", IMPORT, ".changes.importing:run_import"
+)
+class ImportArguments(MigrationArguments, ValuesArguments):
+    file = optional("FILE", "file to import, or `-` for standard input")
+    format = optional("--format", _FORMAT, choices=IMPORT_FORMATS)
+    etcd = _etcd_option(
+        "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes"
+    )
+    _migration = Inherited(MigrationArguments)
+    only = optional("--only PREFIX", "import only keys that already start with PREFIX")
+    prefix = optional("--prefix PREFIX", "prepend PREFIX, such as app/, to each key", default="")
+    flatten = flag("--flatten", "store each nested member as a key, such as db/port")
+    raw = flag(
+        "--raw", "store strings as raw bytes, so that etcd clients read them without JSON quotes"
+    )
+    replace = flag(
+        "--replace",
+        "delete the keys under --prefix or --only that the file lacks; with --from-etcd, overwrite "
+        "or delete the keys that already exist in kvorum",
+    )
+    document = optional(
+        "--document N", "read the Nth of several YAML documents, from 1", type=COUNT
+    )
+    dry_run = flag("--dry-run", "validate the file and show its changes, without importing it")
+    exit_code = flag("--exit-code", "with --dry-run: exit with 4 if a key would change")
+    message = MESSAGE
+    _values = Inherited(ValuesArguments)
+    type = Argument[list[str] | None](
+        "--type MODULE:CLASS",
+        "validate the resulting settings with this type, and write nothing if they are invalid "
+        "(repeatable)",
+        action="append",
+    )
+    again = flag("--again", "start from the beginning instead of resuming")
+    yes = flag("--yes", "with --from-etcd --replace: do not ask for confirmation")
+    batch = optional(
+        "--batch N",
+        "keys per batch, at most 512; 500 is faster for small values (default: 100)",
+        type=COUNT,
+        default=100,
+    )
+    parallel = optional(
+        "--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4
+    )
+
+
+@COMMANDS.add("export", "export keys to a file or to etcd", EXPORT, ".changes.exporting:run_export")
+class ExportArguments(MigrationArguments, ValuesArguments, PointArguments):
+    file = optional(
+        "FILE", "output file (default or `-`: standard output)", type=_target, default="-"
+    )
+    format = optional("--format", _FORMAT, choices=EXPORT_FORMATS)
+    etcd = _etcd_option("--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
+    _migration = Inherited(MigrationArguments)
+    replace = flag(
+        "--replace", "overwrite or delete keys that already exist in the target", section=_ETCD
+    )
+    prefix: Argument[str] = optional(
+        "--prefix PREFIX",
+        "export only keys that start with PREFIX",
+        type=may_be_empty,
+        default=Everything(),
+    )
+    strip = flag("--strip", "remove PREFIX from the keys")
+    leased = flag("--leased", "include keys with a lease")
+    revision = optional("--revision N", "export the data at revision N", type=REVISION)
+    source = _SOURCE
+    changes = flag(
+        "--changes", "with --from: export only the writes and deletes that the cluster missed"
+    )
+    take = repeated(
+        "--take KEY",
+        "with --changes: resolve the conflict of KEY with the source's version (repeatable)",
+    )
+    take_all = flag(
+        "--take-all", "with --changes: resolve all conflicts with the source's versions"
+    )

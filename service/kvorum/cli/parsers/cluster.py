@@ -3,8 +3,20 @@
 from argparse import ArgumentTypeError
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Commands, Declarations, number
+from kvorum.cli.declarations import (
+    duration_s,
+    flag,
+    number,
+    optional,
+    required,
+)
+from kvorum.cli.parsers.common import (
+    ClientArguments,
+    Commands,
+)
 from kvorum.util.sizes import parse_size
+
+COMMANDS = Commands()
 
 # --- Membership ------------------------------------------------------------------------------
 
@@ -65,23 +77,31 @@ examples:
 
 _ANY_NAME = "ID, address or name (SELF_ID) of the member"
 
+_member = COMMANDS.group("member", "list, add, promote and remove members", MEMBER)
+_member.add("list", "list the members", LIST, ".cluster.members:run_list")
 
-def _add_member_commands(commands: Commands) -> None:
-    of = commands.group("member", "list, add, promote and remove members", MEMBER)
-    of.client("list", "list the members", LIST, ".cluster.members:run_list")
-    add = of.client("add", "add a node as a learner", ADD, ".cluster.members:run_add")
-    add.add("ADDRESS", "SELF_ADDRESS of the new node: host:port")
-    promote = of.client(
-        "promote", "promote a learner to a voter", PROMOTE, ".cluster.members:run_promote"
-    )
-    promote.add("ID", _ANY_NAME)
-    remove = of.client("remove", "remove a member", REMOVE, ".cluster.members:run_remove")
-    remove.add("ID", _ANY_NAME)
-    remove.flag("--yes", "do not ask for confirmation")
-    transfer = commands.client(
-        "transfer", "transfer leadership to another node", TRANSFER, ".cluster.members:run_transfer"
-    )
-    transfer.add("[ID]", _ANY_NAME)
+
+@_member.add("add", "add a node as a learner", ADD, ".cluster.members:run_add")
+class AddArguments(ClientArguments):
+    address = required("ADDRESS", "SELF_ADDRESS of the new node: host:port")
+
+
+@_member.add("promote", "promote a learner to a voter", PROMOTE, ".cluster.members:run_promote")
+class PromoteArguments(ClientArguments):
+    id = required("ID", _ANY_NAME)
+
+
+@_member.add("remove", "remove a member", REMOVE, ".cluster.members:run_remove")
+class RemoveArguments(ClientArguments):
+    id = required("ID", _ANY_NAME)
+    yes = flag("--yes", "do not ask for confirmation")
+
+
+@COMMANDS.add(
+    "transfer", "transfer leadership to another node", TRANSFER, ".cluster.members:run_transfer"
+)
+class TransferArguments(ClientArguments):
+    id = optional("ID", _ANY_NAME)
 
 
 # --- Health ----------------------------------------------------------------------------------
@@ -131,41 +151,6 @@ examples:
   kvorum check --disk /var/lib/kvorum
 """
 
-
-def _add_health_commands(commands: Commands) -> None:
-    status = commands.client(
-        "status", "show cluster health", STATUS, ".cluster.status:run_status", epilog=""
-    )
-    status.flag("--once", "print the status once and exit")
-    status.duration("--interval TIME", "refresh interval (default: 1s)", default=1.0)
-    top = commands.client("top", "show who causes the load", TOP, ".cluster.top:run_top")
-    top.add("--by TABLE", "show only client, prefix or key", choices=("client", "prefix", "key"))
-    orders = ("share", "requests", "writes", "bytes", "time", "errors", "watches", "leases")
-    summary = f"{', '.join(orders)} (default: share)"
-    top.add("--sort COLUMN", summary, choices=orders, default="share")
-    rows = number("number of rows", high=100)
-    top.add("--limit N", "rows in each table, up to 100 (default: 10)", type=rows, default=10)
-    top.flag("--once", "print the tables once and exit")
-    top.duration("--interval TIME", "refresh interval (default: 2s)", default=2.0)
-    check = commands.client(
-        "check", "benchmark a cluster or a disk", CHECK, ".cluster.check:run_check", epilog=""
-    )
-    check.add("--disk DIR", "benchmark this directory instead of a cluster", type=Path)
-    check.duration("--seconds TIME", "duration of each step (default: 3s)", default=3.0)
-    summary = "numbers of concurrent writers to test (default: 1,16,64)"
-    check.add("--writers N,…", summary, default="1,16,64")
-    summary = "size of each value, such as 4KiB (default: 100)"
-    check.add("--value-bytes SIZE", summary, type=_size, default=100)
-    summary = "run a smoke test against a cluster"
-    commands.client("selftest", summary, SELFTEST, ".cluster.selftest:run_selftest")
-
-
-def _size(text: str) -> int:
-    if (size := parse_size(text)) is None:
-        raise ArgumentTypeError(f"{text!r} is not a size, such as 100 or 4KiB")
-    return size
-
-
 SELFTEST = """\
 Run a smoke test through the endpoint that applications use: put, get, a successful and a failing
 compare-and-set, list, watch and delete. The test stops at the first failed step, and --timeout
@@ -177,12 +162,64 @@ examples:
   kvorum selftest -o json
 """
 
+_ORDERS = ("share", "requests", "writes", "bytes", "time", "errors", "watches", "leases")
 
-DECLARATIONS: Declarations = {
-    "member": _add_member_commands,
-    "transfer": _add_member_commands,
-    "status": _add_health_commands,
-    "top": _add_health_commands,
-    "check": _add_health_commands,
-    "selftest": _add_health_commands,
-}
+
+def _size(text: str) -> int:
+    if (size := parse_size(text)) is None:
+        raise ArgumentTypeError(f"{text!r} is not a size, such as 100 or 4KiB")
+    return size
+
+
+@COMMANDS.add("status", "show cluster health", STATUS, ".cluster.status:run_status", epilog="")
+class StatusArguments(ClientArguments):
+    once = flag("--once", "print the status once and exit")
+    interval = optional(
+        "--interval TIME", "refresh interval (default: 1s)", type=duration_s, default=1.0
+    )
+
+
+@COMMANDS.add("top", "show who causes the load", TOP, ".cluster.top:run_top")
+class TopArguments(ClientArguments):
+    by = optional(
+        "--by TABLE", "show only client, prefix or key", choices=("client", "prefix", "key")
+    )
+    sort = optional(
+        "--sort COLUMN", f"{', '.join(_ORDERS)} (default: share)", choices=_ORDERS, default="share"
+    )
+    limit = optional(
+        "--limit N",
+        "rows in each table, up to 100 (default: 10)",
+        type=number("number of rows", high=100),
+        default=10,
+    )
+    once = flag("--once", "print the tables once and exit")
+    interval = optional(
+        "--interval TIME", "refresh interval (default: 2s)", type=duration_s, default=2.0
+    )
+
+
+@COMMANDS.add(
+    "check", "benchmark a cluster or a disk", CHECK, ".cluster.check:run_check", epilog=""
+)
+class CheckArguments(ClientArguments):
+    disk = optional("--disk DIR", "benchmark this directory instead of a cluster", type=Path)
+    seconds = optional(
+        "--seconds TIME", "duration of each step (default: 3s)", type=duration_s, default=3.0
+    )
+    writers = optional(
+        "--writers N,…",
+        "numbers of concurrent writers to test (default: 1,16,64)",
+        default="1,16,64",
+    )
+    value_bytes = optional(
+        "--value-bytes SIZE",
+        "size of each value, such as 4KiB (default: 100)",
+        type=_size,
+        default=100,
+    )
+
+
+COMMANDS.add(
+    "selftest", "run a smoke test against a cluster", SELFTEST, ".cluster.selftest:run_selftest"
+)

@@ -1,4 +1,4 @@
-"""Building blocks for command parsers: shared options, argument types and the parser class.
+"""What all commands share: their base arguments, the list of commands and the parser class.
 
 A parser refers to the function of its command by name (see :func:`load`), so that `--help` does not
 import the code of any command.
@@ -10,72 +10,56 @@ from argparse import (
     Action,
     ArgumentError,
     ArgumentParser,
-    ArgumentTypeError,
     BooleanOptionalAction,
     Namespace,
     RawDescriptionHelpFormatter,
-    _ActionsContainer,
     _AppendAction,
     _StoreAction,
     _SubParsersAction,
 )
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
-from typing import Any, NamedTuple, NoReturn, cast
+from typing import Any, NamedTuple, NoReturn, TypeVar, cast
 
+from kvorum.cli.credentials import Connection, ConnectionOptions
+from kvorum.cli.declarations import Argument, declare, may_be_empty
 from kvorum.cli.errors import report_failure
+from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import EXIT_CODES, Console
-from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
-from kvorum.client.errors import InvalidRequest
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 
+# --- Shared arguments ------------------------------------------------------------------------
 
-class Arguments(NamedTuple):
-    """A builder for the arguments of a parser, or of one of its groups."""
 
-    parser: _ActionsContainer
+class CommandArguments:
+    """The arguments of every command. An attribute is empty if the command has no use for it."""
 
-    def add(self, usage: str, summary: str | None = None, **options: Any) -> None:
-        """Add an argument as its help shows it: ``KEY``, ``[KEY]``, ``--ttl TIME`` or ``-o --out``.
+    output: Argument[str | None]
+    invocation: Argument[Invocation]
+    connection: Argument[Connection | None]
+    request_id: Argument[str | None]
+    message: Argument[str]
 
-        A positional argument is stored under its name in lower case, unless ``dest`` is given.
-        """
-        names = [word for word in usage.split() if word.startswith("-")]
-        metavar = usage.removeprefix(" ".join(names)).strip() or None
-        if not names:
-            metavar = usage.strip("[]")
-            names = [options.pop("dest", metavar.lower())]
-            options.setdefault("nargs", "?" if usage.startswith("[") else None)
-        if metavar is not None:  # Actions without a value do not all accept the argument.
-            options["metavar"] = metavar
-        self.parser.add_argument(*names, help=summary, **options)
 
-    def flag(self, name: str, summary: str) -> None:
-        self.parser.add_argument(name, action="store_true", help=summary)
+class ClientArguments(CommandArguments):
+    """The arguments of a command that connects to a cluster."""
 
-    def duration(self, usage: str, summary: str, **options: Any) -> None:
-        self.add(usage, summary, type=duration_s, **options)
+    connection: Argument[Connection]
 
-    def repeated(self, usage: str, summary: str, **options: Any) -> None:
-        self.add(usage, summary, action="append", default=[], **options)
 
-    def one_of(self, *, required: bool = False) -> "Arguments":
-        return Arguments(self.parser.add_mutually_exclusive_group(required=required))
-
-    def section(self, title: str) -> "Arguments":
-        return Arguments(self.parser.add_argument_group(title))
+OUTPUT: Argument[str | None] = Argument(
+    "-o --output", "output format (default: table)", choices=("json", "table"), default=SUPPRESS
+)
+"""The output option of a command without connection options."""
 
 
 # --- Connection options ----------------------------------------------------------------------
 #
 # These are accepted before, between and after the words of a command (``kvorum -o json get x``). If
 # one is given twice, both values must be equal.
-
-OUTPUTS = ("json", "table", "raw")
-
 
 _PATHS = frozenset({"FILE", "DIR", "DATA_DIR", "DEST"})
 """The metavars of arguments that are paths."""
@@ -89,46 +73,15 @@ connection options (`kvorum help` describes them):
 _SUMMARIZED = frozenset(word for word in _CONNECTION_SUMMARY.split() if word.startswith("--"))
 
 
-def add_connection_options(parser: Arguments, *, default: str | None, timeout: str = "10s") -> None:
+def add_connection_options(
+    parser: ArgumentParser, default: str | None, timeout: str = "10s"
+) -> None:
     """Add the options for endpoints, credentials, timeout and output format."""
-    add = partial(parser.section("connection options").add, default=default)
-    add(
-        "--endpoint URL,…",
-        "comma-separated REST addresses of nodes, tried in order, or unix:PATH of an admin socket "
-        f"(default: KVORUM_ENDPOINT, or {DEFAULT_ENDPOINT})",
-        type=endpoints,
-    )
-    add(
-        "--cluster-uid UID",
-        "use only the cluster with this UID, which `kvorum status -o json` shows (default: "
-        "KVORUM_CLUSTER_UID, or the first cluster reached)",
-    )
-    add(
-        "--cacert FILE",
-        "PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or the "
-        "public CAs)",
-    )
-    # Commands have their own KEY and --user, so these options are stored under other names.
-    add(
-        "--cert FILE", "PEM file with a client certificate (default: KVORUM_CERT)", dest="cert_file"
-    )
-    add(
-        "--key FILE", "private key of the client certificate (default: KVORUM_KEY)", dest="key_file"
-    )
-    add(
-        "--user NAME",
-        "user to authenticate as; the password is read from KVORUM_PASSWORD_FILE or "
-        "prompted for (default: KVORUM_USER, the user of --cert, or the last `kvorum login`)",
-        dest="as_user",
-    )
-    add(
-        "--token-file FILE",
-        "file with an API or OIDC token to use instead of a password (default: KVORUM_TOKEN_FILE)",
-    )
-    summary = f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})"
-    add("--timeout TIME", summary, type=duration_s)
+    actions = declare(parser, ConnectionOptions, section="connection options", default=default)
+    actions["timeout"].help = f"{actions['timeout'].help} (default: {timeout})"
     summary = "output format; raw prints only the result itself"
-    parser.add("-o --output", summary, choices=OUTPUTS, default=default)
+    formats = ("json", "table", "raw")
+    parser.add_argument("-o", "--output", help=summary, choices=formats, default=default)
 
 
 class _ClientFormatter(RawDescriptionHelpFormatter):
@@ -150,39 +103,6 @@ class _ClientFormatter(RawDescriptionHelpFormatter):
         """Return the command's own arguments, followed by --output."""
         shown = (action for action in actions if _SUMMARIZED.isdisjoint(action.option_strings))
         return sorted(shown, key=lambda action: "--output" in action.option_strings)
-
-
-def add_request_id(parser: Arguments) -> None:
-    """Add --request-id to a command that makes one write. By default the client generates an ID."""
-    parser.add(
-        "--request-id ID",
-        "idempotency key: a write that is retried with the same ID is applied only once",
-        default="",
-    )
-
-
-def endpoints(text: str) -> tuple[str, ...]:
-    """Parse comma-separated node URLs. Only https URLs may omit the port."""
-    try:
-        return endpoints_with_ports(text)
-    except InvalidRequest as error:
-        raise ArgumentTypeError(str(error)) from error
-
-
-def duration_s(text: str) -> float:
-    """Parse a duration such as ``500ms``, ``30s``, ``1h30m``, ``1d`` or ``30`` to seconds."""
-    from kvorum.util.sizes import parse_duration_ms  # noqa: PLC0415  # slow import
-
-    ms = parse_duration_ms(text)
-    try:
-        value = float(text.removesuffix("s") if ms is None else ms / 1000)
-    except ValueError:
-        value = 0.0
-    if not 0 < value < float("inf"):
-        raise ArgumentTypeError(
-            f"{text!r} is not a positive duration, such as 500ms, 30s, 5m, 2h or 1d"
-        )
-    return value
 
 
 # --- Parsers ---------------------------------------------------------------------------------
@@ -231,6 +151,11 @@ class Switch(BooleanOptionalAction):
         name = "/".join(self.option_strings)
         value = getattr(namespace, self.dest)
         parser.given_arguments.append(GivenArgument(self.dest, name, (str(option_string),), value))
+
+
+def switch(name: str, summary: str) -> Argument[bool]:
+    """Declare an option that is on by default, and has a form with --no-."""
+    return Argument(name, summary, action=Switch, default=True)
 
 
 class CommandParser(ArgumentParser):
@@ -353,73 +278,85 @@ def parser_class(words: Sequence[str]) -> type[CommandParser]:
     return JsonParser if found.output == "json" else CommandParser
 
 
+# --- Commands --------------------------------------------------------------------------------
+
+Declared = TypeVar("Declared", bound=CommandArguments)
+
+
+class Command:
+    """A command. To give it arguments, use it to decorate their class.
+
+    ``about`` is the text of its own help, and ``timeout`` the default that this states. ``run``
+    names its function as ".module:function". ``options`` are those of :class:`CommandParser`.
+    """
+
+    def __init__(
+        self,
+        about: str,
+        run: str,
+        arguments: type[CommandArguments] = ClientArguments,
+        timeout: str = "10s",
+        **options: Any,
+    ) -> None:
+        self.arguments = arguments
+        self._about = about
+        self._run = run
+        self._timeout = timeout
+        self._options = options
+
+    def __call__(self, arguments: type[Declared]) -> type[Declared]:
+        self.arguments = arguments
+        return arguments
+
+    def build(self, new_parser: Callable[..., ArgumentParser]) -> None:
+        if issubclass(self.arguments, ClientArguments):
+            options = {"epilog": EXIT_CODES, **self._options}
+            options["epilog"] = (
+                _CONNECTION_SUMMARY.format(timeout=self._timeout) + options["epilog"]
+            )
+            parser = new_parser(
+                description=self._about, formatter_class=_ClientFormatter, **options
+            )
+            add_connection_options(parser, SUPPRESS, self._timeout)
+            parser.set_defaults(needs_cluster=True)
+        else:
+            parser = new_parser(
+                description=self._about, formatter_class=RawDescriptionHelpFormatter
+            )
+        parser.set_defaults(run=self._run)
+        declare(parser, self.arguments)
+
+
 class Commands:
-    """A builder for the subcommands of a parser."""
+    """The commands of a module, or the subcommands of a group such as ``lease``, by name."""
 
-    def __init__(self, parser: ArgumentParser, **options: Any) -> None:
-        self._subparsers = parser.add_subparsers(metavar="COMMAND", **options)
+    def __init__(self, name: str = "", about: str = "") -> None:
+        self.entries: dict[str, tuple[str, Command | Commands]] = {}
+        self._name = name
+        self._about = about
 
-    def local(self, name: str, summary: str, about: str, run: str, **options: Any) -> Arguments:
-        """Add a command that needs no cluster. ``about`` is the text of its own help.
-
-        ``run`` names the command's function as ".module:function". The function takes the arguments
-        and a console, and returns the exit code.
-        """
-        parser = self._parser(name, summary, about, **options)
-        parser.set_defaults(run=run)
-        return Arguments(parser)
-
-    def client(
-        self, name: str, summary: str, about: str, run: str, timeout: str = "10s", **options: Any
-    ) -> Arguments:
-        """Add a command that connects to a cluster. ``timeout`` is the default in its help."""
-        epilog = _CONNECTION_SUMMARY.format(timeout=timeout) + options.pop("epilog", EXIT_CODES)
-        options |= {"epilog": epilog, "formatter_class": _ClientFormatter}
-        command = self.local(name, summary, about, run, **options)
-        add_connection_options(command, default=SUPPRESS, timeout=timeout)
-        command.parser.set_defaults(needs_cluster=True)
+    def add(self, name: str, summary: str, about: str, run: str, **options: Any) -> Command:
+        command = Command(about, run, **options)
+        self.entries[name] = summary, command
         return command
 
     def group(self, name: str, summary: str, about: str) -> "Commands":
-        """Add a command with subcommands, such as ``lease``."""
-        parser = self._parser(name, summary, about, formatter_class=_ClientFormatter)
-        commands = Commands(parser, dest=f"{name}_command", required=True)
-        add_connection_options(Arguments(parser), default=SUPPRESS)
-        return commands
+        group = Commands(name, about)
+        self.entries[name] = summary, group
+        return group
 
-    def _parser(self, name: str, summary: str, about: str, **options: Any) -> ArgumentParser:
-        options = {"description": about, "formatter_class": RawDescriptionHelpFormatter, **options}
-        parser: ArgumentParser = self._subparsers.add_parser(name, help=summary, **options)
-        return parser
+    def build(self, new_parser: Callable[..., ArgumentParser]) -> None:
+        parser = new_parser(description=self._about, formatter_class=_ClientFormatter)
+        children = parser.add_subparsers(
+            metavar="COMMAND", dest=f"{self._name}_command", required=True
+        )
+        add_connection_options(parser, SUPPRESS)
+        self.build_each(children, self.entries)
 
-
-Declarations = Mapping[str, Callable[[Commands], None]]
-"""The commands of a module, each with the function that adds it. A function can add several."""
-
-
-def add_output(parser: Arguments) -> None:
-    """Add the ``-o``/``--output`` format option to a command without connection options."""
-    parser.add(
-        "-o --output", "output format (default: table)", choices=("json", "table"), default=SUPPRESS
-    )
-
-
-def number(what: str, low: int = 1, high: int = 2**63 - 1) -> Callable[[str], int]:
-    """Return an argument type for an integer in a range. ``what`` names it in the error."""
-
-    def read(text: str) -> int:
-        value = int(text) if text.isascii() and text.isdigit() and len(text) < 20 else -1
-        if not low <= value <= high:
-            to = f"from {low} to {high:,}" if high < 2**63 - 1 else f"of at least {low}"
-            raise ArgumentTypeError(f"{text!r} is not a valid {what}: expected an integer {to}")
-        return value
-
-    return read
-
-
-def may_be_empty(text: str) -> str:
-    """Accept any string. This type marks an argument whose empty value has a meaning."""
-    return text
+    def build_each(self, subparsers: "_SubParsersAction[Any]", names: Iterable[str]) -> None:
+        for name in names:
+            summary, entry = self.entries[name]
+            entry.build(partial(subparsers.add_parser, name, help=summary))
 
 
 def load(run: str) -> Callable[[Namespace, Console], int]:

@@ -1,16 +1,21 @@
 """Arguments and help of the commands for keys."""
 
 from argparse import ArgumentTypeError
-from collections.abc import Callable
 from pathlib import Path
 
-from kvorum.cli.parsers.common import (
-    Arguments,
-    Commands,
-    Declarations,
-    add_request_id,
+from kvorum.cli.declarations import (
+    Inherited,
+    duration,
+    flag,
     may_be_empty,
     number,
+    optional,
+    repeated,
+    required,
+)
+from kvorum.cli.parsers.common import (
+    ClientArguments,
+    Commands,
 )
 from kvorum.util.messages import check_message
 
@@ -152,68 +157,6 @@ examples:
 """
 
 
-REVISION = number("revision")
-COUNT = number("number")
-
-
-def _add_get(commands: Commands) -> None:
-    get = commands.client("get", "print the value of a key", GET, ".keys.commands:run_get")
-    get.add("[KEY]")
-    get.add(
-        "--prefix PREFIX",
-        "print all keys that start with PREFIX, with their values",
-        type=may_be_empty,
-    )
-    _add_reading(get)
-
-
-def _add_ls(commands: Commands) -> None:
-    listing = commands.client("ls", "list keys", LS, ".keys.commands:run_ls")
-    listing.add("[PREFIX]", "key prefix (default: all keys that you may read)", type=may_be_empty)
-    listing.add(
-        "--prefix PREFIX", "same as the PREFIX argument", dest="same_prefix", type=may_be_empty
-    )
-    listing.add("--start KEY", "first key of the range", type=may_be_empty)
-    listing.add("--end KEY", "end of the range (exclusive)")
-    listing.add("--limit N", "list at most N keys", type=COUNT)
-    listing.flag("--reverse", "list in reverse order")
-    form = listing.one_of()
-    form.flag("--keys-only", "print only the keys, one per line")
-    form.flag("--count", "print only the number of keys")
-    form.flag("--folders", "print only the next level of names, up to a slash")
-    _add_reading(listing)
-
-
-def _add_du(commands: Commands) -> None:
-    du = commands.client("du", "show storage use by folder", DU, ".keys.du:run_du")
-    du.add(
-        "[PREFIX]",
-        "key prefix (default: all keys that you may read)",
-        type=may_be_empty,
-        default="",
-    )
-    rows = number("limit", high=1000)
-    du.add("--limit N", "show the N largest (default: 20)", type=rows, default=20)
-    _add_stale(du)
-
-
-def _add_watch(commands: Commands) -> None:
-    watch = commands.client(
-        "watch", "print changes as they happen", WATCH, ".keys.commands:run_watch"
-    )
-    watch.add("[KEY]")
-    _add_range(watch, may_be_empty)
-    watch.add("--from-revision N", "start at revision N (default: the next change)", type=REVISION)
-    watch.flag("--previous", "also print the previous value")
-    watch.add("--types put|delete", "print only changes of this type", type=_types)
-    watch.add("--changes N", "exit after N changes", type=COUNT)
-
-
-def add_message(parser: Arguments) -> None:
-    summary = "describe this change in the history, in up to 256 bytes"
-    parser.add("-m --message TEXT", summary, type=_message, default="")
-
-
 def _message(text: str) -> str:
     try:
         return check_message(text)
@@ -221,138 +164,166 @@ def _message(text: str) -> str:
         raise ArgumentTypeError(str(error)) from error
 
 
-def _add_put(commands: Commands) -> None:
-    put = commands.client("put", "set a key", PUT, ".keys.commands:run_put")
-    put.add("KEY")
-    put.add("[VALUE]", "the value, or `-` for standard input", type=may_be_empty)
-    put.add("--file FILE", "read the value from a file", type=Path)
-    add_text_options(put).flag("--raw", "store VALUE as bytes")
-    _add_allow_empty(put)
-    put.add(
-        "--content-type TYPE", "content type of a bytes value (default: application/octet-stream)"
-    )
-    life = put.one_of()
-    life.duration("--ttl TIME", "delete the key after this time, such as 30s or 5m")
-    life.add("--lease ID", "attach the key to this lease")
-    only = put.one_of()
-    _add_if_revision(only)
-    only.flag("--if-absent", "write only if the key does not exist")
-    put.flag("--previous", "also print the previous value")
-    add_message(put)
-    add_request_id(put)
-
-
-def _add_del(commands: Commands) -> None:
-    delete = commands.client("del", "delete keys", DELETE, ".keys.deleting:run_del")
-    delete.add("KEY", dest="keys", nargs="*")
-    _add_range(delete, str)
-    delete.flag("--all", "delete all keys")
-    _add_if_revision(delete)
-    delete.flag("--previous", "also print the previous values")
-    delete.flag("--dry-run", "only list the keys that would be deleted")
-    add_message(delete)
-    add_request_id(delete)
-
-
-def _add_cas(commands: Commands) -> None:
-    cas = commands.client(
-        "cas", "set a key if it has the expected value", CAS, ".keys.commands:run_cas"
-    )
-    cas.add("KEY")
-    cas.add("EXPECTED", "the value that the key must have", type=may_be_empty)
-    cas.add("[NEW]", "the value to set", dest="value", type=may_be_empty)
-    cas.add("--file FILE", "read NEW from a text file", type=Path)
-    add_text_options(cas)
-    _add_allow_empty(cas)
-    add_message(cas)
-    add_request_id(cas)
-
-
-def _add_increment(commands: Commands) -> None:
-    increment = commands.client(
-        "increment", "add to a counter", INCREMENT, ".keys.commands:run_increment"
-    )
-    increment.add("KEY")
-    increment.add("--by N", "the integer to add (default: 1)", type=int, default=1)
-    increment.duration("--ttl TIME", "delete the key after this time, unless it has a TTL or lease")
-    add_message(increment)
-    add_request_id(increment)
-
-
-def _add_txn(commands: Commands) -> None:
-    txn = commands.client("txn", "run several operations atomically", TXN, ".keys.txn:run_txn")
-    txn.add("[FILE]", "file with the transaction (default or `-`: standard input)", type=Path)
-    add_message(txn)
-    add_request_id(txn)
-
-
-def _add_compact(commands: Commands) -> None:
-    compact = commands.client(
-        "compact", "delete old revisions", COMPACT, ".keys.commands:run_compact"
-    )
-    until = compact.one_of(required=True)
-    until.add("[REVISION]", "oldest revision to keep", type=REVISION)
-    until.add("--keep N", "keep the current revision and the N before it", type=COUNT)
-    add_request_id(compact)
-
-
-DECLARATIONS: Declarations = {
-    "get": _add_get,
-    "ls": _add_ls,
-    "du": _add_du,
-    "watch": _add_watch,
-    "put": _add_put,
-    "del": _add_del,
-    "cas": _add_cas,
-    "increment": _add_increment,
-    "txn": _add_txn,
-    "compact": _add_compact,
-}
-"""The function that declares each command."""
-
-
-def add_text_options(parser: Arguments) -> Arguments:
-    """Add --string and --json, which control how a value argument is parsed."""
-    form = parser.one_of()
-    form.flag("--string", "treat the value as a string, even if it is valid JSON")
-    form.flag("--json", "reject a value that is not valid JSON")
-    return form
-
-
-def add_values(parser: Arguments) -> None:
-    """Add --values to a command that prints a change set."""
-    parser.flag("--values", "show the values of changed keys, also in JSON or without a terminal")
-
-
-def _add_allow_empty(parser: Arguments) -> None:
-    parser.flag("--allow-empty", "accept an empty value, and a blank file or standard input")
-
-
-def _add_if_revision(parser: Arguments) -> None:
-    summary = "write only if the key was last modified at revision N (modRevision)"
-    parser.add("--if-revision N", summary, type=REVISION)
-
-
-def _add_range(parser: Arguments, start: Callable[[str], str]) -> None:
-    parser.add("--prefix PREFIX", "select all keys that start with PREFIX", type=start)
-    parser.add("--start KEY", "first key of the range", type=start)
-    parser.add("--end KEY", "end of the range (exclusive)")
-
-
-def _add_reading(parser: Arguments) -> None:
-    parser.add("--revision N", "read at revision N", type=REVISION)
-    _add_stale(parser)
-
-
-def _add_stale(parser: Arguments) -> None:
-    parser.flag(
-        "--stale",
-        "read the node's local state: faster and works without a leader, but may be out of date",
-    )
-
-
 def _types(text: str) -> tuple[str, ...]:
     types = tuple(part.strip() for part in text.split(","))
     if not set(types) <= {"put", "delete"}:
         raise ArgumentTypeError(f"expected put, delete or put,delete, not {text!r}")
     return types
+
+
+REVISION = number("revision")
+COUNT = number("number")
+MESSAGE = optional(
+    "-m --message TEXT",
+    "describe this change in the history, in up to 256 bytes",
+    type=_message,
+    default="",
+)
+REQUEST_ID = optional(
+    "--request-id ID",
+    "idempotency key: a write that is retried with the same ID is applied only once",
+    default="",
+)
+END = optional("--end KEY", "end of the range (exclusive)")
+PREFIX_HELP = "select all keys that start with PREFIX"
+START_HELP = "first key of the range"
+_LISTED_HELP = "key prefix (default: all keys that you may read)"
+_IF_REVISION_HELP = "write only if the key was last modified at revision N (modRevision)"
+_AT_REVISION = optional("--revision N", "read at revision N", type=REVISION)
+_STALE = flag(
+    "--stale",
+    "read the node's local state: faster and works without a leader, but may be out of date",
+)
+_ALLOW_EMPTY = flag("--allow-empty", "accept an empty value, and a blank file or standard input")
+
+COMMANDS = Commands()
+
+
+class TextArguments(ClientArguments):
+    """The options that control how a value argument is parsed."""
+
+    string = flag(
+        "--string", "treat the value as a string, even if it is valid JSON", one_of="form"
+    )
+    json = flag("--json", "reject a value that is not valid JSON", one_of="form")
+
+
+class WriteArguments(ClientArguments):
+    """The options of a command that writes keys in one request."""
+
+    message = MESSAGE
+    request_id = REQUEST_ID
+
+
+@COMMANDS.add("get", "print the value of a key", GET, ".keys.commands:run_get")
+class GetArguments(ClientArguments):
+    key = optional("KEY")
+    prefix = optional(
+        "--prefix PREFIX",
+        "print all keys that start with PREFIX, with their values",
+        type=may_be_empty,
+    )
+    revision = _AT_REVISION
+    stale = _STALE
+
+
+@COMMANDS.add("ls", "list keys", LS, ".keys.commands:run_ls")
+class ListArguments(ClientArguments):
+    prefix = optional("PREFIX", _LISTED_HELP, type=may_be_empty)
+    same_prefix = optional("--prefix PREFIX", "same as the PREFIX argument", type=may_be_empty)
+    start = optional("--start KEY", START_HELP, type=may_be_empty)
+    end = END
+    limit = optional("--limit N", "list at most N keys", type=COUNT)
+    reverse = flag("--reverse", "list in reverse order")
+    keys_only = flag("--keys-only", "print only the keys, one per line", one_of="form")
+    count = flag("--count", "print only the number of keys", one_of="form")
+    folders = flag("--folders", "print only the next level of names, up to a slash", one_of="form")
+    revision = _AT_REVISION
+    stale = _STALE
+
+
+@COMMANDS.add("du", "show storage use by folder", DU, ".keys.du:run_du")
+class DuArguments(ClientArguments):
+    prefix = optional("PREFIX", _LISTED_HELP, type=may_be_empty, default="")
+    limit = optional(
+        "--limit N", "show the N largest (default: 20)", type=number("limit", high=1000), default=20
+    )
+    stale = _STALE
+
+
+@COMMANDS.add("watch", "print changes as they happen", WATCH, ".keys.commands:run_watch")
+class WatchArguments(ClientArguments):
+    key = optional("KEY")
+    prefix = optional("--prefix PREFIX", PREFIX_HELP, type=may_be_empty)
+    start = optional("--start KEY", START_HELP, type=may_be_empty)
+    end = END
+    from_revision = optional(
+        "--from-revision N", "start at revision N (default: the next change)", type=REVISION
+    )
+    previous = flag("--previous", "also print the previous value")
+    types = optional("--types put|delete", "print only changes of this type", type=_types)
+    changes = optional("--changes N", "exit after N changes", type=COUNT)
+
+
+@COMMANDS.add("put", "set a key", PUT, ".keys.commands:run_put")
+class PutArguments(TextArguments, WriteArguments):
+    key = required("KEY")
+    value = optional("VALUE", "the value, or `-` for standard input", type=may_be_empty)
+    file = optional("--file FILE", "read the value from a file", type=Path)
+    _text = Inherited(TextArguments)
+    raw = flag("--raw", "store VALUE as bytes", one_of="form")
+    allow_empty = _ALLOW_EMPTY
+    content_type = optional(
+        "--content-type TYPE", "content type of a bytes value (default: application/octet-stream)"
+    )
+    ttl = duration("--ttl TIME", "delete the key after this time, such as 30s or 5m", one_of="life")
+    lease = optional("--lease ID", "attach the key to this lease", one_of="life")
+    if_revision = optional("--if-revision N", _IF_REVISION_HELP, type=REVISION, one_of="condition")
+    if_absent = flag("--if-absent", "write only if the key does not exist", one_of="condition")
+    previous = flag("--previous", "also print the previous value")
+
+
+@COMMANDS.add("del", "delete keys", DELETE, ".keys.deleting:run_del")
+class DeleteArguments(WriteArguments):
+    keys = repeated("KEY")
+    prefix = optional("--prefix PREFIX", PREFIX_HELP)
+    start = optional("--start KEY", START_HELP)
+    end = END
+    all = flag("--all", "delete all keys")
+    if_revision = optional("--if-revision N", _IF_REVISION_HELP, type=REVISION)
+    previous = flag("--previous", "also print the previous values")
+    dry_run = flag("--dry-run", "only list the keys that would be deleted")
+
+
+@COMMANDS.add("cas", "set a key if it has the expected value", CAS, ".keys.commands:run_cas")
+class CasArguments(TextArguments, WriteArguments):
+    key = required("KEY")
+    expected = required("EXPECTED", "the value that the key must have", type=may_be_empty)
+    value = optional("NEW", "the value to set", type=may_be_empty)
+    file = optional("--file FILE", "read NEW from a text file", type=Path)
+    _text = Inherited(TextArguments)
+    allow_empty = _ALLOW_EMPTY
+
+
+@COMMANDS.add("increment", "add to a counter", INCREMENT, ".keys.commands:run_increment")
+class IncrementArguments(WriteArguments):
+    key = required("KEY")
+    by = optional("--by N", "the integer to add (default: 1)", type=int, default=1)
+    ttl = duration("--ttl TIME", "delete the key after this time, unless it has a TTL or lease")
+
+
+@COMMANDS.add("txn", "run several operations atomically", TXN, ".keys.txn:run_txn")
+class TxnArguments(WriteArguments):
+    file = optional("FILE", "file with the transaction (default or `-`: standard input)", type=Path)
+
+
+@COMMANDS.add("compact", "delete old revisions", COMPACT, ".keys.commands:run_compact")
+class CompactArguments(ClientArguments):
+    revision = optional("REVISION", "oldest revision to keep", type=REVISION, exactly_one_of="end")
+    keep = optional(
+        "--keep N",
+        "keep the current revision and the N before it",
+        type=COUNT,
+        exactly_one_of="end",
+    )
+    request_id = REQUEST_ID

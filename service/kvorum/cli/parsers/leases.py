@@ -1,13 +1,17 @@
 """Arguments and help of the commands for leases, locks and elections."""
 
-from kvorum.cli.parsers.common import (
-    Arguments,
-    Commands,
-    Declarations,
-    add_request_id,
+from kvorum.cli.declarations import (
+    Argument,
+    Inherited,
+    duration,
+    duration_s,
+    flag,
     may_be_empty,
+    optional,
+    required,
 )
-from kvorum.cli.parsers.keys import add_message, add_text_options
+from kvorum.cli.parsers.common import ClientArguments, Commands
+from kvorum.cli.parsers.keys import REQUEST_ID, TextArguments, WriteArguments
 
 LEASE = """\
 Manage leases. A lease expires after its time to live (TTL) unless it is renewed. Keys attached to
@@ -94,63 +98,82 @@ examples:
   kvorum elect scheduler --observe -o json
 """
 
+_TTL = optional(
+    "--ttl TIME",
+    "lease TTL: how long others wait if this process dies (default: 10s)",
+    type=duration_s,
+    default=10.0,
+)
 
-def _add_lease(commands: Commands) -> None:
-    of = commands.group("lease", "manage leases, which delete their keys when they expire", LEASE)
-    grant = of.client("grant", "create a lease", GRANT, ".keys.leases:run_grant")
-    grant.duration("TTL", "time to live, such as 30s or 5m")
-    grant.add("--id ID", "lease ID (default: generated)", default="")
-    add_request_id(grant)
-    keepalive = of.client("keepalive", "renew a lease", KEEPALIVE, ".keys.leases:run_keepalive")
-    keepalive.add("ID")
-    keepalive.flag("--forever", "keep renewing until Ctrl-C")
-    keepalive.flag("--revoke", "with --forever: revoke the lease on exit")
-    revoke = of.client("revoke", "revoke a lease", REVOKE, ".keys.leases:run_revoke")
-    revoke.add("ID")
-    add_message(revoke)
-    add_request_id(revoke)
-    of.client("list", "list leases", LEASES, ".keys.leases:run_list")
-    of.client("show", "show a lease and its keys", SHOW, ".keys.leases:run_show").add("ID")
+COMMANDS = Commands()
+_lease = COMMANDS.group("lease", "manage leases, which delete their keys when they expire", LEASE)
 
 
-def _add_lock(commands: Commands) -> None:
-    summary = "run a command while holding a lock"
-    usage = "kvorum lock [options] NAME [-- COMMAND …]"
-    lock = commands.client(
-        "lock", summary, LOCK, ".keys.leases:run_lock", usage=usage, takes_command_line=True
+@_lease.add("grant", "create a lease", GRANT, ".keys.leases:run_grant")
+class GrantArguments(ClientArguments):
+    ttl = required("TTL", "time to live, such as 30s or 5m", type=duration_s)
+    id = optional("--id ID", "lease ID (default: generated)", default="")
+    request_id = REQUEST_ID
+
+
+@_lease.add("keepalive", "renew a lease", KEEPALIVE, ".keys.leases:run_keepalive")
+class KeepAliveArguments(ClientArguments):
+    id = required("ID")
+    forever = flag("--forever", "keep renewing until Ctrl-C")
+    revoke = flag("--revoke", "with --forever: revoke the lease on exit")
+
+
+@_lease.add("revoke", "revoke a lease", REVOKE, ".keys.leases:run_revoke")
+class RevokeArguments(WriteArguments):
+    id = required("ID")
+
+
+_lease.add("list", "list leases", LEASES, ".keys.leases:run_list")
+
+
+@_lease.add("show", "show a lease and its keys", SHOW, ".keys.leases:run_show")
+class ShowArguments(ClientArguments):
+    id = required("ID")
+
+
+@COMMANDS.add(
+    "lock",
+    "run a command while holding a lock",
+    LOCK,
+    ".keys.leases:run_lock",
+    usage="kvorum lock [options] NAME [-- COMMAND …]",
+    takes_command_line=True,
+)
+class LockArguments(ClientArguments):
+    name = required("NAME")
+    ttl = _TTL
+    wait = duration(
+        "--wait TIME", "how long to wait for the lock (default: no limit)", one_of="wait"
     )
-    lock.add("NAME")
-    _add_ttl(lock)
-    wait = lock.one_of()
-    wait.duration("--wait TIME", "how long to wait for the lock (default: no limit)")
-    wait.flag("--no-wait", "fail immediately if the lock is held")
-    wait.flag("--show", "print the current holder, and the holders of the semaphore NAME")
-    summary = "what to do with COMMAND when the lock is lost (default: kill)"
-    lock.add("--lost", summary, choices=("kill", "warn"), default="kill")
-
-
-def _add_elect(commands: Commands) -> None:
-    elect = commands.client(
-        "elect", "campaign in an election, or show its leader", ELECT, ".keys.leases:run_elect"
+    no_wait = flag("--no-wait", "fail immediately if the lock is held", one_of="wait")
+    show = flag(
+        "--show", "print the current holder, and the holders of the semaphore NAME", one_of="wait"
     )
-    elect.add("NAME")
-    elect.add(
-        "[VALUE]", "value to publish as leader (default: host name and PID)", type=may_be_empty
+    lost = optional(
+        "--lost",
+        "what to do with COMMAND when the lock is lost (default: kill)",
+        choices=("kill", "warn"),
+        default="kill",
     )
-    add_text_options(elect)
-    _add_ttl(elect)
-    watch = elect.one_of()
-    watch.flag("--observe", "print the current leader and every change until Ctrl-C")
-    watch.flag("--leader", "print the current leader")
+    command_line: Argument[list[str]]
 
 
-def _add_ttl(parser: Arguments) -> None:
-    summary = "lease TTL: how long others wait if this process dies (default: 10s)"
-    parser.duration("--ttl TIME", summary, default=10.0)
-
-
-DECLARATIONS: Declarations = {
-    "lease": _add_lease,
-    "lock": _add_lock,
-    "elect": _add_elect,
-}
+@COMMANDS.add(
+    "elect", "campaign in an election, or show its leader", ELECT, ".keys.leases:run_elect"
+)
+class ElectArguments(TextArguments):
+    name = required("NAME")
+    value = optional(
+        "VALUE", "value to publish as leader (default: host name and PID)", type=may_be_empty
+    )
+    _text = Inherited(TextArguments)
+    ttl = _TTL
+    observe = flag(
+        "--observe", "print the current leader and every change until Ctrl-C", one_of="show"
+    )
+    leader = flag("--leader", "print the current leader", one_of="show")

@@ -2,7 +2,18 @@
 
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Commands, Declarations, add_output, number
+from kvorum.cli.declarations import (
+    Argument,
+    flag,
+    number,
+    optional,
+    required,
+)
+from kvorum.cli.parsers.common import (
+    OUTPUT,
+    CommandArguments,
+    Commands,
+)
 
 SERVE = """\
 Start a node in the foreground. Stop it with Ctrl-C or SIGTERM. Settings are read from the env file
@@ -51,34 +62,45 @@ examples:
   kvorum wal-dump data/Node-1 -o json | jq 'select(.found == "damage")'
 """
 
+COMMANDS = Commands()
 
-def _add_node_commands(commands: Commands) -> None:
-    serve = commands.local("serve", "start a node", SERVE, ".node.serve:run_serve")
-    serve.add("--env-file FILE", "file with the node's settings", type=Path)
 
-    dev = commands.local("dev", "start a local development cluster", DEV, ".node.dev:run_dev")
-    summary = "settings of one node (repeatable; default: 1.env, 2.env, ... in this directory)"
-    dev.add("--env-file FILE", summary, type=Path, action="append")
-    dev.add("[N]", "create N nodes, 1 to 9", dest="size", type=number("number of nodes", 1, 9))
-    dev.add("--dir DIR", "directory for the created nodes (default: kvorum-dev)", type=Path)
-    dev.flag("--tls", "create certificates and enable TLS")
-    dev.flag("--users", "enable authentication, with a generated root password")
+@COMMANDS.add("serve", "start a node", SERVE, ".node.serve:run_serve")
+class ServeArguments(CommandArguments):
+    env_file = optional("--env-file FILE", "file with the node's settings", type=Path)
 
-    commands.local("variables", "list node settings", VARIABLES, ".node.serve:run_variables")
 
-    summary = "inspect the log and snapshots in a data directory"
-    dump = commands.local("wal-dump", summary, WAL_DUMP, ".node.wal_dump:run_wal_dump")
-    dump.add("DATA_DIR", "data directory of a running or stopped node", type=Path)
-    dump.add(
-        "--from INDEX", "first entry to show", dest="first", type=number("log index"), default=1
+@COMMANDS.add("dev", "start a local development cluster", DEV, ".node.dev:run_dev")
+class DevArguments(CommandArguments):
+    env_file = Argument[list[Path] | None](
+        "--env-file FILE",
+        "settings of one node (repeatable; default: 1.env, 2.env, ... in this directory)",
+        type=Path,
+        action="append",
     )
-    dump.add("--to INDEX", "last entry to show", type=number("log index"))
-    add_output(dump)
+    size = optional("N", "create N nodes, 1 to 9", type=number("number of nodes", 1, 9))
+    dir = optional("--dir DIR", "directory for the created nodes (default: kvorum-dev)", type=Path)
+    tls = flag("--tls", "create certificates and enable TLS")
+    users = flag("--users", "enable authentication, with a generated root password")
 
 
-DECLARATIONS: Declarations = {
-    "serve": _add_node_commands,
-    "dev": _add_node_commands,
-    "variables": _add_node_commands,
-    "wal-dump": _add_node_commands,
-}
+COMMANDS.add(
+    "variables",
+    "list node settings",
+    VARIABLES,
+    ".node.serve:run_variables",
+    arguments=CommandArguments,
+)
+
+
+@COMMANDS.add(
+    "wal-dump",
+    "inspect the log and snapshots in a data directory",
+    WAL_DUMP,
+    ".node.wal_dump:run_wal_dump",
+)
+class WalDumpArguments(CommandArguments):
+    data_dir = required("DATA_DIR", "data directory of a running or stopped node", type=Path)
+    first = optional("--from INDEX", "first entry to show", type=number("log index"), default=1)
+    to = optional("--to INDEX", "last entry to show", type=number("log index"))
+    output = OUTPUT

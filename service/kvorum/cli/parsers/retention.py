@@ -4,7 +4,15 @@ import math
 import re
 from argparse import ArgumentTypeError
 
-from kvorum.cli.parsers.common import Arguments, Commands, Declarations
+from kvorum.cli.declarations import (
+    flag,
+    optional,
+    required,
+)
+from kvorum.cli.parsers.common import (
+    ClientArguments,
+    Commands,
+)
 from kvorum.util.sizes import parse_duration_ms, parse_size
 
 DEFAULT_AGE = "365d"
@@ -92,34 +100,39 @@ def budget_bytes(text: str) -> int:
     return size_bytes
 
 
-def _add_retention(commands: Commands) -> None:
-    of = commands.group("retention", "keep the history of a prefix, or erase a secret's", RETENTION)
-    declare = of.client(
-        "set", "keep a prefix's history, or change its limits", SET, ".changes.retention:run_set"
+class ConfirmArguments(ClientArguments):
+    dry_run = flag("--dry-run", "only show what would be lost")
+    yes = flag("--yes", "do not ask; required without a terminal")
+
+
+COMMANDS = Commands()
+_retention = COMMANDS.group(
+    "retention", "keep the history of a prefix, or erase a secret's", RETENTION
+)
+
+
+@_retention.add(
+    "set", "keep a prefix's history, or change its limits", SET, ".changes.retention:run_set"
+)
+class SetArguments(ConfirmArguments):
+    prefix = required("PREFIX")
+    age = optional(
+        "--age TIME", f"drop older changes, such as 90d or 1y, or {UNLIMITED}", type=age_s
     )
-    declare.add("PREFIX")
-    declare.add("--age TIME", f"drop older changes, such as 90d or 1y, or {UNLIMITED}", type=age_s)
-    declare.add("--bytes SIZE", "drop the oldest changes beyond this budget", type=budget_bytes)
-    _add_confirmation(declare)
-    of.client("list", "list the retained prefixes", LIST, ".changes.retention:run_list")
-    remove = of.client(
-        "remove", "discard a prefix's history", REMOVE, ".changes.retention:run_remove"
+    bytes = optional(
+        "--bytes SIZE", "drop the oldest changes beyond this budget", type=budget_bytes
     )
-    remove.add("PREFIX")
-    _add_confirmation(remove)
-    forget = of.client(
-        "forget", "erase a key's past values", FORGET, ".changes.retention:run_forget"
-    )
-    forget.add("KEY")
-    forget.flag("--force", "compact the store even if it has no trace of KEY")
-    _add_confirmation(forget)
 
 
-def _add_confirmation(parser: Arguments) -> None:
-    parser.flag("--dry-run", "only show what would be lost")
-    parser.flag("--yes", "do not ask; required without a terminal")
+_retention.add("list", "list the retained prefixes", LIST, ".changes.retention:run_list")
 
 
-DECLARATIONS: Declarations = {
-    "retention": _add_retention,
-}
+@_retention.add("remove", "discard a prefix's history", REMOVE, ".changes.retention:run_remove")
+class RemoveArguments(ConfirmArguments):
+    prefix = required("PREFIX")
+
+
+@_retention.add("forget", "erase a key's past values", FORGET, ".changes.retention:run_forget")
+class ForgetArguments(ConfirmArguments):
+    key = required("KEY")
+    force = flag("--force", "compact the store even if it has no trace of KEY")

@@ -1,10 +1,18 @@
 """Arguments and help of `kvorum rollout`."""
 
-from functools import partial
 from pathlib import Path
 
-from kvorum.cli.parsers.backups import add_point_choice, add_point_options, backup_source
-from kvorum.cli.parsers.common import Arguments, Commands, Declarations, duration_s
+from kvorum.cli.declarations import (
+    Argument,
+    Inherited,
+    duration_s,
+    flag,
+    optional,
+    repeated,
+    required,
+)
+from kvorum.cli.parsers.backups import CHAIN, PointArguments, UntilArguments, backup_source
+from kvorum.cli.parsers.common import ClientArguments, CommandArguments, Commands
 
 ROLLOUT = """\
 Update the cluster's membership before and after a StatefulSet is scaled or upgraded. The Helm
@@ -90,101 +98,39 @@ examples:
 
 _REST_PORT = 8081
 _DRAIN_S = 10.0
-
-
-def _add_rollout(commands: Commands) -> None:
-    summary = "update membership when a StatefulSet is scaled or upgraded"
-    rollout = commands.group("rollout", summary, ROLLOUT)
-    step = partial(rollout.client, epilog="")
-    summary = "prepare the cluster for a change of pods"
-    before = step("before", summary, BEFORE, ".rollouts.before_and_after:run_before", timeout="60s")
-    _add_options(before)
-    before.flag("--no-lead", "do not transfer leadership unless the leader is being removed")
-    before.flag("--force", "continue even if a remaining voter is unhealthy or has a broken link")
-    before.add(
-        "--drain TIME",
-        "how long to wait for a Service or load balancer to stop using a node before it is "
-        f"removed (default: {_DRAIN_S:g}s; with 0s, its clients may see errors)",
-        type=_drain_s,
-        default=_DRAIN_S,
-    )
-    summary = "wait for the nodes and promote them to voters"
-    _add_options(
-        step("after", summary, AFTER, ".rollouts.before_and_after:run_after", timeout="240s")
-    )
-    summary = "print a Job that restores a backup, recovers from one pod, or undoes a restore"
-    run = ".rollouts.restore_job:run_restore_job"
-    _add_restore_job_options(rollout.local("restore-job", summary, RESTORE_JOB, run))
-    summary = "restore all nodes, inside such a Job"
-    _add_restore_options(
-        rollout.local("restore", summary, RESTORE, ".rollouts.restore:run_restore")
-    )
-    summary = "create a release's missing Secrets, inside the chart's hook"
-    run = ".rollouts.credentials:run_secrets"
-    _add_secrets_options(rollout.local("secrets", summary, SECRETS, run))
-
-
-def _add_secrets_options(parser: Arguments) -> None:
-    parser.add("--users NAME", "the Secret for the initial users' passwords")
-    parser.add("--peers NAME", "the Secret for the cluster secret")
-    parser.add("--tls NAME", "the Secret for a ten-year certificate and its CA")
-    summary = "a host name or IP address of that certificate (repeatable)"
-    parser.repeated("--host NAME", summary)
-    parser.repeated("--label KEY=VALUE", "a label of the Secrets (repeatable)")
-
-
-def _add_restore_job_options(parser: Arguments) -> None:
-    source = parser.one_of(required=True)
-    summary = "restore /backups, a file below it, or an s3:// URL"
-    source.add("--from FILE", summary, dest="source", type=backup_source)
-    source.add("--from-node NAME", "recover from the data of this pod")
-    summary = "bring back the data from before the last restore, if that has replaced it"
-    source.add("--undo", summary, action="store_const", const="last")
-    summary = "bring back the data of this pod's before-restore-N, or of this replaced cluster"
-    source.add("--undo-to WHICH", summary, dest="undo")
-    add_point_choice(parser)
-    summary = "decrypt with the private keys in this Secret"
-    parser.add("--identity-secret NAME", summary, default="")
-    parser.add("--claim NAME", "the PVC at /backups (default: that of the backups)", default="")
-    _add_users_and_timeout(parser)
-
-
-def _add_restore_options(parser: Arguments) -> None:
-    source = parser.one_of(required=True)
-    source.add("--from FILE", "as for `kvorum snapshot restore`", dest="source", type=backup_source)
-    source.add("--from-node NAME", "recover from the data of this pod or peer address", default="")
-    source.add("--undo-to CLUSTER", "restore the newest copy of this cluster's data", dest="undo")
-    source.flag("--wait", "only wait until another process has completed the restore")
-    request = parser.one_of(required=True)
-    request.add("--request TEXT", "the request that restore-job has put into the Job")
-    request.flag("--bootstrap", "fill the nodes only if all are empty")
-    _add_node_sets(parser)
-    add_point_options(parser)
-    parser.add("--identity-dir DIR", "decrypt with the private keys in DIR", type=Path)
-    _add_users_and_timeout(parser)
-
-
-def _add_users_and_timeout(parser: Arguments) -> None:
-    summary = "the newest users of the cluster or the backup (default), the backup's own, or none"
-    parser.add("--users", summary, choices=("backup", "latest", "none"), default="latest")
-    parser.duration("--timeout TIME", "how long to wait for the nodes (default: 1h)", default=3600)
+_USERS = optional(
+    "--users",
+    "the newest users of the cluster or the backup (default), the backup's own, or none",
+    choices=("backup", "latest", "none"),
+    default="latest",
+)
+_TIMEOUT: Argument[float] = optional(
+    "--timeout TIME",
+    "how long to wait for the nodes (default: 1h)",
+    type=duration_s,
+    default=3600,
+)
 
 
 def _drain_s(text: str) -> float:
     return 0.0 if text in ("0", "0s") else duration_s(text)
 
 
-def _add_node_sets(parser: Arguments) -> None:
-    parser.add("--replicas N", "desired number of voters", type=int, required=True)
-    summary = "peer address (SELF_ADDRESS) of each node, with {} for its number"
-    parser.add("--members PATTERN", summary, required=True)
-    parser.add("--read-replicas N", "desired number of read replicas", type=int)
-    parser.add("--read-members PATTERN", "peer addresses of the read replicas, as for --members")
+class NodeSetArguments(CommandArguments):
+    replicas = required("--replicas N", "desired number of voters", type=int)
+    members = required(
+        "--members PATTERN", "peer address (SELF_ADDRESS) of each node, with {} for its number"
+    )
+    read_replicas = optional("--read-replicas N", "desired number of read replicas", type=int)
+    read_members = optional(
+        "--read-members PATTERN", "peer addresses of the read replicas, as for --members"
+    )
+    timeout: Argument[float | None]
 
 
-def _add_options(parser: Arguments) -> None:
-    _add_node_sets(parser)
-    parser.add(
+class StepArguments(ClientArguments, NodeSetArguments):
+    _nodes = Inherited(NodeSetArguments)
+    rest_port = optional(
         "--rest-port PORT",
         "REST port used to contact the leader directly, at the host of its peer address "
         f"(default: {_REST_PORT})",
@@ -193,6 +139,134 @@ def _add_options(parser: Arguments) -> None:
     )
 
 
-DECLARATIONS: Declarations = {
-    "rollout": _add_rollout,
-}
+COMMANDS = Commands()
+_rollout = COMMANDS.group(
+    "rollout", "update membership when a StatefulSet is scaled or upgraded", ROLLOUT
+)
+
+
+@_rollout.add(
+    "before",
+    "prepare the cluster for a change of pods",
+    BEFORE,
+    ".rollouts.before_and_after:run_before",
+    timeout="60s",
+    epilog="",
+)
+class BeforeArguments(StepArguments):
+    _step = Inherited(StepArguments)
+    no_lead = flag("--no-lead", "do not transfer leadership unless the leader is being removed")
+    force = flag("--force", "continue even if a remaining voter is unhealthy or has a broken link")
+    drain = optional(
+        "--drain TIME",
+        "how long to wait for a Service or load balancer to stop using a node before it is "
+        f"removed (default: {_DRAIN_S:g}s; with 0s, its clients may see errors)",
+        type=_drain_s,
+        default=_DRAIN_S,
+    )
+
+
+_rollout.add(
+    "after",
+    "wait for the nodes and promote them to voters",
+    AFTER,
+    ".rollouts.before_and_after:run_after",
+    arguments=StepArguments,
+    timeout="240s",
+    epilog="",
+)
+
+
+@_rollout.add(
+    "restore-job",
+    "print a Job that restores a backup, recovers from one pod, or undoes a restore",
+    RESTORE_JOB,
+    ".rollouts.restore_job:run_restore_job",
+)
+class RestoreJobArguments(UntilArguments):
+    source = optional(
+        "--from FILE",
+        "restore /backups, a file below it, or an s3:// URL",
+        type=backup_source,
+        exactly_one_of="source",
+    )
+    from_node = optional(
+        "--from-node NAME", "recover from the data of this pod", exactly_one_of="source"
+    )
+    undo_last = Argument[str | None](
+        "--undo",
+        "bring back the data from before the last restore, if that has replaced it",
+        action="store_const",
+        const="last",
+        exactly_one_of="source",
+    )
+    undo = optional(
+        "--undo-to WHICH",
+        "bring back the data of this pod's before-restore-N, or of this replaced cluster",
+        exactly_one_of="source",
+    )
+    _until = Inherited(UntilArguments)
+    chain = CHAIN
+    identity_secret = optional(
+        "--identity-secret NAME", "decrypt with the private keys in this Secret", default=""
+    )
+    claim = optional(
+        "--claim NAME", "the PVC at /backups (default: that of the backups)", default=""
+    )
+    users = _USERS
+    timeout = _TIMEOUT
+
+
+@_rollout.add(
+    "restore", "restore all nodes, inside such a Job", RESTORE, ".rollouts.restore:run_restore"
+)
+class RestoreArguments(NodeSetArguments, PointArguments):
+    source = optional(
+        "--from FILE",
+        "as for `kvorum snapshot restore`",
+        type=backup_source,
+        exactly_one_of="source",
+    )
+    from_node = optional(
+        "--from-node NAME",
+        "recover from the data of this pod or peer address",
+        default="",
+        exactly_one_of="source",
+    )
+    undo = optional(
+        "--undo-to CLUSTER",
+        "restore the newest copy of this cluster's data",
+        exactly_one_of="source",
+    )
+    wait = flag(
+        "--wait",
+        "only wait until another process has completed the restore",
+        exactly_one_of="source",
+    )
+    request = optional(
+        "--request TEXT",
+        "the request that restore-job has put into the Job",
+        exactly_one_of="request",
+    )
+    bootstrap = flag(
+        "--bootstrap", "fill the nodes only if all are empty", exactly_one_of="request"
+    )
+    _nodes = Inherited(NodeSetArguments)
+    _point = Inherited(PointArguments)
+    identity_dir = optional("--identity-dir DIR", "decrypt with the private keys in DIR", type=Path)
+    users = _USERS
+    timeout = _TIMEOUT
+
+
+@_rollout.add(
+    "secrets",
+    "create a release's missing Secrets, inside the chart's hook",
+    SECRETS,
+    ".rollouts.credentials:run_secrets",
+)
+class SecretsArguments(CommandArguments):
+    users = optional("--users NAME", "the Secret for the initial users' passwords")
+    peers = optional("--peers NAME", "the Secret for the cluster secret")
+    tls = optional("--tls NAME", "the Secret for a ten-year certificate and its CA")
+    host = repeated("--host NAME", "a host name or IP address of that certificate (repeatable)")
+    label = repeated("--label KEY=VALUE", "a label of the Secrets (repeatable)")

@@ -8,7 +8,7 @@ import re
 from argparse import ArgumentTypeError
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 
-from kvorum.cli.parsers.common import duration_s
+from kvorum.cli.declarations import duration_s
 from kvorum.util.local_time import instants_of
 
 EXAMPLES = "'15m ago', 14:30, 2:30pm, 'yesterday 14:30', '2026-11-23 14:30' or 2026-11-23T14:30:00Z"

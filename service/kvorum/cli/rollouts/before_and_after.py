@@ -9,8 +9,8 @@ from typing import TypeVar
 
 from kvorum.cli.cluster.members import Cluster
 from kvorum.cli.cluster.view import status_call
-from kvorum.cli.declarations import ClientArguments, CommandArguments
 from kvorum.cli.output import json_line
+from kvorum.cli.parsers.rollouts import BeforeArguments, NodeSetArguments, StepArguments
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.cli.waiting import InterruptibleEvent
@@ -135,24 +135,6 @@ _REQUIRES = "KVORUM_ROLLOUT_REQUIRES"
 """What the hook's pods require: "users" of their clients, and the chart's "secret" of peers."""
 _RUNNING = "RUNNING_"
 """The prefix with which the hook gets the node settings that were applied last."""
-
-
-class NodeSetArguments(CommandArguments):
-    replicas: int
-    members: str
-    read_replicas: int | None
-    read_members: str | None
-    timeout: float | None
-
-
-class StepArguments(ClientArguments, NodeSetArguments):
-    rest_port: int
-
-
-class BeforeArguments(StepArguments):
-    no_lead: bool
-    force: bool
-    drain: float
 
 
 @reports_errors

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kvorum.cli.auth.certs import for_node, new_ca
-from kvorum.cli.declarations import CommandArguments
+from kvorum.cli.parsers.rollouts import SecretsArguments
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.rollout.credentials import ApiServer, Secret, peers_secret, tls_secret, users_secret
@@ -14,14 +14,6 @@ from kvorum.util.reporting import InvalidOption
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _CERTIFICATE_DAYS = 3650
 """Nothing renews the certificate, because the CA's key is not kept."""
-
-
-class SecretsArguments(CommandArguments):
-    users: str | None
-    peers: str | None
-    tls: str | None
-    host: list[str]
-    label: list[str]
 
 
 @reports_errors

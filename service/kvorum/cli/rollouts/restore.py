@@ -6,20 +6,18 @@ import signal
 import time
 from collections.abc import Mapping
 from functools import partial
-from pathlib import Path
 
 from msgspec.structs import replace
 
 from kvorum.backup.archive import Users
 from kvorum.backup.files import time_text
-from kvorum.backup.location import S3Location
 from kvorum.cli.backups.point_in_time import load
-from kvorum.cli.backups.selection import BackupSelection, PointArguments
-from kvorum.cli.declarations import CommandArguments
+from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.parsers.backups import BUMP
-from kvorum.cli.rollouts.before_and_after import NodeSetArguments, ProgressLines, rollout_options
+from kvorum.cli.parsers.rollouts import RestoreArguments, RestoreJobArguments
+from kvorum.cli.rollouts.before_and_after import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.cli.signals import ENDING, handling
 from kvorum.cli.stdio import Console
@@ -57,24 +55,6 @@ _JOB_OPTIONS = {
 
 _JOB = "KVORUM_RESTORE_JOB"
 """The UID of the Job, which lets its next pod continue the attempt."""
-
-
-class SourceArguments(CommandArguments):
-    source: Path | S3Location | None
-    from_node: str | None
-    undo: str | None
-    until: int | None
-    until_revision: int | None
-
-
-class RestoreArguments(SourceArguments, NodeSetArguments, PointArguments):
-    from_node: str
-    wait: bool
-    request: str | None
-    bootstrap: bool
-    identity_dir: Path | None
-    users: str
-    timeout: float
 
 
 @reports_errors
@@ -132,7 +112,7 @@ def restore_options(
     )
 
 
-def source_text(arguments: SourceArguments) -> str:
+def source_text(arguments: RestoreArguments | RestoreJobArguments) -> str:
     """Describe what the options restore, as a phrase."""
     if arguments.undo:
         return f"the data that cluster {arguments.undo} had when it was replaced"

@@ -13,12 +13,8 @@ from kvorum.backup.files import time_text
 from kvorum.cli.arguments import parse
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block
-from kvorum.cli.rollouts.restore import (
-    RestoreArguments,
-    SourceArguments,
-    restore_options,
-    source_text,
-)
+from kvorum.cli.parsers.rollouts import RestoreArguments, RestoreJobArguments
+from kvorum.cli.rollouts.restore import restore_options, source_text
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.restore.in_place.calls import OwnPod
@@ -39,14 +35,6 @@ from kvorum.util.reporting import InvalidOption, ToolError
 _OBJECT_NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")
 
 
-class RestoreJobArguments(SourceArguments):
-    chain: str | None
-    identity_secret: str
-    claim: str
-    users: str
-    timeout: float
-
-
 @reports_errors
 def run_restore_job(arguments: RestoreJobArguments, console: Console) -> None:
     _check_options(arguments)
@@ -58,7 +46,8 @@ def run_restore_job(arguments: RestoreJobArguments, console: Console) -> None:
             f"{settings.self_id} is empty, so it cannot name the data to replace",
             hint=f"Run this command in {arguments.from_node}.",
         )
-    undo = None if arguments.undo is None else pod.cluster_to_bring_back(arguments.undo, node)
+    which = arguments.undo_last or arguments.undo
+    undo = None if which is None else pod.cluster_to_bring_back(which, node)
     request, source = new_request(secrets.token_hex(4), node, now_s), _source(arguments, undo)
     words = [*template_arguments(template), "--request", request.text, *source.arguments]
     of_job = cast("RestoreArguments", parse(words, {}))

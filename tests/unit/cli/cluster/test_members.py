@@ -5,7 +5,7 @@ from argparse import ArgumentTypeError
 import pytest
 
 from kvorum.cli.cluster.members import learner_instructions, member_table
-from kvorum.cli.parsers.common import endpoints
+from kvorum.cli.declarations import endpoints
 from kvorum.client.model import Member, Members
 from kvorum.rollout.plan import voters_of
 
