@@ -16,6 +16,9 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "cli.md"
 
+_RUN_BY_CHART = ("rollout before", "rollout after", "rollout restore", "rollout secrets")
+"""Commands that users do not type, so the page only names their options."""
+
 _CODE_OR_OPTION = re.compile(r"`([^`]+)`|(--[a-z][a-z-]*)")
 
 
@@ -70,36 +73,37 @@ def _link(command: _Command) -> str:
 def _command_sections(parser: ArgumentParser) -> Iterator[str]:
     commands = _subcommands(parser)
     common = set(_options(parser))
-    described: dict[_Option, _Command] = {}
+    described: dict[_Option, str] = {}
     for name in chain.from_iterable(TOPICS.values()):
         yield f"\n### {name}"
         children = _subcommands(commands[name].parser)
         for command in children.values() or [commands[name]]:
-            yield f"\n`{_synopsis(command)}`: {_markdown(command.summary)}."
             options = [option for option in _options(command.parser) if option not in common]
-            if options:
-                yield from _option_table(options, described)
+            if command.name in _RUN_BY_CHART:
+                names = ", ".join(f"`{option.name}`" for option in options)
+                yield f"\n{_title(command)} Options for the chart: {names}."
+                continue
+            yield from _command_lines(command, options, described)
             for option in options:
-                described.setdefault(option, command)
+                described.setdefault(option, name)
 
 
-def _option_table(options: list[_Option], described: dict[_Option, _Command]) -> Iterator[str]:
-    """Yield a row for each new option, and one for each earlier command that describes others."""
-    yield "\n| Option | Meaning |"
-    yield "|---|---|"
-    shared: dict[_Command, list[str]] = {}
-    for option in options:
-        if option in described:
-            shared.setdefault(described[option], []).append(f"`{option.name}`")
-        else:
-            yield _row(f"`{option.usage}`", _markdown(option.meaning))
-    for command, names in shared.items():
-        yield _row(", ".join(names), f"as for {_link(command)}")
+def _title(command: _Command) -> str:
+    return f"**`{_synopsis(command)}`**: {_markdown(command.summary)}."
 
 
-def _row(*cells: str) -> str:
-    escaped = (cell.replace("|", r"\|") for cell in cells)
-    return f"| {' | '.join(escaped)} |"
+def _command_lines(
+    command: _Command, options: list[_Option], described: dict[_Option, str]
+) -> Iterator[str]:
+    """Yield a command's summary and options. An option of an earlier section is only linked."""
+    links = [f"[`{each.name}`](#{described[each]})" for each in options if each in described]
+    shared = f" Takes {', '.join(links)}." if links else ""
+    yield f"\n{_title(command)}{shared}"
+    own = [
+        f"- `{each.usage}`: {_markdown(each.meaning)}" for each in options if each not in described
+    ]
+    if own:
+        yield "\n" + "\n".join(own)
 
 
 def _markdown(help_text: str) -> str:

@@ -71,7 +71,7 @@ def _entries() -> dict[str, set[str]]:
     """Return the members that the Python API page shows for each class."""
     page = DOCUMENT.read_text(encoding="utf-8")
     entries = {}
-    for name, attributes in re.findall(r"^\| `(\w+).* \| (.*) \|$", page, re.MULTILINE):
+    for name, attributes in re.findall(r"^- \*\*`(\w+).*?(?:<br>(.*))?$", page, re.MULTILINE):
         entries[name] = set(re.findall(r"`(\w+)", attributes))
     sections = dict(re.findall(r"^## `?(.*?)`?\n(.*?)(?=^## |\Z)", page, re.MULTILINE | re.DOTALL))
     titles = {kind.__name__: title for title, kind in CLASSES.items()}

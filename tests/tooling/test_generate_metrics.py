@@ -1,5 +1,7 @@
 """The generated reference lists every metric that the code registers."""
 
+import re
+
 from prometheus_client import CollectorRegistry
 
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
@@ -13,7 +15,7 @@ def test_every_family_is_in_it_once() -> None:
     names = [family.name for topic in topics for family in topic.families]
     assert len(names) == len(set(names)) > 70
     for name in names:
-        assert text.count(f"\n| `{name}` |") == 1, name
+        assert len(re.findall(rf"^\| `{name}[`{{]", text, re.MULTILINE)) == 1, name
     assert all(topic.title and f"\n## {topic.title}\n" in text for topic in topics)
 
 

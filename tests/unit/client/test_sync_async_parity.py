@@ -30,7 +30,7 @@ def test_completion_shows_only_documented_names() -> None:
     for kind in (Client, AsyncClient):
         client = kind()
         assert public(client) == public(kind) | attributes
-        assert all(f"def {name}(" in reference for name in public(kind))
+        assert public(kind) <= set(re.findall(r"^(?:def |- `)(\w+)", reference, re.MULTILINE))
 
 
 def parameters(function: Any) -> list[tuple[str, Any, Any]]:

@@ -19,10 +19,10 @@ FROM_ELSEWHERE = {
 
 
 def test_every_type_in_the_reference_is_exported() -> None:
-    stubs = "".join(
-        re.findall(r"^```python\n(.*?)^```", DOCUMENT.read_text(), re.MULTILINE | re.DOTALL)
-    )
-    signatures = re.sub(r'""".*"""', "", stubs)
+    page = DOCUMENT.read_text()
+    stubs = "".join(re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
+    properties = re.findall(r"^- `(.*?)`", page, re.MULTILINE)
+    signatures = " ".join([re.sub(r'""".*"""', "", stubs), *properties])
     assert set(re.findall(r"\b[A-Z][a-z]\w+", signatures)) - FROM_ELSEWHERE <= {
         *kvorum.client.__all__
     }

@@ -23,7 +23,7 @@ PAUSE_BUCKETS_S = (
 class ProcessMetrics(Topic):
     """The version, dropped log lines, and the standard ``process_*`` and ``python_*`` metrics."""
 
-    title = "Version and logging"
+    title = "Process"
 
     def __init__(
         self, registry: CollectorRegistry, *, version: str, machine: str = "", zone: str = ""
@@ -66,7 +66,7 @@ class GcPauses(Topic):
     Between ``start`` and ``stop`` it installs a callback, which costs about 1 µs per collection.
     """
 
-    title = "Garbage collection"
+    title = "Process"
 
     def __init__(
         self, registry: CollectorRegistry, *, clock_s: Callable[[], float] = perf_counter
@@ -111,7 +111,7 @@ class LoopLag(Topic):
     being considered dead. A stall between two wake-ups is not seen.
     """
 
-    title = "Event loop"
+    title = "Process"
 
     def __init__(
         self,
@@ -146,7 +146,7 @@ class LoopLag(Topic):
 class SpanMetrics(Topic):
     """The span counts that the export thread maintains. There are no series without tracing."""
 
-    title = "Traces"
+    title = "Audit log and traces"
 
     def _declare(self) -> None:
         self._counts: Mapping[str, int] = {}
@@ -170,7 +170,7 @@ class SpanMetrics(Topic):
 class AuditMetrics(Topic):
     """The counters of the audit log. They stay at 0 unless AUDIT_LOG is set."""
 
-    title = "Audit log"
+    title = "Audit log and traces"
 
     def _declare(self) -> None:
         self.lines = self.counters_by(
