@@ -60,7 +60,7 @@ from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.mvcc.commands import Introduce
-from kvorum.mvcc.member_records import restore_record_id
+from kvorum.mvcc.members import restore_record_id
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
 from kvorum.node.consensus.internal_writes import InternalWrites

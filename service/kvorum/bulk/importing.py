@@ -13,15 +13,14 @@ from kvorum.bulk.change_set import KeyChange, SentKeys, count_of
 from kvorum.bulk.formats.entries import Entry, InvalidEntry, Skipped
 from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
-from kvorum.bulk.history.authors import OtherAuthors
+from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.planning.lookups import leased_count
 from kvorum.bulk.planning.reconciling import Plan, Reconciler
 from kvorum.bulk.planning.replacing import Entries, first_overlap, replace
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import validate_each
-from kvorum.bulk.writing.acceptance import check_accepted
-from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, batches
+from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, batches, check_accepted
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
     SUFFIX,

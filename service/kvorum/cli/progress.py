@@ -9,8 +9,7 @@ from time import monotonic
 from kvorum.cli.output import json_line
 from kvorum.cli.stdio import Console
 from kvorum.util.reporting import Progress
-from kvorum.util.terminals import takes_escapes
-from kvorum.util.text import printable, shortened
+from kvorum.util.text import printable, shortened, takes_escapes
 
 LINES_EVERY_S = 5.0
 FAILURES_SHOWN_MAX = 100

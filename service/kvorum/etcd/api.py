@@ -40,7 +40,7 @@ from kvorum.net.http2.calls import (
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.api import Authenticator, Caller, KvService, MemberView
-from kvorum.util.tracebacks import drop_traceback
+from kvorum.util.futures import drop_traceback
 
 # --- Handlers -------------------------------------------------------------------------------------
 

@@ -48,16 +48,16 @@ from kvorum.net.asgi import (
     Receive,
     Send,
     cancel_on_disconnect,
+    challenges_for,
     metrics_response,
     on_start,
 )
-from kvorum.net.challenges import challenges_for
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.net.http2.server import format_peer
 from kvorum.net.http2.server_calls import read_timeout
 from kvorum.net.tls.peer_certificate import certificate_in
 from kvorum.node.api import Authenticator
-from kvorum.util.tracebacks import drop_traceback
+from kvorum.util.futures import drop_traceback
 
 # --- HTTP requests and responses ------------------------------------------------------------------
 

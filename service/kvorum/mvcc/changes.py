@@ -20,8 +20,7 @@ from msgspec.structs import replace
 from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
-from kvorum.mvcc.member_records import declaration_entries
-from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.members import Introductions, declaration_entries
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.snapshot import BLOCK_BYTES, BLOCK_ITEMS, UsersBlock
 from kvorum.mvcc.state_machine import StateMachine

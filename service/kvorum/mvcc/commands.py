@@ -41,7 +41,7 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.member_progress import MemberProgress
+from kvorum.mvcc.members import MemberProgress
 from kvorum.mvcc.types import KeyRange, Row
 
 # Auth changes. Their rules and error messages are etcd's where etcd has the same operation.
@@ -476,7 +476,7 @@ class Advertise(Row, frozen=True, tag=13):
 
 
 class RecordProgress(Row, frozen=True, tag=30):
-    """Record how far members have come (:mod:`kvorum.mvcc.member_progress`). Only members send it.
+    """Record how far members have come (:mod:`kvorum.mvcc.members`). Only members send it.
 
     ``progress`` is keyed by member ID, and may be empty.
     """

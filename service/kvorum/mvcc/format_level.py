@@ -24,7 +24,7 @@ level  what it adds
        typed results in outcomes (:mod:`kvorum.mvcc.results`),
        renewals of many leases at once (:class:`kvorum.mvcc.commands.LeaseKeepAlives`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`),
-       the cluster's UID (:mod:`kvorum.node.bootstrap.cluster_uid`),
+       the cluster's UID (:mod:`kvorum.node.bootstrap.new_cluster`),
        read indexes that may be uncommitted (:mod:`kvorum.raft.early_commit`),
        a minimum age of the history (:class:`kvorum.mvcc.commands.Stamp`),
        leases that count toward the quota (:class:`kvorum.mvcc.apply.Quota`)

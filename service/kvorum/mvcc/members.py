@@ -1,13 +1,130 @@
-"""The replicated metadata of members (directory UID, name, address, progress) and the cluster."""
+"""The replicated metadata of members (directory UID, name, address, progress) and the cluster.
 
-from collections.abc import Collection, Mapping, Sequence
+The member table also stores records that are not members. Any entry of it is valid at every format
+level, so a backup with these records needs no higher one, as it would for a section of their own.
+
+    record               member ID                ``uid``            ``name``
+    the cluster's UID    empty                    the UID            empty
+    a restore record     "#" + its text           empty              empty
+    a retained prefix    "=" + the prefix in hex  its byte budget    its age limit in seconds
+
+Each membership change drops the restore records (``restore.in_place.lineage``), and the nodes
+introduce them again. Only backups have entries for retained prefixes.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Final
 from zlib import crc32
 
 import msgspec
 
-from kvorum.mvcc.member_progress import MemberProgress, merge_progress
-from kvorum.mvcc.member_records import CLUSTER, cluster_entries
-from kvorum.mvcc.types import Introduction
+from kvorum.mvcc.types import Declaration, Introduction, Row
+
+PROCESSES_KEPT: Final = 2
+"""For any process, the two most advanced ones include the most advanced of the others."""
+
+
+class Position(Row, frozen=True):
+    """A member's current term and its last log index."""
+
+    term: int
+    last_index: int
+
+    def covers(self, other: "Position") -> bool:
+        return self.term >= other.term and self.last_index >= other.last_index
+
+
+class MemberProgress(Row, frozen=True):
+    """A position that one process of a member has durably reached.
+
+    A member's log and term only move forward, also across restarts (thesis §3.8). Two rules follow:
+
+    - A process has everything that it acknowledged itself.
+    - When it starts, it has everything that any *other* process of its member acknowledges, ever.
+      The others are its predecessors, and have ended.
+
+    A process that breaks the first rule was resumed from a memory image. One that breaks the second
+    was started from an old disk image, or is one of two that descend from one data directory. The
+    test involves no clock, and a late or outdated record cannot make an up-to-date process fail it.
+
+    ``uid`` identifies its data directory, and ``incarnation`` the process. The index is committed,
+    so no later leader can truncate it (§3.6.3).
+    """
+
+    uid: str
+    incarnation: int
+    position: Position
+
+
+def merge_progress(records: Iterable[MemberProgress]) -> tuple[MemberProgress, ...]:
+    """Reduce records of one member to those of its most advanced processes, the highest first."""
+    highest: dict[tuple[str, int], Position] = {}
+    for record in records:
+        process, new = (record.uid, record.incarnation), record.position
+        old = highest.get(process, new)
+        highest[process] = Position(max(old.term, new.term), max(old.last_index, new.last_index))
+    merged = [MemberProgress(*process, position) for process, position in highest.items()]
+    merged.sort(key=_rank, reverse=True)
+    return tuple(merged[:PROCESSES_KEPT])
+
+
+def _rank(record: MemberProgress) -> tuple[int, int, int]:
+    return record.position.term, record.position.last_index, record.incarnation
+
+
+def find_lost_progress(
+    records: Iterable[MemberProgress], current: MemberProgress, started_at: Position
+) -> MemberProgress | None:
+    """Return a record that the process ``current`` cannot account for, if there is one.
+
+    Records of another data directory are ignored, because the rules for lost disks cover those.
+    """
+    for record in records:
+        held = current.position if record.incarnation == current.incarnation else started_at
+        if record.uid == current.uid and not held.covers(record.position):
+            return record
+    return None
+
+
+CLUSTER: Final = ""
+"""The member ID under which the cluster's UID is introduced (format level 9)."""
+_RESTORE_RECORD: Final = "#"
+_DECLARATION: Final = "="
+
+
+def cluster_entries(uid: str) -> dict[str, Introduction]:
+    """Encode the cluster's UID. A cluster without one has no entry."""
+    return {CLUSTER: Introduction(uid, "")} if uid else {}
+
+
+def restore_record_id(record: str) -> str:
+    """Return the member ID under which a restore record is introduced."""
+    return _RESTORE_RECORD + record
+
+
+def restore_records_in(member_ids: Iterable[str]) -> frozenset[str]:
+    """Decode the restore records among the IDs of the member table."""
+    return frozenset(name[1:] for name in member_ids if name.startswith(_RESTORE_RECORD))
+
+
+def declaration_entries(declarations: Iterable[Declaration]) -> dict[str, Introduction]:
+    """Encode declarations as the entries that a backup stores."""
+    entries: dict[str, Introduction] = {}
+    for declaration in declarations:
+        limits = Introduction(uid=str(declaration.bytes_max), name=str(declaration.age_s_max))
+        entries[_DECLARATION + declaration.prefix.hex()] = limits
+    return entries
+
+
+def declarations_in(members: Mapping[str, Introduction]) -> list[Declaration]:
+    """Decode the declarations among the entries of a backup, in key order."""
+    declarations: list[Declaration] = []
+    for member_id, limits in sorted(members.items()):
+        if member_id.startswith(_DECLARATION):
+            prefix = bytes.fromhex(member_id.removeprefix(_DECLARATION))
+            declarations.append(Declaration(prefix, int(limits.uid), int(limits.name)))
+    return declarations
+
 
 _encode = msgspec.msgpack.Encoder().encode
 

@@ -21,8 +21,7 @@ from kvorum.mvcc.format_level import (
     decode_level,
 )
 from kvorum.mvcc.leases import Leases
-from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.members import Introductions, MemberProgress
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.retention_table import RetentionTable

@@ -62,8 +62,7 @@ from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.changesets import Label, LabelsView, PartialView
 from kvorum.mvcc.format_level import decode_level, encode_level
 from kvorum.mvcc.leases import Leases, lease_rows
-from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.members import Introductions, MemberProgress
 from kvorum.mvcc.retention_table import TableView
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import (

@@ -43,9 +43,13 @@ from kvorum.mvcc.format_level import (
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.history_sources import HistorySource, choose_source, source_of_changeset
 from kvorum.mvcc.leases import LeaseRow, Leases
-from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.mvcc.member_records import declaration_entries, declarations_in, restore_records_in
-from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.members import (
+    Introductions,
+    MemberProgress,
+    declaration_entries,
+    declarations_in,
+    restore_records_in,
+)
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.results import with_result_in_message
 from kvorum.mvcc.retention import Retention, restored_retention

@@ -9,7 +9,7 @@ import logging
 import re
 import time
 from asyncio import Future
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -22,6 +22,8 @@ from kvorum.errors import InvalidRequest, Overloaded, TooLarge
 from kvorum.net.pacing import Pacer
 from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
 from kvorum.util.logs import Throttle
+
+_log = logging.getLogger("kvorum.rest")
 
 if TYPE_CHECKING:
     from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage, Scope, Send
@@ -53,7 +55,6 @@ _UNREAD_BYTES_MAX: Final = 256 << 20
 _LOG_INTERVAL_S: Final = 30.0
 
 encode_json = msgspec.json.Encoder().encode
-_log = logging.getLogger("kvorum.rest")
 
 
 class EncodedResponse(Struct, frozen=True, gc=False):
@@ -367,3 +368,33 @@ class UnreadResponses:
                 "disconnecting slow clients: their unread responses use too much memory",
                 extra={"bytes_max": self._bytes_max},
             )
+
+
+FOR_PROGRAMS: Final = b'Basic realm="kvorum", charset="UTF-8", Bearer realm="kvorum"'
+FOR_NAVIGATION: Final = b'Bearer, Basic realm="kvorum", charset="UTF-8"'
+FOR_SCRIPTS: Final = b"Bearer"
+
+_MARKS_OF_PROGRAMS: Final = (b"PowerShell/", b"(compatible;")
+"""Parts of a User-Agent that starts like a browser's, but is not. WinHTTP sends the second."""
+
+
+def challenges_for(headers: Mapping[bytes, bytes]) -> bytes:
+    """Return the value of ``WWW-Authenticate`` for a request with these headers.
+
+    Many HTTP libraries send a password only after a 401, and some read only the first challenge, so
+    Basic comes first. A browser answers Basic with a password dialog of its own, so its scripts are
+    not offered Basic. For a page that the user opens, Basic comes second, where Chromium ignores
+    it.
+    """
+    mode = headers.get(b"sec-fetch-mode")  # Browsers send it only over trusted connections.
+    if mode is not None:
+        return FOR_NAVIGATION if mode == b"navigate" else FOR_SCRIPTS
+    if not _is_browser(headers.get(b"user-agent", b"")):
+        return FOR_PROGRAMS
+    return FOR_NAVIGATION if b"text/html" in headers.get(b"accept", b"") else FOR_SCRIPTS
+
+
+def _is_browser(user_agent: bytes) -> bool:
+    if any(mark in user_agent for mark in _MARKS_OF_PROGRAMS):
+        return False
+    return user_agent.startswith(b"Mozilla/")

@@ -106,7 +106,7 @@ from kvorum.rest.types import (
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode, select
 from kvorum.telemetry.spans import RequestSpans, Span
 from kvorum.util.compiling import mypyc_attr
-from kvorum.util.tracebacks import drop_traceback
+from kvorum.util.futures import drop_traceback
 
 HEADS_MAX: Final = 1024
 """The number of cached header blocks. Each Content-Length makes a different block."""

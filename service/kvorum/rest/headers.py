@@ -9,12 +9,12 @@ from kvorum.errors import InvalidRequest
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Compare, Field, Relation
 from kvorum.rest.errors import UNKNOWN_CODING, UNSUPPORTED_MEDIA_TYPE, RequestFailed
-from kvorum.util.messages import check_message
+from kvorum.util.text import check_message
 
 REVISION_MAX = (1 << 63) - 1
 
 CLUSTER: Final = b"kvorum-cluster"
-"""The response header with the cluster's tag (:mod:`kvorum.node.bootstrap.cluster_uid`)."""
+"""The response header with the cluster's tag (:mod:`kvorum.node.bootstrap.new_cluster`)."""
 EXPIRES_IN: Final = b"kvorum-credential-expires-in"
 """The response header that warns a caller: the seconds until its token or certificate expires."""
 EXPECTED_CLUSTER: Final = b"x-kvorum-cluster"

@@ -25,9 +25,9 @@ from kvorum.net.asgi import (
     Receive,
     Scope,
     Send,
+    challenges_for,
     on_start,
 )
-from kvorum.net.challenges import challenges_for
 from kvorum.node.api import (
     Authenticator,
     Caller,

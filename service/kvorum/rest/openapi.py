@@ -20,7 +20,7 @@ from litestar.routes import HTTPRoute
 from litestar.typing import FieldDefinition
 from msgspec import Struct
 
-from kvorum.net.challenges import FOR_PROGRAMS
+from kvorum.net.asgi import FOR_PROGRAMS
 from kvorum.rest.errors import (
     BY_STATUS,
     INTERNAL,

@@ -34,7 +34,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.member_records import declaration_entries
+from kvorum.mvcc.members import declaration_entries
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership, decode_membership

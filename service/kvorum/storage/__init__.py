@@ -15,7 +15,7 @@ Data directory
                                to be damaged; absent otherwise
     restored.json             what ``kvorum snapshot restore --replace`` has replaced, and when
     wal/0000000000000001.wal  segments of the log
-    wal/installing-*.tmp      names the last snapshot from a leader (``install_mark``)
+    wal/installing-*.tmp      names the last snapshot from a leader (``recovery.mark_install``)
     snapshots/*.snap          snapshots; *.part is being received and only partly valid
     */owner.json              in wal and snapshots: a copy of the identity of the directory
                               that they belong to (``kvorum.storage.ownership``)
@@ -151,7 +151,7 @@ the snapshot covers entries that were committed before this node stored them. In
 entries that the log has after the snapshot were never committed. A hard state older than the
 snapshot is raised to the snapshot's term with no vote, since any vote would be in the log.
 An old copy of the log is void too, so a log that ends before the snapshot causes a warning, unless
-that snapshot was being installed (``kvorum.storage.install_mark``).
+that snapshot was being installed (``kvorum.storage.recovery``).
 
 There is one exception to "refuse". Damaged bytes that precede the snapshot's last entry are skipped
 with a warning, up to the next valid record or segment, if the records after them contain a hard

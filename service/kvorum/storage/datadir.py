@@ -35,7 +35,6 @@ from kvorum.storage.fs import (
     make_empty,
     move_files,
 )
-from kvorum.storage.install_mark import mark_install
 from kvorum.storage.layout import (
     FORMAT_VERSION,
     IDENTITY,
@@ -54,9 +53,9 @@ from kvorum.storage.layout import (
     remove_leftover,
     write_identity,
 )
-from kvorum.storage.own_copy import OwnCopy
 from kvorum.storage.ownership import check_parts, data_files, mark_parts, remove_unused_marks
-from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
+from kvorum.storage.recover_cluster import OwnCopy
+from kvorum.storage.recovery import Recovered, is_empty, mark_install, recover, with_damage
 from kvorum.storage.repair import OUTDATED, record_repair
 from kvorum.storage.scrub import StoredFiles
 from kvorum.storage.segment import SEGMENT_BYTES

@@ -26,6 +26,7 @@ The tables in :mod:`kvorum.storage` list every case and its outcome.
 """
 
 import errno
+import logging
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
@@ -38,8 +39,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, Term
-from kvorum.storage.fs import TEMPORARY_SUFFIX, Content, File, FileSystem, Reader
-from kvorum.storage.install_mark import install_mark_name
+from kvorum.storage.fs import TEMPORARY_SUFFIX, Content, File, FileSystem, Reader, describe_error
 from kvorum.storage.segment import (
     ALIGNMENT,
     CHAIN_START,
@@ -62,6 +62,8 @@ from kvorum.storage.segment import (
     seal_segment,
     segment_path,
 )
+
+_log = logging.getLogger("kvorum.node")
 
 
 class FileContent:
@@ -805,3 +807,33 @@ def is_empty(fs: FileSystem, directory: Path) -> bool:
     """Return whether the WAL has never had a record. Raises CorruptLog for a bad segment."""
     firsts = [first for name in fs.names(directory) if (first := first_sequence(name)) is not None]
     return firsts == [FIRST_SEQUENCE] and recover(fs, directory).tail.sequence == FIRST_SEQUENCE
+
+
+_PREFIX = "installing-"
+
+
+def install_mark_name(last: EntryId) -> str:
+    return f"{_PREFIX}{last.index:016x}-{last.term:016x}{TEMPORARY_SUFFIX}"
+
+
+def mark_install(fs: FileSystem, wal: Path, last: EntryId) -> None:
+    """Mark the log in ``wal`` as being replaced by the snapshot that ends with ``last``.
+
+    A follower stores the leader's snapshot first, and then records it in the log. If it restarts in
+    between, its log ends before its snapshot. So does an old copy of a log, such as one below a
+    missing mount, and then acknowledged writes may be lost. Recovery warns unless it finds the
+    mark.
+
+    The mark is an empty file next to the segments, so an older copy of the log lacks it. Its name
+    is that of a temporary file, so a later start of any release removes it. It is not synced,
+    because losing it only causes a needless warning.
+
+    A failure is only logged, because a full log disk must not keep a follower from catching up.
+    """
+    try:
+        for name in fs.names(wal):
+            if name.startswith(_PREFIX):
+                fs.remove(wal / name)
+        fs.create(wal / install_mark_name(last)).close()
+    except OSError as error:
+        _log.warning("cannot mark a snapshot as being installed: %s", describe_error(error, wal))

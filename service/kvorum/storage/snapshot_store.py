@@ -33,10 +33,10 @@ from kvorum.storage.fs import (
     make_directory_synced,
 )
 from kvorum.storage.layout import IDENTITY
-from kvorum.storage.memory_snapshot import MemoryFile
 from kvorum.storage.snapshot_file import (
     ForeignFile,
     Head,
+    MemoryFile,
     SnapshotEncoder,
     SnapshotScan,
     SnapshotWriter,

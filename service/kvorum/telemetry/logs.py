@@ -19,8 +19,7 @@ from typing import Final, Literal, TextIO
 
 import msgspec
 
-from kvorum.util.terminals import takes_escapes
-from kvorum.util.text import printable_json
+from kvorum.util.text import printable_json, takes_escapes
 
 Level = Literal["debug", "info", "warning", "error"]
 Format = Literal["auto", "human", "json"]

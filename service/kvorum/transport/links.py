@@ -49,8 +49,8 @@ from kvorum.transport.hello import (
     encode_hello,
 )
 from kvorum.transport.options import DropReason, keepalive_config, stream_limits
+from kvorum.util.futures import drop_traceback
 from kvorum.util.logs import RecurrenceTracker, Throttle
-from kvorum.util.tracebacks import drop_traceback
 
 
 class Backoff:

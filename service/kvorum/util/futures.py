@@ -1,4 +1,4 @@
-"""Waiting for work that must go on if the caller is cancelled."""
+"""Helpers for futures: shielding them, and freeing the exceptions that they store."""
 
 from asyncio import Future
 from typing import TypeVar
@@ -28,3 +28,17 @@ def shielded(work: "Future[T]", *expected: type[Exception]) -> "Future[T]":
 
     work.add_done_callback(deliver)
     return outcome
+
+
+def drop_traceback(error: BaseException) -> None:
+    """Detach an exception that has been reported from its frames, and do the same for its causes.
+
+    Those frames often refer to the task, future or request that stores the exception. Only a full
+    garbage collection would free an old cycle of that kind, and nodes run very few.
+    """
+    pending = [error]
+    while pending:
+        link = pending.pop()
+        if link.__traceback__ is not None:  # This also ends a chain of causes that is a loop.
+            link.__traceback__ = None
+            pending += [cause for cause in (link.__cause__, link.__context__) if cause is not None]

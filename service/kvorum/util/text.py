@@ -1,9 +1,11 @@
 """Helpers for text in messages and files: escaping, truncation, counts and JSON."""
 
 import json
+import os
 import re
 from collections.abc import Collection
 from itertools import accumulate, takewhile
+from typing import TextIO
 from unicodedata import category, east_asian_width
 
 import msgspec
@@ -131,3 +133,30 @@ def common_prefix(texts: Collection[str]) -> str:
         if character != last[index]:
             return first[:index]
     return first
+
+
+def takes_escapes(stream: TextIO) -> bool:
+    """Return whether a stream is a terminal that can be redrawn and coloured.
+
+    CI jobs and editors set TERM=dumb for a terminal that only appends text.
+    """
+    return stream.isatty() and os.environ.get("TERM") not in ("dumb", "unknown")
+
+
+MESSAGE_BYTES_MAX = 256
+
+_UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff]")
+
+
+def check_message(text: str) -> str:
+    """Return ``text`` if it is a valid message. Otherwise raise ``ValueError`` with the reason."""
+    if found := _UNPRINTABLE.search(text):
+        raise ValueError(
+            f"the message must be UTF-8 text without control characters, but contains {found[0]!a}"
+        )
+    size_bytes = len(text.encode())
+    if size_bytes > MESSAGE_BYTES_MAX:
+        raise ValueError(
+            f"the message has {size_bytes} bytes, but the limit is {MESSAGE_BYTES_MAX}; shorten it"
+        )
+    return text

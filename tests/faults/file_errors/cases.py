@@ -18,9 +18,9 @@ from kvorum.restore.load import load_backup
 from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import UNREADABLE_SUFFIX
-from kvorum.storage.install_mark import mark_install
 from kvorum.storage.layout import read_identity
 from kvorum.storage.ownership import data_files
+from kvorum.storage.recovery import mark_install
 from kvorum.storage.repair import read_outdated
 from kvorum.storage.snapshot_file import SnapshotScan
 from kvorum.storage.wal import LogWriteError

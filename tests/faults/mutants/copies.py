@@ -1,6 +1,6 @@
 """Mutants of the detection of clones and old disk images, and of automatic repairs."""
 
-from kvorum.mvcc import member_progress
+from kvorum.mvcc import members
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
 from kvorum.node.integrity import divergence, quarantine_rules
@@ -12,7 +12,7 @@ from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.status import repairs
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.storage import ownership
-from kvorum.storage.own_copy import OwnCopy
+from kvorum.storage.recover_cluster import OwnCopy
 from kvorum.storage.scrub import StoredFiles
 from kvorum.transport import processes
 from tests.faults.mutants.mutant import Edit, Mutant
@@ -137,7 +137,7 @@ COPIES = (
     _mutant(
         "progress-not-checked",
         "a node ignores records which show that it has lost progress",
-        Edit(member_progress, "find_lost_progress", "return record", "return None"),
+        Edit(members, "find_lost_progress", "return record", "return None"),
     ),
     _mutant(
         "progress-not-recorded",

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from kvorum.etcd import keep_alive
 from kvorum.mvcc import snapshot
-from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.leader import Freshness
 from kvorum.node.consensus.log_time import ApplyGrace
 from kvorum.node.consensus.proposals import PendingWrites

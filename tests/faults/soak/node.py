@@ -20,9 +20,8 @@ from typing import Any
 from kvorum.cli.main import main
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.snapshot import Kind
-from kvorum.node.status.load.accounts import SOURCES_MAX
+from kvorum.node.status.load.accounts import SOURCES_MAX, TopK
 from kvorum.node.status.load.exchange import LoadExchange
-from kvorum.node.status.load.sketch import TopK
 
 MUTANT_VARIABLE = "PLANTED_MUTANT"
 BLOCKS = "allocated blocks"

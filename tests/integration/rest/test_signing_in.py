@@ -16,7 +16,7 @@ from kvorum.errors import Overloaded, Unauthenticated
 from kvorum.mvcc.auth import Role, User
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.node import authenticator
-from kvorum.node.auth import admin, login_throttle
+from kvorum.node.auth import admin, login_limits
 from kvorum.node.auth.login import Caller
 from kvorum.rest.app import create_app
 from kvorum.rest.controllers import auth
@@ -34,7 +34,7 @@ Header = tuple[bytes, bytes]
 def nothing_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """Disable expiry, because minutes of virtual time pass while a password is hashed."""
     monkeypatch.setattr(authenticator, "PASSWORD_CACHE_S", inf)
-    monkeypatch.setattr(login_throttle, "FAILURE_RETENTION_S", inf)
+    monkeypatch.setattr(login_limits, "FAILURE_RETENTION_S", inf)
 
 
 class Client:

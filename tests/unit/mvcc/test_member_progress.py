@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import Introduce, RecordProgress, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
-from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
+from kvorum.mvcc.members import MemberProgress, Position, find_lost_progress, merge_progress
 from kvorum.mvcc.state_machine import StateMachine
 from tests.support.mvcc.frozen_blocks import copy_of
 

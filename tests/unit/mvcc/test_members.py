@@ -12,8 +12,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL
-from kvorum.mvcc.member_records import CLUSTER
-from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.members import CLUSTER, Introductions
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import MEMBER_TAKEN_MESSAGE, Introduction, Outcome, Status
 from tests.support.mvcc.frozen_blocks import copy_of

@@ -7,7 +7,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.member_records import CLUSTER
+from kvorum.mvcc.members import CLUSTER
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Introduction
 from kvorum.node.integrity.state_check import CHECKS_KEPT_MAX, StateComparison

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.storage.cgroup import available_bytes
-from kvorum.storage.memory_snapshot import (
+from kvorum.storage.snapshot_file import (
     CHECK_EVERY_BYTES,
     RESERVE_BYTES,
     MemoryFile,

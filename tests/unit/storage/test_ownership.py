@@ -11,9 +11,8 @@ from msgspec.structs import replace
 from kvorum.raft.types import ORIGIN
 from kvorum.storage.inspection import predict_start
 from kvorum.storage.layout import IDENTITY, PARTS, read_identity, write_identity, write_record
-from kvorum.storage.own_copy import OwnCopy
 from kvorum.storage.ownership import OWNER, ForeignPart, data_files, mark_parts
-from kvorum.storage.recover_cluster import surviving_data
+from kvorum.storage.recover_cluster import OwnCopy, surviving_data
 from kvorum.storage.recovery import MissingLog
 from tests.simulator.memory_fs import no_fault
 from tests.support.storage.logs import power_cuts

@@ -25,9 +25,8 @@ from kvorum.bulk.formats.entries import (
     is_internal,
 )
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
-from kvorum.bulk.formats.settings_files import read_env, read_toml
+from kvorum.bulk.formats.settings_files import read_env, read_toml, read_yaml
 from kvorum.bulk.formats.spool import Spool, Spooled
-from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError

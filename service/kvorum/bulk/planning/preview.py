@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from kvorum.bulk.change_set import KeyChange, Value, changes_between, is_same
 from kvorum.bulk.formats.entries import Entry
-from kvorum.bulk.history.authors import OtherAuthors
+from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.planning.lookups import leased_count
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, batches
 from kvorum.client.tool_client import ToolClient

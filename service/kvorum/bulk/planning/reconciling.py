@@ -30,10 +30,10 @@ from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.planning.lookups import stored_keys
 from kvorum.bulk.planning.space import Space, growth_bytes
 from kvorum.bulk.selection import Selection
-from kvorum.bulk.writing.acceptance import check_accepted
 from kvorum.bulk.writing.batching import (
     OPERATIONS_MAX,
     change_batches,
+    check_accepted,
 )
 from kvorum.bulk.writing.journal import (
     Journal,

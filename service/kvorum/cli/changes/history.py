@@ -5,11 +5,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress, islice
 
 from kvorum.bulk.change_set import KINDS
-from kvorum.bulk.history.authors import author_name
 from kvorum.bulk.history.past_states import (
     ChangeHistory,
     DatedChange,
     RevisionSummary,
+    author_name,
     merge_bursts,
     summarize,
     summarize_changesets,

@@ -5,8 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from kvorum.bulk.change_set import KINDS, KeyChange, SentKeys
 from kvorum.bulk.formats.entries import Entry
-from kvorum.bulk.history.authors import author_name
-from kvorum.bulk.history.past_states import revert_preview
+from kvorum.bulk.history.past_states import author_name, revert_preview
 from kvorum.bulk.writing.batching import OPERATIONS_MAX
 from kvorum.cli.changes.change_set import change_fields, confirm, show_preview, shows_values
 from kvorum.cli.errors import CommandFailed

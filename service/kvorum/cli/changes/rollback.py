@@ -8,8 +8,13 @@ from msgspec.structs import replace
 
 from kvorum.backup.location import S3Location
 from kvorum.bulk.formats.spool import Spool, Spooled
-from kvorum.bulk.history.authors import OtherAuthors
-from kvorum.bulk.history.past_states import BeyondHistory, histories_of, past_keys, revision_at
+from kvorum.bulk.history.past_states import (
+    BeyondHistory,
+    OtherAuthors,
+    histories_of,
+    past_keys,
+    revision_at,
+)
 from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.bulk.writing.journal import Journal

@@ -33,7 +33,7 @@ from kvorum.schemas.health_issues import (
 )
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.sizes import duration_text, size_text
-from kvorum.util.terminals import takes_escapes
+from kvorum.util.text import takes_escapes
 
 # --- Matching members with endpoints ---------------------------------------------------------
 

@@ -18,7 +18,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import reader
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
 from kvorum.util.sizes import size_text
-from kvorum.util.terminals import takes_escapes
+from kvorum.util.text import takes_escapes
 
 _ORDERS: Mapping[str, Callable[[LoadRates], float]] = {
     "share": lambda row: row.share,

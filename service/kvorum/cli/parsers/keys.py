@@ -17,7 +17,7 @@ from kvorum.cli.parsers.common import (
     ClientArguments,
     Commands,
 )
-from kvorum.util.messages import check_message
+from kvorum.util.text import check_message
 
 GET = """\
 Print the value of a key. Strings are printed without quotes, other values as JSON. -o raw prints

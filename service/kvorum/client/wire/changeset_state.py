@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.request import Call, Response, decoded, to_text
-from kvorum.util.messages import check_message
+from kvorum.util.text import check_message
 
 T = TypeVar("T")
 

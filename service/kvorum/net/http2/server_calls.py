@@ -30,7 +30,7 @@ from kvorum.net.http2.frames import END_HEADERS, END_STREAM, FRAME_BYTES, NUMBER
 from kvorum.net.http2.hpack import NO_TABLE, Field
 from kvorum.net.http2.stream import PREFIX_BYTES, DrainWaiters, Host, MessageQueue, Stream
 from kvorum.net.tls.peer_certificate import EXTRA, PeerCertificate
-from kvorum.util.tracebacks import drop_traceback
+from kvorum.util.futures import drop_traceback
 
 # --- Statuses and trailers ------------------------------------------------------------------------
 

@@ -29,8 +29,8 @@ from typing import Final, NamedTuple
 from kvorum.mvcc.auth import Token, UsersTable
 from kvorum.mvcc.commands import Mode
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth.login import USAGE_INTERVAL_S
 from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.auth.token_usage import USAGE_INTERVAL_S
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.types import Identity

@@ -5,14 +5,12 @@
 rejects credentials that may have just been created.
 
 Hashing a password is expensive. Results are therefore cached, hashing runs on one low-priority
-thread, logins wait for it in a fair queue (:mod:`.login_queue`), and repeated failures are
-throttled (:mod:`.login_throttle`). A password is *trusted* if it succeeded from the same address
-within ``TRUSTED_S``. Trusted passwords are mostly exempt from these limits, so that an attacker
-behind a shared proxy does not lock out its other clients.
+thread, logins wait for it in a fair queue, and repeated failures are throttled
+(:mod:`.login_limits`). A password is *trusted* if it succeeded from the same address within
+``TRUSTED_S``. Trusted passwords are mostly exempt from these limits, so that an attacker behind a
+shared proxy does not lock out its other clients.
 
 Users restored from an etcd snapshot have bcrypt hashes, which their first login replaces.
-
-``TokenUsage`` records in the log when tokens are used, which keeps login tokens from expiring.
 """
 
 import asyncio
@@ -34,13 +32,11 @@ from msgspec import Struct
 
 from kvorum.errors import PasswordsWait, Unauthenticated
 from kvorum.mvcc.auth import BCRYPT_PREFIX, User
-from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens
+from kvorum.mvcc.commands import RehashPassword
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth.active_logins import ActiveLogins
-from kvorum.node.auth.login_queue import LoginQueue
-from kvorum.node.auth.login_throttle import LoginThrottle, network_of
-from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions, invalid_token
+from kvorum.node.auth.login_limits import LoginQueue, LoginThrottle, network_of
+from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, invalid_token
 from kvorum.node.auth.security import (
     NAME_CHARACTERS_MAX,
     PASSWORD_BYTES_MAX,
@@ -49,10 +45,6 @@ from kvorum.node.auth.security import (
     PresentedToken,
     parse_authorization,
 )
-from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.internal_writes import InternalWrites
-from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken
 from kvorum.schemas.role_names import OIDC
@@ -428,86 +420,3 @@ def _cache_put(cache: dict[bytes, _T], key: bytes, value: _T) -> None:
     if len(cache) >= PASSWORD_CACHE_MAX:
         del cache[next(iter(cache))]
     cache[key] = value
-
-
-# --- Token usage ------------------------------------------------------------------------------
-
-USAGE_INTERVAL_S: Final = 60.0
-USAGE_BATCH_MAX: Final = 500
-"""Tokens per log entry. Applying a full entry blocks each node for a few milliseconds."""
-USAGE_PAUSE_S: Final = 0.1
-"""The least delay between such entries. The maximum number of tokens takes under a minute."""
-
-
-class TokenUsage:
-    """Replicates the last-use times of the tokens used on this node, in periodic batches.
-
-    A login token expires when it is idle. An open watch counts as use.
-    """
-
-    def __init__(
-        self, context: NodeContext, proposals: Proposals, hub: WatchHub, now_ms: Callable[[], int]
-    ) -> None:
-        self._machine = context.machine
-        self._writes = InternalWrites("uses", context.options, proposals)
-        self._hub = hub
-        self._clock = context.clock
-        self._used: dict[str, None] = {}
-        self._unreported: list[str] = []  # from the previous interval
-        self._due_s = 0.0
-        self._active = ActiveLogins(context.machine, now_ms)
-        self._protected_index = 0  # of the last change to the users when tokens were protected
-        self._protected_s = -inf
-
-    def record(self, permissions: UserPermissions) -> None:
-        """Mark the caller's token as used, if it authenticated with one."""
-        token_id = permissions.identity.token
-        if not token_id:
-            return
-        self._active.record(permissions.identity.user, token_id)
-        if token_id not in self._used:
-            self._used[token_id] = None
-            token = self._machine.users.tokens.by_id.get(token_id)
-            if token is not None and not token.used_ms:  # it is listed as never used until then
-                self._due_s = min(self._due_s, self._clock.monotonic_s() + USAGE_PAUSE_S)
-
-    def tick(self) -> None:
-        """Propose a log entry that updates the last-use time of recently used tokens, if due."""
-        now_s = self._clock.monotonic_s()
-        if not self._machine.users.tokens:
-            return
-        self._protect_active_logins(now_s)
-        if now_s < self._due_s:
-            return
-        if not self._unreported:
-            self._record_watches()
-            self._active.expire()
-            self._unreported, self._used = list(self._used), {}
-        batch = tuple(self._unreported[-USAGE_BATCH_MAX:])
-        del self._unreported[-USAGE_BATCH_MAX:]
-        self._due_s = now_s + (USAGE_PAUSE_S if self._unreported else USAGE_INTERVAL_S)
-        if batch:
-            self.propose(UseTokens(batch))
-
-    def _record_watches(self) -> None:
-        for permissions in {watch.permissions for watch in self._hub.watches}:
-            if isinstance(permissions, UserPermissions):
-                self.record(permissions)
-
-    def _protect_active_logins(self, now_s: float) -> None:
-        """After new logins, record a use at once for the active tokens that more would evict."""
-        index = self._machine.users.counters.changed_index
-        if index == self._protected_index or now_s - self._protected_s < USAGE_PAUSE_S:
-            return
-        self._protected_index, self._protected_s = index, now_s
-        crowded = self._active.crowded_users()
-        if crowded:
-            self._record_watches()
-        for user in crowded:
-            if at_risk := self._active.at_risk(user):
-                self.propose(UseTokens(tuple(at_risk)))
-
-    def propose(self, change: UseTokens | RehashPassword) -> None:
-        """Submit a change that results from using credentials, without waiting for its outcome."""
-        weight = len(change.ids) if isinstance(change, UseTokens) else 1
-        self._writes.write(ChangeUsers, change, self._machine.applied_index, weight=weight)

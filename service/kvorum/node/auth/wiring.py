@@ -2,7 +2,8 @@
 
 from kvorum.node.auth.admin import AdminContext, Revocations
 from kvorum.node.auth.expiry import ExpiryMonitor
-from kvorum.node.auth.login import Passwords, TokenUsage
+from kvorum.node.auth.login import Passwords
+from kvorum.node.auth.token_usage import TokenUsage
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.wiring import Kv

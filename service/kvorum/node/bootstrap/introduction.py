@@ -1,7 +1,8 @@
-"""Records a member's id, data directory and name in the log."""
+"""Records what a member's data directory knows in the log: its id, its name and its origin."""
 
 from kvorum.mvcc.commands import Advertise, Introduce
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
+from kvorum.mvcc.members import restore_record_id
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals
@@ -65,3 +66,26 @@ class SelfIntroduction:
             and self._machine.etcd_address_of(self._options.member) != self._options.etcd_address
             and self._restrictions.reason is None
         )
+
+
+class OriginRecord:
+    """Keeps the record in the replicated state, so that later members and backups have it too.
+
+    Each membership change drops it (:mod:`kvorum.mvcc.members`).
+    """
+
+    def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
+        self._context = context
+        self._record = context.options.restore_origin
+        self._writes = InternalWrites("origin", context.options, proposals)
+        self._next_attempt_s = 0.0
+
+    def tick(self) -> None:
+        context = self._context
+        if not self._record or restore_record_id(self._record) in context.machine.members:
+            self._next_attempt_s = 0.0
+            return
+        now_s = context.clock.monotonic_s()
+        if context.leadership.leader is not None and now_s >= self._next_attempt_s:
+            self._next_attempt_s = now_s + context.options.request_timeout_s
+            self._writes.write(Introduce, restore_record_id(self._record), "", "")

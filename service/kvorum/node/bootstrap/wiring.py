@@ -1,11 +1,8 @@
 """Builds the components that set up a new or upgraded cluster."""
 
-from kvorum.node.bootstrap.cluster_uid import ClusterUid
-from kvorum.node.bootstrap.first_revision import FirstRevision
-from kvorum.node.bootstrap.first_users import FirstUsers
 from kvorum.node.bootstrap.format_level import FormatLevel
-from kvorum.node.bootstrap.introduction import SelfIntroduction
-from kvorum.node.bootstrap.restore_origin import OriginRecord
+from kvorum.node.bootstrap.introduction import OriginRecord, SelfIntroduction
+from kvorum.node.bootstrap.new_cluster import ClusterUid, FirstRevision, FirstUsers
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites

@@ -1,20 +1,22 @@
 """The objects that nearly every component of a node needs."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
+from kvorum.mvcc.commands import Command, Introduce, decode_batch
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.leader import KnownLeader
-from kvorum.node.consensus.registrations import registration_index
 from kvorum.node.consensus.timeline import Timeline
 from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, MemoryUse, Origin, Peers, SnapshotStore
 from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
-from kvorum.raft.types import CoreOptions, EntryKind, Index, NodeId, RandomTicks
-from kvorum.raft.view import RaftView
+from kvorum.raft.membership import added_at_index
+from kvorum.raft.types import APPLIED, CoreOptions, Entry, EntryKind, Index, NodeId, RandomTicks
+from kvorum.raft.view import LogView, RaftView
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
 
@@ -112,3 +114,26 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
         inflight_appends_max=options.inflight_appends_max,
         save_bytes_max=options.save_bytes_max,
     )
+
+
+def registration_index(member: NodeId, machine: StateMachine, log: LogView) -> Index | None:
+    """Return the index of the entry that registers a member's data directory, or ``APPLIED``.
+
+    The initial members of a restored cluster count as registered. They start with the restored
+    data, and the handshake rejects an empty node in their place.
+    """
+    if member in machine.members or (machine.restore_history and not added_at_index(member)):
+        return APPLIED
+    for entry in log.page(Index(machine.applied_index + 1), log.last_index):
+        commands = commands_about(member, entry)
+        if any(isinstance(each, Introduce) and each.member == member for each in commands):
+            return entry.index
+    return None
+
+
+def commands_about(member: NodeId, entry: Entry) -> Sequence[Command]:
+    """Return the commands of an entry if it mentions ``member``. Other entries are not decoded."""
+    if entry.kind is EntryKind.COMMANDS and member.encode() in entry.data:
+        with suppress(ValueError):  # The applier handles an unreadable committed entry.
+            return decode_batch(entry.data)[1]
+    return ()

@@ -21,7 +21,7 @@ reported as "not applied" either.
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import Protocol
+from typing import Final, Protocol
 
 from msgspec.structs import replace
 
@@ -41,7 +41,6 @@ from kvorum.mvcc.types import Outcome, Status
 from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.costly_writes import CostlyWrites
 from kvorum.node.options import NodeOptions
 from kvorum.node.waiters import Waiter
 from kvorum.raft.messages import Receipt
@@ -82,7 +81,7 @@ class Write:
     ``queued`` is true while no attempt is in flight. ``in_doubt`` is true once an attempt has ended
     without a result, so that the command may still be applied. ``weight`` is its estimated cost
     (:func:`kvorum.node.access.weight_of`). ``is_held`` is true while it waits for other costly
-    writes (:mod:`kvorum.node.consensus.costly_writes`). ``fingerprint`` is for :func:`deliver`.
+    writes (:class:`CostlyWrites`). ``fingerprint`` is for :func:`deliver`.
     """
 
     __slots__ = (
@@ -494,7 +493,7 @@ class Proposals:
         self.writes = PendingWrites(context, admission)
         self._weight_max = context.options.batch_weight_max
         self.queue: deque[Write] = deque()
-        self._costly: CostlyWrites[Write] = CostlyWrites(self._weight_max)
+        self._costly = CostlyWrites(self._weight_max)
         self.sent: dict[Ticket, _Batch] = {}  # sent, awaiting a receipt
         self._placed: dict[Index, list[_Batch]] = {}  # appended, by log index
         self._applied_term = Term(0)
@@ -741,3 +740,49 @@ def _recheck(writes: Iterable[Write], only_tokens: bool = False) -> None:
         write.recheck()
         if only_tokens and not write.is_done():
             still_valid.add(write.permissions)
+
+
+BATCHES_MAX: Final = 4
+"""No write is released while those in flight weigh as much as this many full batches."""
+
+
+class CostlyWrites:
+    """The costly writes of one node, from their submission until they have been applied.
+
+    A transaction of 70 bytes can compare a million keys. Such writes commit much faster than they
+    are applied, and everything behind them in the log waits, including the expiry of leases. So
+    each node keeps only a few of them in flight. The others are *held* outside the log, where
+    cheaper writes overtake them, and where a timeout means that they were certainly not applied.
+    """
+
+    def __init__(self, batch_weight_max: int) -> None:
+        self._weight_max = BATCHES_MAX * batch_weight_max
+        self.held: deque[Write] = deque()
+        self.in_flight: list[Write] = []
+
+    def hold(self, write: Write) -> None:
+        write.is_held = True
+        self.held.append(write)
+
+    def on_applied(self, outcomes: Iterable[Outcome]) -> None:
+        applied = {outcome.request_id for outcome in outcomes}
+        self.in_flight = [write for write in self.in_flight if write.request_id not in applied]
+
+    def release(self) -> list[Write]:
+        """Return the oldest held writes that may be proposed now, or that no client waits for.
+
+        A write that has timed out in the log still counts, because it is still to be applied.
+        """
+        self.in_flight = [
+            write for write in self.in_flight if not (write.queued and write.is_done())
+        ]
+        weight = sum(write.weight for write in self.in_flight)
+        released: list[Write] = []
+        while self.held and (weight < self._weight_max or self.held[0].is_done()):
+            write = self.held.popleft()
+            write.is_held = False
+            released.append(write)
+            if not write.is_done():
+                weight += write.weight
+                self.in_flight.append(write)
+        return released

@@ -1,6 +1,6 @@
 """Records the progress of members, and checks this node against the records about itself.
 
-:mod:`kvorum.mvcc.member_progress` explains what a record proves. The leader observes what each
+:mod:`kvorum.mvcc.members` explains what a record proves. The leader observes what each
 member's process acknowledges, and writes that to the log about once a second, so that later leaders
 know it too. Nodes present their records about each other in every handshake. If one cannot
 account for a record, the two exchange no Raft message (:mod:`.divergence`).
@@ -17,11 +17,10 @@ from msgspec.structs import astuple, replace
 
 from kvorum.mvcc.commands import Command, RecordProgress
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
-from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
-from kvorum.node.consensus.context import NodeContext
+from kvorum.mvcc.members import MemberProgress, Position, find_lost_progress, merge_progress
+from kvorum.node.consensus.context import NodeContext, commands_about
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
-from kvorum.node.consensus.registrations import commands_about
 from kvorum.node.integrity.divergence import OwnHistory, describe_lost
 from kvorum.raft.membership import added_at_index
 from kvorum.raft.types import Index, NodeId, Role

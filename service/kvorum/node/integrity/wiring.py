@@ -7,7 +7,7 @@ from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import DataFiles, Repair, RepairStore
-from kvorum.telemetry.metrics.repairs import RepairSample
+from kvorum.telemetry.metrics.store import RepairSample
 
 
 class Integrity:

@@ -24,7 +24,7 @@ from kvorum.mvcc.types import (
 )
 from kvorum.node.access import Permissions, retention_action
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.kv.declarations import describe_table, prefix_text
+from kvorum.node.kv.history_reads import describe_table, prefix_text
 from kvorum.node.kv.writes import ReadWriteService
 from kvorum.schemas.budgets import advice_for_space
 from kvorum.schemas.limits import DECLARATIONS_MAX

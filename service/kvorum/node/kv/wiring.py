@@ -10,8 +10,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
-from kvorum.node.kv.declarations import describe_tables
-from kvorum.node.kv.history_reads import HistoryReader, RevisionAges
+from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_tables
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
 from kvorum.node.kv.reverts import HeldChangesets

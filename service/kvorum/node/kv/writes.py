@@ -64,7 +64,7 @@ from kvorum.mvcc.fingerprints import fingerprint_of, outline_of
 from kvorum.mvcc.format_level import ALARMS_LEVEL, BEGIN_LEVEL, CHANGESETS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
 from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
-from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.proposals import deliver

@@ -24,7 +24,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
-from kvorum.node.kv.declarations import describe_tables
+from kvorum.node.kv.history_reads import describe_tables
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.joining import Joining

@@ -17,8 +17,7 @@ from msgspec import Struct
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import AuthChangeRejected
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.member_records import cluster_entries, restore_record_id
-from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.members import Introductions, cluster_entries, restore_record_id
 from kvorum.mvcc.types import Introduction
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId

@@ -10,21 +10,21 @@ Counters are updated on the event loop, without locks.
 
 from prometheus_client import CollectorRegistry
 
-from kvorum.telemetry.metrics.limits import LimitMetrics
 from kvorum.telemetry.metrics.meters import Topic
 from kvorum.telemetry.metrics.process import (
     AuditMetrics,
     GcPauses,
+    LimitMetrics,
     LoopLag,
     ProcessMetrics,
     SpanMetrics,
     TlsMetrics,
 )
 from kvorum.telemetry.metrics.raft import NodeMetrics, PeerMetrics, RaftMetrics, ReplicationMetrics
-from kvorum.telemetry.metrics.repairs import RepairMetrics
 from kvorum.telemetry.metrics.requests import ClientMetrics, GrpcMetrics, RestMetrics, UserMetrics
 from kvorum.telemetry.metrics.store import (
     DiskMetrics,
+    RepairMetrics,
     ScrubMetrics,
     StateMetrics,
     StoreMetrics,

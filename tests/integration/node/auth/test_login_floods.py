@@ -7,8 +7,8 @@ import pytest
 from kvorum.errors import Unauthenticated
 from kvorum.mvcc.auth import LOGINS_MAX, User
 from kvorum.mvcc.types import Status, prefix_range
-from kvorum.node.auth.active_logins import ACTIVE_MS
 from kvorum.node.auth.login import Caller
+from kvorum.node.auth.token_usage import ACTIVE_MS
 from tests.integration.node.users_bench import Bench, bench_of
 from tests.support.node.node_cluster import DEFAULT_TIMING
 from tests.support.virtual_time import in_virtual_time

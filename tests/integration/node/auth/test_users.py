@@ -146,7 +146,7 @@ async def test_a_throttled_password_is_not_treated_as_anonymous_in_optional_mode
     caller = Caller(b"Basic " + b64encode(b"ann:secret"), address="10.0.0.9")
     async with bench_of(1, Mode.OPTIONAL) as bench:
         with monkeypatch.context() as full:
-            full.setattr("kvorum.node.auth.login_queue.LOGINS_WAITING_MAX", 0)
+            full.setattr("kvorum.node.auth.login_limits.LOGINS_WAITING_MAX", 0)
             with pytest.raises(PasswordsWait):
                 await bench.service(caller)
         assert await bench.put(caller, b"k") is Status.SUCCESS, "that it is wrong is tolerated"

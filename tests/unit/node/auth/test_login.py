@@ -24,26 +24,29 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth import login, login_throttle
+from kvorum.node.auth import login, login_limits
 from kvorum.node.auth.login import (
     PASSWORD_CACHE_S,
-    USAGE_BATCH_MAX,
-    USAGE_INTERVAL_S,
-    USAGE_PAUSE_S,
     Caller,
     CredentialVerifier,
     Passwords,
-    TokenUsage,
 )
-from kvorum.node.auth.login_queue import FAILURE_RETENTION_S, LOGINS_WAITING_MAX
-from kvorum.node.auth.login_throttle import (
+from kvorum.node.auth.login_limits import (
+    FAILURE_RETENTION_S,
     FREE_FAILURES,
     FREE_FAILURES_TRUSTED,
+    LOGINS_WAITING_MAX,
     LoginThrottle,
     network_of,
 )
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.security import digest_of, token_text
+from kvorum.node.auth.token_usage import (
+    USAGE_BATCH_MAX,
+    USAGE_INTERVAL_S,
+    USAGE_PAUSE_S,
+    TokenUsage,
+)
 from kvorum.node.types import Identity
 from tests.support.node.fake_history import HubKit
 from tests.support.node.fakes import STAMP, Bench, FakeClock, node_context
@@ -289,7 +292,7 @@ def test_throttling_is_per_user_and_address() -> None:
 
 
 def test_failures_expire_and_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(login_throttle, "THROTTLED_MAX", 2)
+    monkeypatch.setattr(login_limits, "THROTTLED_MAX", 2)
     clock = FakeClock()
     failures = LoginThrottle(clock)
     for user in ("ann", "bob", "eve"):

@@ -6,8 +6,8 @@ from asyncio import Task
 import pytest
 
 from kvorum.errors import PasswordsWait
-from kvorum.node.auth import login_queue
-from kvorum.node.auth.login_queue import (
+from kvorum.node.auth import login_limits
+from kvorum.node.auth.login_limits import (
     FAILURE_RETENTION_S,
     GUESSING_FAILURES,
     GUESSING_WAITING_MAX,
@@ -56,7 +56,7 @@ async def test_trusted_passwords_come_first_and_networks_with_failures_last() ->
 async def test_a_full_queue_makes_room_at_the_expense_of_guessers_and_long_lanes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(login_queue, "LOGINS_WAITING_MAX", 3)
+    monkeypatch.setattr(login_limits, "LOGINS_WAITING_MAX", 3)
     bench = QueueBench()
     assert await bench.order_of("a1 a2 a3 a4 b1") == "a1 b1 a2"
     assert await bench.order_of("a1 b1 c1 d1") == "a1 b1 c1"

@@ -1,7 +1,7 @@
 """A cluster gets one random UID, and is not ready before that."""
 
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL, NEWEST_LEVEL
-from kvorum.node.bootstrap.cluster_uid import NO_TAG
+from kvorum.node.bootstrap.new_cluster import NO_TAG
 from kvorum.storage.layout import bootstrap_cluster_id
 from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

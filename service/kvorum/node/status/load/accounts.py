@@ -2,9 +2,10 @@
 
 from asyncio import Future
 from collections import OrderedDict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Hashable, Iterator
+from operator import add
 from random import Random
-from typing import Final, TypeVar
+from typing import Final, Generic, TypeVar
 
 from kvorum.mvcc.types import Outcome, single_key
 from kvorum.net.shared_limits import Holder
@@ -12,7 +13,6 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.timeline import Path
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.status.load.sampler import Sampler
-from kvorum.node.status.load.sketch import TopK
 from kvorum.node.status.load.slow_log import SlowLog
 from kvorum.node.status.load.types import Row, Served, Source, Usage, source_of, total_of
 from kvorum.telemetry.metrics.requests import UserSample
@@ -138,3 +138,43 @@ class Accounts:
             UserSample(user, usage.requests, usage.seconds, usage.received_bytes, usage.sent_bytes)
             for user, usage in self._users.usages.items()
         ]
+
+
+_Item = TypeVar("_Item", bound=Hashable)
+
+
+class TopK(Generic[_Item]):
+    """The Space-Saving algorithm (Metwally et al., 2005), evicting half of the table at a time.
+
+    A new item inherits the highest cost that was ever evicted, so a steady item displaces those
+    that came only once. ``usages`` has what was added since each item last entered the table, and
+    ``evicted`` the rest.
+    """
+
+    def __init__(self, items_max: int) -> None:
+        self.usages: dict[_Item, Usage] = {}
+        self.evicted = Usage()
+        self._items_max = items_max
+        self._costs: dict[_Item, float] = {}
+        self._floor = 0.0
+
+    def add(self, item: _Item, usage: Usage, cost: float) -> None:
+        known = self.usages.get(item)
+        if known is not None:
+            self.usages[item] = Usage(*map(add, known, usage))
+            self._costs[item] += cost
+            return
+        if len(self.usages) >= self._items_max:
+            self._evict()
+        self.usages[item] = usage._replace(sampled=1) if self._floor else usage
+        self._costs[item] = self._floor + cost
+
+    def decay(self, factor: float) -> None:
+        """Scale all costs, so that recent items can displace those that were heavy long ago."""
+        self._costs = {item: cost * factor for item, cost in self._costs.items()}
+        self._floor *= factor
+
+    def _evict(self) -> None:
+        lightest = sorted(self._costs, key=self._costs.__getitem__)[: self._items_max // 2]
+        self._floor = max(self._costs.pop(item) for item in lightest)
+        self.evicted = total_of((self.evicted, *map(self.usages.pop, lightest)))
