@@ -56,17 +56,15 @@ def render() -> str:
 
 def _section(title: str, families: list[Family]) -> Iterator[str]:
     yield f"## {title}\n"
-    yield "| Metric | Meaning |"
-    yield "|---|---|"
     values_above: dict[str, str] = {}
     for family in families:
-        yield _row(family, values_above)
+        yield _item(family, values_above)
         values_above |= {label.name: label.values for label in family.labels}
     yield ""
 
 
-def _row(family: Family, values_above: Mapping[str, str]) -> str:
-    """Return a metric's row. It omits label values that are as above, or that its text explains."""
+def _item(family: Family, values_above: Mapping[str, str]) -> str:
+    """Return a metric's entry, without label values that are as above or in its text."""
     text = ("Histogram. " if family.kind == "histogram" else "") + family.text
     explained = set(re.findall(r"\w+", " ".join(re.findall(r"\(.*?\)", family.text))))
     for label in family.labels:
@@ -75,11 +73,7 @@ def _row(family: Family, values_above: Mapping[str, str]) -> str:
             text += f"<br>`{label.name}`: {label.values}."
     labels = ",".join(label.name for label in family.labels)
     name = f"{family.name}{{{labels}}}" if labels else family.name
-    return f"| `{name}` | {_escaped(text)} |"
-
-
-def _escaped(text: str) -> str:
-    return text.replace("|", "\\|")
+    return f"- `{name}`: {text}"
 
 
 if __name__ == "__main__":

@@ -77,8 +77,8 @@ with `docker run -p 127.0.0.1:8081:8081 --env OTHER_NODES= --env ALLOW_ANONYMOUS
 
 ## Common settings
 
-Most clusters need only these, and [TLS and users](../how-to/secure-a-cluster.md). A number's
-allowed range is in parentheses.
+Most clusters need only these, and [TLS and users](../how-to/secure-a-cluster.md). Each variable is
+shown with its default, if it has a fixed one, and its allowed range.
 """
 
 _DETAILS = """
@@ -105,9 +105,9 @@ _DETAILS = """
 
 def render() -> str:
     """Return the whole page."""
-    lines = [_INTRODUCTION, *_table(_COMMON), _DETAILS]
+    lines = [_INTRODUCTION, *_entries(_COMMON), _DETAILS]
     for title, names in _sections().items():
-        lines += [f"\n## {title}\n", *_table(names)]
+        lines += [f"\n## {title}\n", *_entries(names)]
     return "\n".join([*lines, ""])
 
 
@@ -122,9 +122,7 @@ def _sections() -> dict[str, list[str]]:
     return sections | {"Fixed": list(_FIXED)}
 
 
-def _table(names: Iterable[str]) -> Iterator[str]:
-    yield "| Variable and default | Description |"
-    yield "|---|---|"
+def _entries(names: Iterable[str]) -> Iterator[str]:
     standard = []
     for name in names:
         field = FIELDS[name]
@@ -133,7 +131,7 @@ def _table(names: Iterable[str]) -> Iterator[str]:
         if name in _STANDARD:
             standard.append(setting)
         else:
-            yield f"| {setting} | {_description(field)}{_range(name, field) or _example(field)} |"
+            yield f"- {setting}{_range(name, field)}: {_description(field)}{_example(field)}"
     if standard:
         yield f"\nThese work as in OpenTelemetry's SDKs: {', '.join(standard)}."
 
@@ -159,7 +157,10 @@ def _with_unit(name: str, value: object, spec: str = "") -> str:
 def _range(name: str, field: FieldInfo) -> str:
     low = [_with_unit(name, bound.ge, ",") for bound in field.metadata if isinstance(bound, Ge)]
     high = [_with_unit(name, bound.le, ",") for bound in field.metadata if isinstance(bound, Le)]
-    return f" ({low[0]}\N{EN DASH}{high[0]})" if low and high else ""
+    if not low or not high:
+        return ""
+    unit = " byte" if "BYTES" in name and low == ["1"] else ""
+    return f" ({low[0]}{unit} to {high[0]})"
 
 
 def _description(field: FieldInfo) -> str:

@@ -15,7 +15,7 @@ def test_every_family_is_in_it_once() -> None:
     names = [family.name for topic in topics for family in topic.families]
     assert len(names) == len(set(names)) > 70
     for name in names:
-        assert len(re.findall(rf"^\| `{name}[`{{]", text, re.MULTILINE)) == 1, name
+        assert len(re.findall(rf"^- `{name}[`{{]", text, re.MULTILINE)) == 1, name
     assert all(topic.title and f"\n## {topic.title}\n" in text for topic in topics)
 
 

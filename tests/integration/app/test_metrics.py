@@ -143,7 +143,7 @@ def _value(text: str, name: str, **labels: str) -> float | None:
 
 
 def test_every_documented_metric_is_there_and_no_other(nodes: ProcessCluster) -> None:
-    documented = set(re.findall(r"^\| `(kvorum_\w+)", DOCUMENT.read_text(), re.MULTILINE))
+    documented = set(re.findall(r"^- `(kvorum_\w+)", DOCUMENT.read_text(), re.MULTILINE))
 
     if cgroup_memory() is None:  # These have series only under a memory limit.
         documented -= {"kvorum_memory_limit_bytes", "kvorum_memory_used_bytes"}
