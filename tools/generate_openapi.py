@@ -9,7 +9,7 @@ from pathlib import Path
 
 import yaml
 
-from kvorum.rest.api import openapi_document
+from kvorum.rest.app import openapi_document
 from tools.generated_files import ROOT, bring_up_to_date
 
 

@@ -33,7 +33,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.node.auth.security import digest_of, token_text
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.schemas import limits
+from kvorum.schemas import conventions
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
 
@@ -79,8 +79,8 @@ def sizes_at(scale: float, burst: int) -> Sizes:
         keys_per_large_lease=scaled(100_000),
         waiters=scaled(9000 - room, least=room),
         watches=scaled(9000 - 2 * room),
-        users=scaled(limits.USERS_MAX - 2 * room),
-        roles=scaled(limits.ROLES_MAX - 110, least=10),
+        users=scaled(conventions.USERS_MAX - 2 * room),
+        roles=scaled(conventions.ROLES_MAX - 110, least=10),
         wide_roles=scaled(100, least=1),
         tokens=scaled(auth.TOKENS_MAX - 3 * room),
     )
@@ -103,7 +103,7 @@ def write_backup(path: Path, sizes: Sizes) -> None:
     changes = (ChangeUsers(f"u{number}", change) for number, change in enumerate(_users(sizes)))
     _apply(machine, changes, _BATCH)
     for number in range(sizes.wide_roles):  # Granting them one at a time would take minutes.
-        ranges = (prefix_range(b"p/%04d/" % at) for at in range(limits.PERMISSIONS_MAX - 1))
+        ranges = (prefix_range(b"p/%04d/" % at) for at in range(conventions.PERMISSIONS_MAX - 1))
         permissions = tuple(Permission(Access.BOTH, keys) for keys in ranges)
         machine.users.put_role(auth.Role(f"role{number}", permissions))
     leases = (*range(1, sizes.leases + 1), LARGE_LEASE, LARGE_LEASE + 1)

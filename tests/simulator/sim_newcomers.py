@@ -14,7 +14,7 @@ from random import Random
 from kvorum.errors import KvorumError, OutcomeUnknown, RequestIdReused
 from kvorum.node.kv.locks import QueueEntry, enqueue_id_for
 from kvorum.node.service import KvService
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 from tests.simulator.sim_clients import Actor, Line, Machine
 from tests.simulator.told import Absent, Claimed, Told
 

@@ -26,10 +26,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import uvloop
 from prometheus_client import CollectorRegistry, disable_created_metrics
 
+from kvorum.app.announcements import log_missing_majority, log_urls, notify_systemd
 from kvorum.app.connected_node import Node
 from kvorum.app.etcd import EtcdServer
 from kvorum.app.formation import hold_formation
-from kvorum.app.guidance import log_missing_majority, log_urls
 from kvorum.app.options import (
     machine_name,
     node_options,
@@ -54,7 +54,6 @@ from kvorum.app.security import (
     set_up_users,
 )
 from kvorum.app.signals import Terminal
-from kvorum.app.systemd import notify_systemd
 from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
@@ -70,8 +69,7 @@ from kvorum.node.ports import HostSample, RepairStore, origin_of
 from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import address_of
-from kvorum.rest.api import create_api
-from kvorum.rest.app import create_app
+from kvorum.rest.app import create_api, create_app
 from kvorum.rest.fastpath import FastPath
 from kvorum.restore.in_place.agent import RestoreAgent
 from kvorum.restore.in_place.lineage import parse_history

@@ -19,15 +19,13 @@ from msgspec.structs import replace
 from kvorum.backup.age import Keys
 from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import described
-from kvorum.backup.cluster import RESTORABLE_KEY, Cluster
 from kvorum.backup.feed import Feed, Position, touches_mark
 from kvorum.backup.files import File
 from kvorum.backup.location import PREFIX, Names
-from kvorum.backup.ports import Clock, Log
-from kvorum.backup.retention import MERGED_SEGMENTS, expired, mergeable
+from kvorum.backup.ports import RESTORABLE_KEY, Clock, Cluster, Log
 from kvorum.backup.single import LAST_KEY, record_of
 from kvorum.backup.targets import Target, VerifyingStream, store_download
-from kvorum.backup.timelines import Timeline, tips_of
+from kvorum.backup.timelines import MERGED_SEGMENTS, Timeline, expired, mergeable, tips_of
 from kvorum.backup.writer import IDLE_MS, Writer
 from kvorum.client.errors import ClientError
 from kvorum.util.logs import Throttle

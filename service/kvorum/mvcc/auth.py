@@ -46,7 +46,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import KeyRange, Row
-from kvorum.schemas.limits import AUTH_BYTES_MAX, PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
+from kvorum.schemas.conventions import AUTH_BYTES_MAX, PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
 
 ROOT: Final = "root"
 """The name of the user that cannot be locked out, and of the role with all permissions."""

@@ -29,7 +29,7 @@ from kvorum.mvcc.types import (
     StartReason,
     prefix_range,
 )
-from kvorum.schemas.limits import DECLARATIONS_MAX
+from kvorum.schemas.conventions import DECLARATIONS_MAX
 
 _NEVER: Final = 1 << 62
 

@@ -3,8 +3,8 @@
 A request enters in one of two ways:
 
 - ``fastpath`` serves the most frequent requests from the bytes on the socket.
-- Everything else passes through ``middleware`` into the Litestar application (``api``), whose
-  routes are declared in ``controllers``. ``app.create_app`` assembles this stack.
+- Everything else passes through ``middleware`` into the Litestar application, whose routes are
+  declared in ``controllers``. ``app`` assembles this stack.
 
 Both ways share ``keys``, ``ranges``, ``txn`` and the handlers of leases and locks, so they return
 the same responses.

@@ -26,7 +26,7 @@ from kvorum.node.api import (
     is_leader_quota_smaller,
 )
 from kvorum.rest.schemas import Position, Problem
-from kvorum.schemas.budgets import advice_for_space
+from kvorum.schemas.health_issues import advice_for_space
 
 _log = logging.getLogger("kvorum.rest")
 

@@ -1,16 +1,20 @@
-"""Replacing the data of a stopped node, for ``kvorum snapshot restore --replace``.
+"""Replacing the data of a stopped node, for ``kvorum snapshot restore --replace`` and ``recover``.
 
 It uses the same switch as the restore of a running cluster (:mod:`kvorum.storage.staging`), but the
 machines do not communicate. The first one puts the revision of its old data into the restore ID, so
 that all start above it. Each machine checks the result against its own data before it switches.
 
 The record of the restore is staged with the new data, and so takes effect together with it.
+
+A recovery from permanent quorum loss is a restore of a survivor's own directory, with that node as
+the only voter. All its log entries count, including those not known to be committed. The lost nodes
+may have handed out later revisions, so the revision is raised as in any restore, and the history
+ends.
 """
 
 import logging
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from datetime import UTC, datetime
 from pathlib import Path
 
 from msgspec import Struct
@@ -18,8 +22,18 @@ from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.types import Declaration
+from kvorum.raft.membership import address_of
+from kvorum.raft.types import NodeId
 from kvorum.restore.in_place.advice import NOTICE_S
-from kvorum.restore.load import RestoreId, load_directory
+from kvorum.restore.in_place.lineage import minute_text
+from kvorum.restore.load import (
+    Backup,
+    Restored,
+    RestoreId,
+    load_directory,
+    restore_backup,
+    survivor_backup,
+)
 from kvorum.restore.users import KnownUsers
 from kvorum.storage import staging
 from kvorum.storage.datadir import make_directories
@@ -31,10 +45,13 @@ from kvorum.storage.layout import (
     WAL,
     Identity,
     lock_directory,
+    read_identity,
     read_record,
     write_record,
 )
 from kvorum.storage.ownership import ForeignPart, data_files, has_log
+from kvorum.storage.segment import SEGMENT_BYTES
+from kvorum.storage.snapshot_file import ForeignFile
 from kvorum.util.reporting import Reporter, ToolError
 
 _log = logging.getLogger("kvorum.node")
@@ -136,10 +153,7 @@ class StoppedNode:
             reason = f"is at revision {self.revision}, but this restore starts at {first_revision}"
         else:
             return
-        raise ToolError(
-            f"{self._path} {reason}. Its data is unchanged",
-            hint=START_HERE,
-        )
+        raise ToolError(f"{self._path} {reason}. Its data is unchanged", hint=START_HERE)
 
     @contextmanager
     def replacing(self) -> Iterator[Path]:
@@ -235,11 +249,74 @@ class RestoreNotice:
         record = self._record
         if abs(now_s - record.time_s) >= NOTICE_S:
             return ""
-        time = f"{datetime.fromtimestamp(record.time_s, UTC):%Y-%m-%d %H:%M} UTC"
-        when = f"at {time} with the backup {record.source}"
+        when = f"at {minute_text(record.time_s)} with the backup {record.source}"
         if (old := record.replaced) is None:
             return f"{self._name} was filled {when}"
         return (
             f"the data of {self._name} was replaced {when}. Its {old.directory} has {old}. To undo "
             "the restore, see docs/how-to/restore.md"
         )
+
+
+class Recovery(Struct, frozen=True):
+    """The new cluster, the data that it was made from, and the directory that keeps that data."""
+
+    restored: Restored
+    source: Backup
+    kept: Path
+
+
+def recover_directory(
+    fs: FileSystem,
+    path: Path,
+    restore_id: RestoreId,
+    *,
+    uid: str,
+    bump_revision: int,
+    segment_bytes: int = SEGMENT_BYTES,
+) -> Recovery:
+    """Turn the data directory of a stopped node into a new single-member cluster.
+
+    After a crash, the directory has the old cluster or the new one. Raises DataDirectoryError.
+    """
+    with _explaining_errors(path), closing(lock_directory(fs, path)):
+        staging.finish_switch_locked(fs, path)
+        identity = read_identity(fs, path)
+        if not isinstance(identity, Identity):
+            raise DataDirectoryError(
+                f"{path} was written by an older release: start its node with this one, stop it "
+                "again, and then try again"
+            )
+        address = address_of(NodeId(identity.member_id))
+        source = survivor_backup(fs, path, [address])
+        kept = path / staging.next_kept(fs, path)
+        with staging.staging(fs, path) as staged:
+            restored = restore_backup(
+                fs,
+                source,
+                staged,
+                node_id=identity.node_id,
+                address=address,
+                members=[address],
+                uid=uid,
+                bump_revision=bump_revision,
+                restore_id=restore_id,
+                with_users=True,
+                segment_bytes=segment_bytes,
+            )
+        staging.commit_staged(fs, path)
+        staging.finish_switch_locked(fs, path)
+    return Recovery(restored, source, kept)
+
+
+@contextmanager
+def _explaining_errors(path: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        text = f"{describe_error(error, path)}. Fix the error, then try again."
+        raise DataDirectoryError(text) from error
+    except ForeignFile as foreign:
+        raise DataDirectoryError(f"{foreign}. Move that file away, then try again.") from foreign
+    except SnapshotDamaged as damage:
+        raise DataDirectoryError(f"{damage}. The file is still there: try again.") from damage

@@ -4,6 +4,5 @@
 plan is finished, and reaches the world through a ``Leader`` and a ``Reporter``, which tests
 replace. ``phases`` has the two runs of that loop, before and after the pods change.
 
-``credentials`` creates a release's Secrets before its first pod, and ``lockout`` recognizes an
-upgrade that would require credentials of clients or peers that have none.
+``credentials`` creates a release's Secrets before its first pod.
 """

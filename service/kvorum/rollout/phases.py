@@ -1,7 +1,7 @@
 """The two phases of a rollout: before the pods change, and after."""
 
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
@@ -40,6 +40,7 @@ _UNREACHED_S = 15.0
 """How long to wait for an unavailable cluster. An election takes a second or two."""
 
 _STEADY_S = 2.0
+_GUIDE = 'See "Secure a running release" in the chart\'s README'
 
 
 class NodeSet(Struct, frozen=True):
@@ -159,3 +160,27 @@ def may_exist(address: str) -> bool:
     except socket.gaierror as error:
         return error.errno != socket.EAI_NONAME
     return True
+
+
+def lockout(running: Mapping[str, str], *, requires_users: bool, requires_secret: bool) -> str:
+    """Say why new pods would reject the running pods or their clients, or return "".
+
+    The chart's templates make the same checks, but only if they are rendered with cluster access.
+    ``running`` has the settings that were applied last, and is empty before the first install.
+    AUTH_SETUP_DIR is there, but empty, with ``auth.stage=optional``.
+    """
+    if not running:
+        return ""
+    if requires_users and "AUTH_SETUP_DIR" not in running:
+        return (
+            "this release is open, and auth.enabled=true, the default, would lock out its clients. "
+            "Nothing was changed. To keep it open, set auth.enabled=false. To secure it, first "
+            f"upgrade with auth.stage=optional,auth.peers=optional. {_GUIDE}"
+        )
+    is_known = running.get("CLUSTER_SECRET_FILE") or running.get("PEER_TLS_MODE") == "required"
+    if requires_secret and not is_known:
+        return (
+            "the running pods have no peer secret, so new pods would reject them. Nothing was "
+            "changed. Upgrade with auth.peers=optional, then with auth.peers=required"
+        )
+    return ""

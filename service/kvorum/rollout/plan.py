@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from kvorum.client.model import Member, Members
 from kvorum.mvcc.format_level import NEWEST_LEVEL, RETENTION_LEVEL
-from kvorum.schemas.peer_releases import explain_old_peers
+from kvorum.schemas.conventions import explain_old_peers
 from kvorum.util.addresses import canonical_address, is_wildcard, pod_of, short_name, split_address
 from kvorum.util.text import counted_voters
 

@@ -5,7 +5,7 @@ A node applies them for ``GET /cluster/status``, which ``kvorum status`` and the
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
 from itertools import combinations
 from typing import Final, Literal, Self
@@ -13,9 +13,9 @@ from typing import Final, Literal, Self
 from msgspec import Struct
 from msgspec.structs import force_setattr
 
-from kvorum.schemas.budgets import FULL_MIN, advice_for_space, large_budgets_warning
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
-from kvorum.util.sizes import size_text
+from kvorum.util.shell import in_backticks, positional
+from kvorum.util.sizes import duration_text, size_text
 
 LAG_MAX: Final = 64
 """A member that is more entries behind than this is lagging. /readyz uses the same limit."""
@@ -29,6 +29,12 @@ Severity = Literal["critical", "warning", "notice"]
 
 A notice describes a past or coming event, and the cluster can be healthy despite it.
 """
+FULL_MIN: Final = 0.9
+"""A store at or below this fraction of its quota is not full because of its own size."""
+_LOWER: Final = "lower a budget with `kvorum retention set PREFIX --bytes SIZE`"
+NOTICES_MAX: Final = 5
+SHORT_LIFETIME_S: Final = 12 * 3600
+"""A credential with a shorter lifetime is usually meant to expire, so it raises no alert."""
 
 
 class Kind(StrEnum):
@@ -350,3 +356,104 @@ def check_placement(
                     f"losing {domain} {place} {verb} stop the cluster: it runs {', '.join(names)}"
                 )
                 yield HealthIssue(Kind.PLACEMENT, text)
+
+
+# --- The quota that retention budgets reserve ------------------------------------------------
+
+
+def advice_for_space(usual: str, reserved_bytes: int, quota_bytes: int) -> str:
+    """Return how to get space in a store. ``usual`` is the advice for one without budgets.
+
+    A budget counts in full from its declaration on, so deleting keys does not free that space.
+    """
+    if not reserved_bytes:
+        return usual
+    reserved = f"retention budgets reserve {size_text(reserved_bytes)}"
+    if 0 < quota_bytes * FULL_MIN < reserved_bytes:
+        return (
+            f"{reserved}, so deleting keys cannot free enough: {_LOWER}, or raise QUOTA_BYTES on "
+            "all nodes"
+        )
+    return f"{usual}. Of the used space, {reserved}; to free some of that, {_LOWER}"
+
+
+def large_budgets_warning(reserved_bytes: int, quota_bytes: int) -> str:
+    """Return a warning if the budgets exceed half of the quota, or else ""."""
+    if not 0 < quota_bytes < 2 * reserved_bytes:
+        return ""
+    left_bytes = max(quota_bytes - reserved_bytes, 0)
+    return (
+        f"retention budgets reserve {size_text(reserved_bytes)}, more than half of the quota of "
+        f"{size_text(quota_bytes)}, which leaves {size_text(left_bytes)} for keys: {_LOWER}, or "
+        "raise QUOTA_BYTES on all nodes"
+    )
+
+
+# --- Credentials in use that are about to expire ---------------------------------------------
+
+
+class Credential(StrEnum):
+    """The types of credentials whose expiry is monitored."""
+
+    TOKEN = "token"
+    PREVIOUS_SECRET = "previous-secret"
+    CERTIFICATE = "certificate"
+
+
+class ExpiringCredential(Struct, frozen=True, rename="camel"):
+    """A credential that expires in ``left_s``. ``id`` and ``name`` are those of a token.
+
+    It is sent as JSON. ``kind`` is a :class:`Credential`, or a type from a newer release.
+    """
+
+    kind: str
+    user: str
+    left_s: float
+    lifetime_s: float
+    id: str = ""
+    name: str = ""
+
+    @property
+    def is_short_lived(self) -> bool:
+        return self.lifetime_s < SHORT_LIFETIME_S
+
+    @property
+    def priority(self) -> tuple[bool, float]:
+        """A sort key that keeps short-lived credentials from displacing the others."""
+        return self.is_short_lived, self.left_s
+
+    def describe(self, *, names_token: bool = True) -> str:
+        """Say what expires, when, and what to do."""
+        user, left = f"user {self.user!r}", duration_text(self.left_s)
+        token = f"the token {self.name!r} of {user}" if names_token else f"a token of {user}"
+        if self.kind == Credential.CERTIFICATE:
+            return f"a client certificate of {user} is in use and expires in {left}: renew it"
+        if self.kind == Credential.PREVIOUS_SECRET:
+            return (
+                f"the previous secret of {token} is still in use and expires in {left}: give its "
+                "clients the new secret"
+            )
+        limits = ["--lasts", "90d", "--overlap", "1d"]
+        command = in_backticks("kvorum", "token", "rotate", *positional(self.id, limits))
+        advice = (
+            f"run {command}, and give its clients the new secret" if names_token else "rotate it"
+        )
+        return f"{token} is in use and expires in {left}: {advice}"
+
+
+def check_credentials(
+    reported: Iterable[ExpiringCredential], may_view: Callable[[str], bool]
+) -> Iterator[HealthIssue]:
+    """Yield a notice for each of the most urgent credentials, which several members may report.
+
+    ``may_view`` returns whether the caller may list a user's tokens.
+    """
+    distinct: dict[tuple[str, str, str], ExpiringCredential] = {}
+    for credential in sorted(reported, key=lambda credential: credential.priority):
+        distinct.setdefault((credential.kind, credential.user, credential.id), credential)
+    texts = [found.describe(names_token=may_view(found.user)) for found in distinct.values()]
+    for text in dict.fromkeys(texts[:NOTICES_MAX]):
+        yield HealthIssue(Kind.CREDENTIAL_EXPIRES, text)
+    if len(texts) > NOTICES_MAX:
+        text = "more credentials are about to expire: see `kvorum token list` and the nodes' logs"
+        yield HealthIssue(Kind.CREDENTIAL_EXPIRES, text)

@@ -40,7 +40,7 @@ from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
-from kvorum.schemas.peer_releases import explain_old_peers, is_older_than_peers
+from kvorum.schemas.conventions import explain_old_peers, is_older_than_peers
 from kvorum.transport.codec import shown
 from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
 from kvorum.transport.members import (

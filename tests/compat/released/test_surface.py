@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from kvorum.cli.errors import classify
 from kvorum.client import errors
-from kvorum.rest.api import openapi_document
+from kvorum.rest.app import openapi_document
 from tests.compat.released.breaks import BREAKS, UNNOTICEABLE
 from tests.compat.released.kept import LAST_RELEASE, read, unpack_documents, unpack_manual
 from tests.compat.released.surface.names import lost_commands, lost_metrics, lost_names

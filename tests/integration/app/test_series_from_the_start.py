@@ -14,7 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from kvorum.etcd.api import METHODS
 from kvorum.net.http2.calls import Status
-from kvorum.rest.api import openapi_document
+from kvorum.rest.app import openapi_document
 from kvorum.rest.errors import PROBLEM_TYPES
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.meters import Family, Label

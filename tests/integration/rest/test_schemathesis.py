@@ -35,7 +35,7 @@ from schemathesis.specs.openapi.checks import (
     status_code_conformance,
 )
 
-from kvorum.rest.api import openapi_document
+from kvorum.rest.app import openapi_document
 from tests.support.processes.nodes import NodeProcess
 
 pytest_plugins = ["schemathesis.pytest.plugin"]

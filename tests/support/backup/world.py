@@ -15,10 +15,10 @@ from msgspec import Struct
 from kvorum.backup.age import Keys
 from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import Request
-from kvorum.backup.cluster import MARKS
 from kvorum.backup.files import File, FileMissing, files_of
 from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.location import Names
+from kvorum.backup.ports import MARKS
 from kvorum.backup.targets import Upload
 from kvorum.client import errors as client_errors
 from kvorum.client.wire.feeds import BackupHead

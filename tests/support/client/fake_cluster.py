@@ -7,7 +7,7 @@ from typing import Any
 
 import httpx
 
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 from tests.support.client.scripted import (
     ok,
     problem_response,

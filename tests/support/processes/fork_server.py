@@ -11,7 +11,7 @@ from kvorum.cli.node.serve import GRPC_ENVIRONMENT
 os.environ.update(GRPC_ENVIRONMENT)  # before gRPC is imported
 for name in ("app.process", "cli.errors", "cli.node_setup"):
     import_module(f"kvorum.{name}")
-import_module("kvorum.rest.api").create_api()
+import_module("kvorum.rest.app").create_api()
 arguments.make_parser = cache(arguments.make_parser)
 arguments.parse(["serve"], {})
 gc.freeze()

@@ -4,7 +4,7 @@ from typing import Any
 
 from litestar.routes import HTTPRoute
 
-from kvorum.rest.api import create_api, openapi_document, route_finder
+from kvorum.rest.app import create_api, openapi_document, route_finder
 from kvorum.rest.urls import canonical_path, routing_path
 from tests.support.rest.asgi import Reply
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from kvorum.restore.load import new_restore_id
-from kvorum.restore.recovery import Recovery, recover_directory
+from kvorum.restore.stopped_node import Recovery, recover_directory
 from kvorum.storage.fs import FileSystem
 
 BUMP = 1000

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kvorum.app import systemd
+from kvorum.app import announcements
 from tests.support.virtual_time import in_virtual_time
 
 
@@ -17,10 +17,10 @@ async def test_each_status_is_sent_once_after_the_node_listens(
     async def send(_address: str, message: str) -> None:
         sent.append(message)
 
-    monkeypatch.setattr(systemd, "_send", send)
+    monkeypatch.setattr(announcements, "_send", send)
     is_listening, states = False, [(False, "starting")]
     task = asyncio.create_task(
-        systemd.notify_systemd("@a", lambda: is_listening, lambda: states[-1])
+        announcements.notify_systemd("@a", lambda: is_listening, lambda: states[-1])
     )
     await asyncio.sleep(10)
     is_listening = True
@@ -37,6 +37,6 @@ async def test_each_status_is_sent_once_after_the_node_listens(
 
 @in_virtual_time
 async def test_a_missing_socket_is_only_a_warning(caplog: pytest.LogCaptureFixture) -> None:
-    await systemd.notify_systemd("/nonexistent/notify", lambda: True, lambda: (True, ""))
+    await announcements.notify_systemd("/nonexistent/notify", lambda: True, lambda: (True, ""))
     assert [record.levelname for record in caplog.records] == ["WARNING"]
     assert "/nonexistent/notify" in caplog.text

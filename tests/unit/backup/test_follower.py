@@ -11,11 +11,10 @@ from msgspec.structs import replace
 from kvorum.backup.archive import Users
 from kvorum.backup.catalog import LIST_MS
 from kvorum.backup.choice import Request
-from kvorum.backup.cluster import MARKS, RESTORABLE_KEY
 from kvorum.backup.files import File
+from kvorum.backup.ports import MARKS, RESTORABLE_KEY
 from kvorum.backup.process import SOCKET_MS, START_MS, FollowProcess
-from kvorum.backup.retention import mergeable
-from kvorum.backup.timelines import Timeline, timelines_of, tips_of
+from kvorum.backup.timelines import Timeline, mergeable, timelines_of, tips_of
 from kvorum.backup.writer import IDLE_MS
 from kvorum.client.errors import ClientError, NotSignedIn, Unavailable
 from kvorum.util.reporting import InvalidOption, ToolError

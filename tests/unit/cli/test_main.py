@@ -171,7 +171,7 @@ import sys
 from kvorum.app import process
 from kvorum.settings import load_settings
 def open_ports(settings, agent):
-    built = sys.modules["kvorum.rest.api"].create_api.cache_info().currsize
+    built = sys.modules["kvorum.rest.app"].create_api.cache_info().currsize
     print(built, "litestar.plugins.pydantic" in sys.modules)
     return 0
 process._run_once = open_ports

@@ -10,7 +10,7 @@ from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
-from kvorum.schemas.limits import AUTH_BYTES_MAX
+from kvorum.schemas.conventions import AUTH_BYTES_MAX
 from kvorum.storage.fs import SYNC_BYTES, OsFileSystem
 from kvorum.storage.segment import crc32c
 from kvorum.storage.snapshot_file import ForeignFile, snapshot_name

@@ -139,7 +139,7 @@ prefix).
 
 {{/*
 Clients and pods need their credentials before new pods require them. Without cluster access, the
-pre-upgrade hook checks that (service/kvorum/rollout/lockout.py).
+pre-upgrade hook checks that (service/kvorum/rollout/phases.py).
 */}}
 {{- define "kvorum.authSteps" -}}
 {{- $problems := list -}}

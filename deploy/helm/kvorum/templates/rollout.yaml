@@ -38,7 +38,7 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- $env := list (dict "name" "KVORUM_ROLLOUT_WANTED" "value" (include "kvorum.podsChecksum" $root)) }}
 {{- $envFrom := list }}
 {{- if eq .phase "before" }}
-{{- /* For service/kvorum/rollout/lockout.py. */}}
+{{- /* For service/kvorum/rollout/phases.py. */}}
 {{- $required := list }}
 {{- if eq (include "kvorum.authStage" $root) "required" }}{{ $required = append $required "users" }}{{ end }}
 {{- if eq (include "kvorum.peerStage" $root) "required" }}{{ $required = append $required "secret" }}{{ end }}

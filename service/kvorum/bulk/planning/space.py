@@ -12,7 +12,7 @@ from typing import NamedTuple
 from kvorum.bulk.change_set import KeyChange, Value
 from kvorum.bulk.formats.spool import Spooled
 from kvorum.client.model import JSON_TYPE, KeyValue
-from kvorum.schemas.budgets import FULL_MIN
+from kvorum.schemas.health_issues import FULL_MIN
 from kvorum.util.sizes import size_text
 
 KEY_BYTES = 256

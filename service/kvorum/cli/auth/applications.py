@@ -13,8 +13,7 @@ from msgspec import Struct
 from kvorum.cli.parsers.retention import age_s, budget_bytes
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.client.model import Access
-from kvorum.schemas.limits import ROLES_MAX
-from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
+from kvorum.schemas.conventions import OIDC, ROLES_MAX, SUBJECT_CHARACTERS_MAX
 from kvorum.schemas.verdicts import RECORDS, record_folder
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import decoded

@@ -1,7 +1,7 @@
 """`kvorum auth apply`, which makes users and roles match a file of applications.
 
 An application is a user, a role with its permissions, and possibly an ``oidc:`` role
-(:mod:`kvorum.schemas.role_names`). The first role's name records which file owns the user, so the
+(:mod:`kvorum.schemas.conventions`). The first role's name records which file owns the user, so the
 command needs no other state. The whole plan is made before the first change. Their order lets a
 later run complete an interrupted one.
 
@@ -33,14 +33,16 @@ from kvorum.client.environment import read_secret
 from kvorum.client.errors import InvalidRequest, NotSignedIn
 from kvorum.client.model import Permission, Role, User
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.limits import (
+from kvorum.schemas.conventions import (
     AUTH_BYTES_MAX,
     DECLARATIONS_MAX,
+    OIDC,
     PERMISSIONS_MAX,
     ROLES_MAX,
     USERS_MAX,
+    applied_role,
+    is_applied_role,
 )
-from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import read_at_most
 from kvorum.util.shell import positionals, shell_line

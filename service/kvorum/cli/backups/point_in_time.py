@@ -18,9 +18,8 @@ from kvorum.backup.choice import (
     selected,
 )
 from kvorum.backup.files import time_text
-from kvorum.backup.keys import BackupKeys
 from kvorum.backup.location import S3Location, newest_backups
-from kvorum.backup.source import is_target, open_target
+from kvorum.backup.source import BackupKeys, is_target, open_target
 from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.backups.snapshot import load_single, show_status
 from kvorum.cli.output import columns, counted, json_block

@@ -31,12 +31,13 @@ from kvorum.restore.load import (
     new_restore_id,
     restore_backup,
 )
-from kvorum.restore.recovery import Recovery, recover_directory
 from kvorum.restore.stopped_node import (
     START_HERE,
     OldData,
+    Recovery,
     RestoreRecord,
     StoppedNode,
+    recover_directory,
     stopped_node,
 )
 from kvorum.restore.users import KnownUsers, check_stays_secured, newer_users, with_users_of

@@ -10,11 +10,10 @@ from signal import SIGINT
 from msgspec.structs import replace
 
 from kvorum.backup.age import recipients_of
-from kvorum.backup.cluster import RemoteCluster
 from kvorum.backup.files import File, time_text
 from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.location import Names
-from kvorum.backup.ports import Clock
+from kvorum.backup.ports import Clock, RemoteCluster
 from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target

@@ -35,7 +35,7 @@ from kvorum.client import Client, txn
 from kvorum.client.model import RetainedPrefix, RetentionResult
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import calls
-from kvorum.schemas.budgets import large_budgets_warning
+from kvorum.schemas.health_issues import large_budgets_warning
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.sizes import size_text
 

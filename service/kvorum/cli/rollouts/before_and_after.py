@@ -18,17 +18,17 @@ from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
 from kvorum.client.wire import calls
-from kvorum.rollout.lockout import lockout
 from kvorum.rollout.phases import (
     NodeSet,
     Phases,
     Preparation,
     RolloutOptions,
+    lockout,
     may_exist,
     preparation_for,
 )
 from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported
-from kvorum.schemas.peer_releases import is_older_than_peers
+from kvorum.schemas.conventions import is_older_than_peers
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ClusterUnavailable, InvalidOption, ToolError
 from kvorum.util.text import printable

@@ -36,7 +36,7 @@ from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Kind
 from kvorum.client.wire.feeds import WatchFeed
 from kvorum.client.wire.retry import Pause, seconds_text
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 

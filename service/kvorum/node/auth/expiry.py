@@ -34,7 +34,7 @@ from kvorum.node.auth.token_usage import USAGE_INTERVAL_S
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.types import Identity
-from kvorum.schemas.expiring_credentials import Credential, ExpiringCredential
+from kvorum.schemas.health_issues import Credential, ExpiringCredential
 
 _log = logging.getLogger("kvorum.node")
 

@@ -47,7 +47,7 @@ from kvorum.node.auth.security import (
 )
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken
-from kvorum.schemas.role_names import OIDC
+from kvorum.schemas.conventions import OIDC
 
 _log = logging.getLogger("kvorum.node")
 

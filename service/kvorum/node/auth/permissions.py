@@ -49,7 +49,7 @@ from kvorum.node.access import Need, Permissions, needs_of, retention_action
 from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
-from kvorum.schemas.role_names import OIDC, is_applied_role
+from kvorum.schemas.conventions import OIDC, is_applied_role
 from kvorum.util.shell import option, positionals, shell_line
 from kvorum.util.text import ends_in_separator
 

@@ -26,7 +26,7 @@ from msgspec import Struct
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange
-from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
+from kvorum.schemas.conventions import OIDC, SUBJECT_CHARACTERS_MAX
 
 # --- Names and passwords ---------------------------------------------------------------------
 

@@ -56,7 +56,7 @@ from kvorum.mvcc.types import (
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import ReadWriteService, check_lease_id
 from kvorum.node.options import QUEUE_LENGTH_MAX
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 
 _log = logging.getLogger("kvorum.node")
 

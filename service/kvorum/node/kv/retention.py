@@ -26,8 +26,8 @@ from kvorum.node.access import Permissions, retention_action
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.history_reads import describe_table, prefix_text
 from kvorum.node.kv.writes import ReadWriteService
-from kvorum.schemas.budgets import advice_for_space
-from kvorum.schemas.limits import DECLARATIONS_MAX
+from kvorum.schemas.conventions import DECLARATIONS_MAX
+from kvorum.schemas.health_issues import advice_for_space
 from kvorum.schemas.retention import (
     AGE_S_MAX,
     BUDGET_BYTES_MAX,

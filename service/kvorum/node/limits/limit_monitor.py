@@ -16,8 +16,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.limits.admission import LockWaiters, WriteAdmission
 from kvorum.node.limits.memory import MemoryGuard
 from kvorum.node.options import QUEUE_LENGTH_MAX
-from kvorum.schemas.budgets import advice_for_space
-from kvorum.schemas.health_issues import Kind, LimitIssue
+from kvorum.schemas.health_issues import Kind, LimitIssue, advice_for_space
 from kvorum.telemetry.metrics.process import LimitSample
 from kvorum.util.logs import Throttle
 from kvorum.util.sizes import size_text

@@ -45,8 +45,14 @@ from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
-from kvorum.schemas.expiring_credentials import ExpiringCredential, check_credentials
-from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
+from kvorum.schemas.health_issues import (
+    ExpiringCredential,
+    HealthIssue,
+    Kind,
+    LimitIssue,
+    check_credentials,
+    worst_first,
+)
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from kvorum.schemas.retention import RetentionItem, check_retention
 

@@ -13,7 +13,7 @@ from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
 from kvorum.node.status.readiness import Readiness
-from kvorum.schemas.expiring_credentials import ExpiringCredential
+from kvorum.schemas.health_issues import ExpiringCredential
 
 
 class Status:

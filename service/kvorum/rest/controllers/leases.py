@@ -33,7 +33,7 @@ from kvorum.rest.openapi import (
     write_route,
 )
 from kvorum.rest.schemas import LEASE_PATTERN, IdentifiedResponse, Revision, common_fields, doc
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 
 LEASE_KEYS_MAX = 10_000
 

@@ -16,7 +16,7 @@ cannot start can be restored too. It changes nothing in a directory that another
 ``POST /failure``  close the request, and keep the reason for those that wait for it
 =================  =============================================================================
 
-The port is open while the :mod:`.chart_files` have a Job's template.
+The port is open while the :class:`ChartFiles` have a Job's template.
 """
 
 import hashlib
@@ -42,16 +42,17 @@ from typing import Any, cast
 from urllib.parse import parse_qsl, urlsplit
 
 import msgspec
+from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.errors import DataDirectoryError, KvorumError
+from kvorum.errors import DataDirectoryError, KvorumError, StartError
 from kvorum.mvcc.auth import ROOT
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.raft.types import ORIGIN
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.in_place.advice import Notices
-from kvorum.restore.in_place.chart_files import ChartFiles, read_chart_files, restore_port
+from kvorum.restore.in_place.manifest import job_prefix
 from kvorum.restore.in_place.node_state import Copy, NodeState
 from kvorum.restore.in_place.participant import Participant, ParticipantUnavailable, unreplicated
 from kvorum.restore.in_place.request import RestoreRequest, directory_uid
@@ -67,11 +68,11 @@ from kvorum.storage.recover_cluster import surviving_data
 from kvorum.storage.snapshot_file import BackupScan
 from kvorum.transport.hello import PeerAuthenticator
 from kvorum.util.addresses import split_address
+from kvorum.util.reporting import ToolError
 
+_PORTS = range(1, 65_536)
 _log = logging.getLogger("kvorum.node")
-
 THREAD_NAME = "restore"
-
 _POLL_S = 0.5
 _CALLER_TIMEOUT_S = 30.0
 _USERS_TIMEOUT_S = 3.0
@@ -79,6 +80,55 @@ _CHUNK_BYTES = 1 << 20
 _CALLS_WITHOUT_WRITES = ("/state", "/intent", "/users")
 WARNINGS_HEADER = "kvorum-warnings"
 """What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
+
+
+class ChartFiles(Struct, frozen=True):
+    """The files with which the Helm chart configures restores, and which change while a pod runs.
+
+    The name of each is RESTORE_REQUEST_FILE with a suffix, and each is optional. ``-job`` is the
+    template of a command's Job (:mod:`.manifest`). ``-bootstrap`` is not empty if a Job fills the
+    cluster while it has no data. ``-port`` replaces RESTORE_PORT, so that the port can change while
+    no pod can be restarted.
+    """
+
+    job_template: str = ""
+    awaits_bootstrap: bool = False
+
+    @property
+    def job_prefix(self) -> str:
+        """The start of the names of restore Jobs, or a placeholder without a valid template."""
+        try:
+            return job_prefix(self.job_template)
+        except ToolError:  # `kvorum rollout restore-job` reports it.
+            return "NAME-restore-"
+
+
+def read_chart_files(settings: Settings) -> ChartFiles:
+    """Read the files. Raises StartError."""
+    if (file := settings.restore_request_file) is None:
+        return ChartFiles()
+    return ChartFiles(_read(file, "-job"), awaits_bootstrap=bool(_read(file, "-bootstrap")))
+
+
+def restore_port(settings: Settings) -> int:
+    """Return the port on which all nodes take part in a restore. Raises StartError."""
+    file = settings.restore_request_file
+    if file is None or not (text := _read(file, "-port")):
+        return settings.restore_port
+    if not (text.isdecimal() and int(text) in _PORTS):
+        raise StartError(f"{file}-port must contain a port number, not {text!r}")
+    return int(text)
+
+
+def _read(request_file: Path, suffix: str) -> str:
+    """Return the text of one file, or "" if it is missing."""
+    file = Path(f"{request_file}{suffix}")
+    try:
+        return file.read_text("utf-8-sig", "replace").strip()
+    except FileNotFoundError:
+        return ""
+    except OSError as error:
+        raise StartError(f"RESTORE_REQUEST_FILE {file} cannot be read: {error.strerror}") from error
 
 
 class _Directory:

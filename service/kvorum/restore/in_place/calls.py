@@ -9,8 +9,7 @@ import httpx
 import msgspec
 
 from kvorum.errors import KvorumError, StartError
-from kvorum.restore.in_place.agent import authenticator_for
-from kvorum.restore.in_place.chart_files import read_chart_files, restore_port
+from kvorum.restore.in_place.agent import authenticator_for, read_chart_files, restore_port
 from kvorum.restore.in_place.node_state import NodeState
 from kvorum.restore.in_place.participant import ParticipantUnavailable
 from kvorum.restore.in_place.request import INQUIRY, RestoreRequest

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from kvorum.schemas.expiring_credentials import Credential, ExpiringCredential
+from kvorum.schemas.health_issues import Credential, ExpiringCredential
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
 from kvorum.telemetry.metrics.meters import PORT, Counts, Label, Series, Topic
 

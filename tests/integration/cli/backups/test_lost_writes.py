@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.backup.keys import BackupKeys
+from kvorum.backup.source import BackupKeys
 from kvorum.client import Client
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem

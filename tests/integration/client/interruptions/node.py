@@ -14,8 +14,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.app.web import WebServer
 from kvorum.net.listen import bind
-from kvorum.rest.api import create_api
-from kvorum.rest.app import create_app
+from kvorum.rest.app import create_api, create_app
 from kvorum.rest.types import RestOptions
 from tests.simulator.virtual_time import VirtualTimeLoop
 from tests.support.node.node_cluster import RunningNode, cluster_of

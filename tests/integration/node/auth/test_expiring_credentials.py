@@ -16,7 +16,7 @@ from kvorum.node.auth.expiry import CHECK_INTERVAL_S, REPORTED_MAX, Lifetime
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.security import digest_of, token_text
 from kvorum.raft.types import NodeId
-from kvorum.schemas.expiring_credentials import NOTICES_MAX, Credential
+from kvorum.schemas.health_issues import NOTICES_MAX, Credential
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.node.node_cluster import DEFAULT_TIMING
 from tests.support.virtual_time import in_virtual_time

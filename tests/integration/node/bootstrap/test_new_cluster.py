@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from kvorum.app.guidance import log_missing_majority
+from kvorum.app.announcements import log_missing_majority
 from kvorum.mvcc.commands import AddUser
 from tests.integration.node.clients import assert_same_state
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of

@@ -12,7 +12,7 @@ import pytest
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown
 from kvorum.node.kv.locks import QueueEntry
 from kvorum.raft.types import NodeId
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 

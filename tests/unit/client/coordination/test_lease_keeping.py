@@ -22,7 +22,7 @@ from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.request import Call
 from kvorum.client.wire.calls import Kind
 from kvorum.client.wire.retry import Pause
-from kvorum.schemas.leases import lease_id_for
+from kvorum.schemas.conventions import lease_id_for
 
 
 def test_a_keepalive_is_due_after_a_third_of_the_time() -> None:
