@@ -1,4 +1,4 @@
-"""Generate the packages ``pb`` below ``service/kvorum`` from ``proto/*.proto``.
+"""Generate the packages ``pb`` from ``proto/*.proto``: the messages, and stubs for the tests.
 
     python -m tools.generate_proto          write the generated files
     python -m tools.generate_proto --check  exit 1 if the committed ones are out of date
@@ -20,28 +20,33 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 PROTO_DIRECTORY = ROOT / "proto"
 MESSAGES = ("_pb2.py", "_pb2.pyi")
-STUBS = ("_pb2_grpc.py", "_pb2_grpc.pyi")
 
 
 class Package(NamedTuple):
-    """A generated Python package, its source ``protos`` and the suffixes of its files."""
+    """A generated Python package, its source ``protos``, and the directory of its gRPC stubs."""
 
     name: str
     protos: tuple[str, ...]
-    endings: tuple[str, ...]
+    stubs: Path | None = None
 
     @property
     def directory(self) -> Path:
         return ROOT / "service" / Path(*self.name.split("."))
 
     @property
-    def generated(self) -> tuple[str, ...]:
-        return tuple(f"{Path(proto).stem}{end}" for proto in self.protos for end in self.endings)
+    def generated(self) -> list[Path]:
+        stems = [Path(proto).stem for proto in self.protos]
+        paths = [self.directory / f"{stem}{end}" for stem in stems for end in MESSAGES]
+        if self.stubs:
+            paths += [self.stubs / f"{stem}_pb2_grpc.py" for stem in stems]
+        return paths
 
 
 PACKAGES = (
-    Package("kvorum.transport.pb", ("kvorum.proto", "raft.proto"), MESSAGES + STUBS),
-    Package("kvorum.etcd.pb", ("etcd.proto",), MESSAGES),
+    Package(
+        "kvorum.transport.pb", ("kvorum.proto", "raft.proto"), ROOT / "tests/support/transport/pb"
+    ),
+    Package("kvorum.etcd.pb", ("etcd.proto",)),
 )
 
 
@@ -68,13 +73,12 @@ def qualify(text: str, package: Package) -> str:
 def generated(package: Package, target: Path) -> dict[Path, str]:
     """Run protoc in the scratch directory ``target``. Return the contents by final path."""
     outputs = [f"--python_out={target}", f"--mypy_out=quiet:{target}"]
-    if package.endings != MESSAGES:
-        outputs += [f"--grpc_python_out={target}", f"--mypy_grpc_out=quiet:{target}"]
+    if package.stubs:
+        outputs.append(f"--grpc_python_out={target}")
     status = protoc.main(
         [
             "protoc",
             plugin("protoc-gen-mypy"),
-            plugin("protoc-gen-mypy_grpc"),
             f"--proto_path={PROTO_DIRECTORY}",
             f"--proto_path={files('grpc_tools') / '_proto'}",
             *outputs,
@@ -84,8 +88,8 @@ def generated(package: Package, target: Path) -> dict[Path, str]:
     if status != 0:
         raise GenerationError(f"protoc failed with status {status}")
     return {
-        package.directory / name: qualify((target / name).read_text(encoding="utf-8"), package)
-        for name in package.generated
+        path: qualify((target / path.name).read_text(encoding="utf-8"), package)
+        for path in package.generated
     }
 
 

@@ -41,7 +41,7 @@ from kvorum.node.ports import (
 )
 from kvorum.node.restrictions import Restrictions
 from kvorum.node.service import KvService
-from kvorum.node.status.empty_node import explain_empty_node
+from kvorum.node.status.joining import explain_empty_node
 from kvorum.node.status.readiness import Serving
 from kvorum.node.status.wiring import Status
 from kvorum.raft.messages import Message, StateHash, StatusNote

@@ -18,11 +18,12 @@ from kvorum.client import Client
 from kvorum.client.errors import Unavailable
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2, kvorum_pb2_grpc
+from kvorum.transport.pb import kvorum_pb2
 from tests.support.cli.command_line import CommandLine
 from tests.support.net.certificates import Authority, PairFiles
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
+from tests.support.transport.pb import kvorum_pb2_grpc
 from tests.support.wait import eventually
 
 

@@ -12,10 +12,10 @@ from kvorum.client import Client
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.transport.pb import kvorum_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.support.etcd.permission_model import EDGES, Need, is_allowed
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
+from tests.support.transport.pb import kvorum_pb2_grpc
 
 PASSWORD = "correct horse battery"
 USERS, REQUESTS = 8, 12

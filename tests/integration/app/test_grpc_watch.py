@@ -18,11 +18,11 @@ from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
 from kvorum.transport.pb import kvorum_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2_grpc
 from kvorum.transport.watch import WatchRequest
 from tests.integration.app.connected_node import running_node
 from tests.support.processes.nodes import NodeProcess
 from tests.support.transport.parties import ONE
+from tests.support.transport.pb import kvorum_pb2_grpc
 from tests.support.virtual_time import in_virtual_time
 
 DEADLINE_S = 60

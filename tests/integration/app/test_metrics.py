@@ -16,10 +16,11 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from kvorum.storage.cgroup import cgroup_memory
 from kvorum.transport.pb import kvorum_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2, raft_pb2_grpc
+from kvorum.transport.pb import raft_pb2
 from tests.support.net.certificates import Authority
 from tests.support.net.dead_endpoint import dead_endpoint
 from tests.support.processes.nodes import SEGMENT_BYTES, NodeProcess, ProcessCluster
+from tests.support.transport.pb import kvorum_pb2_grpc, raft_pb2_grpc
 from tests.support.wait import eventually
 from tools.generate_metrics import DOCUMENT, SERIES_MAX
 

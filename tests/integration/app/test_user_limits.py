@@ -7,8 +7,8 @@ import grpc
 import pytest
 
 from kvorum.transport.pb import kvorum_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.support.processes.nodes import NodeProcess
+from tests.support.transport.pb import kvorum_pb2_grpc
 
 DEADLINE_S = 60
 PASSWORD = "correct horse battery"

@@ -11,7 +11,6 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from kvorum.transport.pb import kvorum_pb2 as kvorum
-from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2_grpc
 from kvorum.transport.pb import raft_pb2 as raft
 from tests.integration.transport.harness import (
     Peer,
@@ -19,6 +18,7 @@ from tests.integration.transport.harness import (
     free_addresses,
     node_options,
 )
+from tests.support.transport.pb import kvorum_pb2_grpc, raft_pb2_grpc
 from tests.support.wait import soon
 
 CHECK = "grpc.health.v1.Health/Check"

@@ -19,7 +19,6 @@ from kvorum.raft.types import EntryId, EntryKind, Index, NodeId, Term
 from kvorum.transport.hello import Hello, encode_hello
 from kvorum.transport.options import PROTOCOL_VERSION
 from kvorum.transport.pb import raft_pb2 as pb
-from kvorum.transport.pb import raft_pb2_grpc
 from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
@@ -27,6 +26,7 @@ from tests.integration.transport.harness import (
     free_addresses,
     node_options,
 )
+from tests.support.transport.pb import raft_pb2_grpc
 from tests.support.wait import soon
 
 STREAM = "/raft_protocol.RaftService/Stream"

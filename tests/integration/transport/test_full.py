@@ -8,9 +8,9 @@ import pytest
 from grpc import aio
 
 from kvorum.transport.pb import kvorum_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.integration.transport.harness import PeerGroup, free_addresses, node_options
 from tests.integration.transport.watch_calls import opened, watch_error
+from tests.support.transport.pb import kvorum_pb2_grpc
 
 CLIENTS = 2
 OWN_CONNECTION = [("grpc.use_local_subchannel_pool", 1)]

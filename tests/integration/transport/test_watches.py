@@ -14,7 +14,6 @@ from kvorum.errors import PermissionDenied, Unauthenticated, UsersCountNow
 from kvorum.net.http2.calls import Handlers
 from kvorum.net.http2.server import Server
 from kvorum.transport.pb import kvorum_pb2 as pb
-from kvorum.transport.pb import kvorum_pb2_grpc
 from kvorum.transport.watch import WATCH_SERVICE
 from tests.integration.transport.harness import (
     Peer,
@@ -23,6 +22,7 @@ from tests.integration.transport.harness import (
     node_options,
 )
 from tests.integration.transport.watch_calls import Call, Request, opened, read, watch_error
+from tests.support.transport.pb import kvorum_pb2_grpc
 from tests.support.wait import soon
 
 PUT, DELETE = pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE
