@@ -212,7 +212,6 @@ def test_a_frozen_view_is_unaffected_by_later_entries(log: list[Step], data: st.
     got.extend(reading)
     frozen.close()
     stopped = after(log[:start])
-    assert (frozen.applied_index, frozen.state_hash) == (start, stopped.state_hash)
     assert got == blocks_of(stopped)
     assert_same(restored(got), stopped)
     assert_same(machine, after(log))

@@ -77,7 +77,7 @@ from kvorum.restore.in_place.node_state import NodeState
 from kvorum.restore.stopped_node import RestoreNotice
 from kvorum.restore.users import KnownUsers
 from kvorum.schemas.health_issues import DISK_LOW
-from kvorum.settings import Settings, split_address
+from kvorum.settings import Settings
 from kvorum.settings.credentials import read_users
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import FileSystem, OsFileSystem
@@ -88,6 +88,7 @@ from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
 from kvorum.telemetry.stalls import StallWatchdog
+from kvorum.util.addresses import split_address
 from kvorum.util.compiling import is_compiled
 from kvorum.version import full_version
 

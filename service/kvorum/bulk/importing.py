@@ -14,9 +14,8 @@ from kvorum.bulk.formats.entries import Entry, InvalidEntry, Skipped
 from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.history.past_states import OtherAuthors
-from kvorum.bulk.planning.lookups import leased_count
-from kvorum.bulk.planning.reconciling import Plan, Reconciler
-from kvorum.bulk.planning.replacing import Entries, first_overlap, replace
+from kvorum.bulk.planning.lookups import first_overlap, leased_count
+from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import validate_each
@@ -87,7 +86,7 @@ class ImportResult(NamedTuple):
     rewritten: int = 0  # keys that a dry run would write with the value that they have
 
 
-def _written(entries: Entries) -> Entries:
+def _written(entries: Mapping[str, Entry]) -> Mapping[str, Entry]:
     return {name: entry for name, entry in entries.items() if not entry.is_delete}
 
 

@@ -330,14 +330,6 @@ class FrozenState:
         self._events = verified_events(view.events, digests.history)
         self._lasting_blocks = lasting.blocks()
 
-    @property
-    def applied_index(self) -> int:
-        return self._head.applied_index
-
-    @property
-    def state_hash(self) -> int:
-        return self._head.state_hash
-
     def blocks(self) -> Iterator[bytes]:
         """Encode and yield the snapshot's blocks lazily. Discard them all if this raises."""
         encoded_head = encode_level(self._level) + _encode(self._head)

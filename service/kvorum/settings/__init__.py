@@ -6,6 +6,5 @@ variable and a hint.
 
 from kvorum.settings.load import load_settings
 from kvorum.settings.model import Settings, describe_variables
-from kvorum.util.addresses import split_address
 
-__all__ = ["Settings", "describe_variables", "load_settings", "split_address"]
+__all__ = ["Settings", "describe_variables", "load_settings"]

@@ -78,7 +78,6 @@ class Frame(Struct, frozen=True, gc=False):
     """An encoded record. The next record is chained to its ``checksum``."""
 
     sequence: int
-    previous: int
     checksum: int
     header: bytes
     payload: bytes
@@ -116,7 +115,7 @@ def encode(
     checksum = crc32c(head)
     header = head + _CRC.pack(checksum)
     batch = Batch(hard_state, entries, base)
-    return Frame(sequence, previous, checksum, header, payload, batch, HEADER_BYTES + len(payload))
+    return Frame(sequence, checksum, header, payload, batch, HEADER_BYTES + len(payload))
 
 
 def decode_header(data: Content, offset: int) -> Header | None:

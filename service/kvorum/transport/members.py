@@ -18,22 +18,13 @@ from typing import Final
 
 from kvorum.node.integrity.quarantine_rules import REPLACE
 from kvorum.node.transport_view import LocalNodeState
-from kvorum.raft.membership import address_of
+from kvorum.raft.membership import added_at_index, address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import SHOWN_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.options import TransportOptions
 from kvorum.util.addresses import peer_address
 from kvorum.util.shell import in_backticks, positional
-
-
-def generation(member: NodeId) -> Index:
-    """Return the index of the log entry that added ``member``, or 0 for an initial member.
-
-    ``member`` must have passed :func:`kvorum.transport.codec.member_id`.
-    """
-    number = member.partition("#")[2]
-    return Index(int(number, 16) if number else 0)
 
 
 def member_command(action: str, address: str) -> str:
@@ -156,11 +147,11 @@ class KnownMembers:
     def at(self, address: str) -> NodeId | None:
         """Return the newest member at ``address``. There are two while one replaces the other."""
         there = (member for member in self.members if address_of(member) == address)
-        return max(there, key=generation, default=None)
+        return max(there, key=added_at_index, default=None)
 
     def is_committed(self, member: NodeId) -> bool:
         """Return whether the log is committed up to the index at which ``member`` was added."""
-        return generation(member) <= self._own_node.commit_index()
+        return added_at_index(member) <= self._own_node.commit_index()
 
     def is_gone(self, member: NodeId, index: Index) -> bool:
         """Return whether ``member`` is certainly not in the cluster.
@@ -254,7 +245,7 @@ class KnownDisks:
         """
         known, own_node = self._known, self._own_node
         return (
-            generation(member) > 0
+            added_at_index(member) > 0
             and member in known.members
             and known.is_committed(member)
             and own_node.is_learner(member)
@@ -319,7 +310,11 @@ class MemberRules:
             return None  # not a member's address, or the caller's log is ahead of ours
         if self._disks.is_other(member, hello.uid):
             return self._lost(member)
-        if member == hello.member or not generation(member) or not self._known.is_committed(member):
+        if (
+            member == hello.member
+            or not added_at_index(member)
+            or not self._known.is_committed(member)
+        ):
             return None  # it has its id, or no committed entry has added another one
         # Every voter has registered its data directory, so this must be a different one.
         is_learner = self._own_node.is_learner(member)
@@ -355,7 +350,7 @@ class MemberRules:
             others = set(map(address_of, own.members)) - {own.self_address}
             is_apart = others and others.isdisjoint(map(address_of, map(NodeId, hello.members)))
             is_forming = is_apart and self._own_node.leaderless_s() <= _FORMING_S
-            if is_forming or generation(own.member_id):
+            if is_forming or added_at_index(own.member_id):
                 return None
         text = f"{own.member_id} is restarting with its new id {sought}"
         return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
@@ -509,7 +504,9 @@ def is_successor(member: str, of: str) -> bool:
         later, earlier = member_id(member), member_id(of)
     except MalformedMessage:
         return False
-    return address_of(later) == address_of(earlier) and generation(later) > generation(earlier)
+    return address_of(later) == address_of(earlier) and added_at_index(later) > added_at_index(
+        earlier
+    )
 
 
 def name(hello: Hello) -> str:

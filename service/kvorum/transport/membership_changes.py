@@ -24,11 +24,11 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.node.transport_view import Assignment
-from kvorum.raft.membership import address_of
+from kvorum.raft.membership import added_at_index, address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
-from kvorum.transport.members import generation, how_to_join, is_successor, member_command, name
+from kvorum.transport.members import how_to_join, is_successor, member_command, name
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 
 _UNTRUSTED: Final = frozenset({RejectionKind.BAD_SECRET, RejectionKind.BAD_CERTIFICATE})
@@ -218,7 +218,7 @@ def _effects_of_removal(own: OwnState, reply: HelloReply) -> Iterator[Effect]:
     member, assigned = own.options.member_id, _assigned(reply)
     if assigned is None or not is_successor(assigned, member):
         yield StopAsRemoved(shown(reply.reason, REASON_CHARACTERS_MAX))
-    elif member not in own.members or own.membership_index <= generation(assigned):
+    elif member not in own.members or own.membership_index <= added_at_index(assigned):
         # This node's own log does not list it as a member after that id was added.
         yield Assignment(assigned, reply.cluster_id, discards_data=True)
 

@@ -537,7 +537,6 @@ class PeerServer:
         self._options = options
         self._connector = connector
         self._listeners: list[asyncio.Server] = []
-        self._watches = watches
         self._relays = relays
         self._streams = Server(
             Handlers({}, {STREAM_METHOD: _counted(STREAM_METHOD, incoming.stream, calls)}),

@@ -18,7 +18,7 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.client import Client
-from kvorum.settings import split_address
+from kvorum.util.addresses import split_address
 from tests.support.cli.command_line import CommandLine
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import PYTHON, NodeProcess, ProcessCluster

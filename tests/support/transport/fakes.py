@@ -7,9 +7,8 @@ from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import Assignment, LocalNodeState
-from kvorum.raft.membership import address_of
+from kvorum.raft.membership import added_at_index, address_of
 from kvorum.raft.types import EntryId, Index, NodeId, Term
-from kvorum.transport.members import generation
 from tests.support.node.histories import log_of
 
 
@@ -77,7 +76,7 @@ class FakeOwnFacts(LocalNodeState):
         return self.undecided.get(member, [])
 
     def is_learner(self, member: NodeId) -> bool:
-        return generation(member) > 0 and member not in self.voters
+        return added_at_index(member) > 0 and member not in self.voters
 
     def committed_membership_omits(self, member: NodeId) -> bool:
         return member in self.removed_earlier

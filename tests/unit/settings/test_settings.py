@@ -10,9 +10,10 @@ from hypothesis import strategies as st
 from pydantic import ValidationError
 
 from kvorum.errors import ConfigurationError
-from kvorum.settings import Settings, describe_variables, load_settings, split_address
+from kvorum.settings import Settings, describe_variables, load_settings
 from kvorum.settings.load import ETCD_VARIABLES
 from kvorum.settings.model import FIELDS
+from kvorum.util.addresses import split_address
 
 ROOT = Path(__file__).parents[3]
 CONTRACT = {

@@ -4,9 +4,9 @@ import msgspec
 import pytest
 
 from kvorum.node.transport_view import Assignment
+from kvorum.raft.membership import added_at_index
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.hello import RejectionKind
-from kvorum.transport.members import generation
 from tests.support.transport.parties import (
     FIRST,
     FIVE,
@@ -27,8 +27,8 @@ from tests.support.transport.parties import (
 
 
 def test_generation_is_the_index_in_a_member_id() -> None:
-    assert generation(ONE) == 0
-    assert generation(FOUR_17) == 0x17
+    assert added_at_index(ONE) == 0
+    assert added_at_index(FOUR_17) == 0x17
 
 
 # --- newcomers -------------------------------------------------------------------------

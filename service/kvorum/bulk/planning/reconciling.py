@@ -46,8 +46,11 @@ from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, key, keys
 from kvorum.client.wire import calls
+from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
+ATTEMPTS_MAX = 5
+"""How often a replacement is planned while another client interferes."""
 CHANGES_MAX = OPERATIONS_MAX - 1
 """The most keys that one transaction changes. Each needs a comparison, and so does the range."""
 KEYS_MAX = 10_000
@@ -322,3 +325,24 @@ def _fits(space: Space, changes: list[KeyChange]) -> bool:
     return space.accepts([changes]) or space.accepts(
         change_batches(sorted(changes, key=growth_bytes))
     )
+
+
+def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
+    """Return a revision at which the stored keys equal the wanted ones. Raises ``ToolError``.
+
+    It plans again if another client interferes. ``check`` raises if a plan must not be started.
+    """
+    key = None
+    for attempt in range(1, ATTEMPTS_MAX + 1):
+        plan = reconciler.plan()
+        if not reconciler.revisions:
+            check(plan)
+        if not plan.changes:
+            return plan.revision
+        revision = reconciler.write(plan, may_split=True)
+        if revision is not None:
+            return revision
+        if attempt == ATTEMPTS_MAX:
+            key = reconciler.blocking_key(plan)
+    example = "" if key is None else f", such as {printable(key)}"
+    raise ToolError(f"another client keeps changing the keys below {reconciler.scope}{example}")

@@ -31,8 +31,8 @@ from kvorum.client.environment import ClientOptions
 from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError, StartError
 from kvorum.net.listen import bind
-from kvorum.settings import Settings, load_settings, split_address
-from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path
+from kvorum.settings import Settings, load_settings
+from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path, split_address
 from kvorum.util.directory_lock import locked_directory
 from kvorum.util.shell import shell_line
 

@@ -521,11 +521,6 @@ class NodeTracing:
         parts = (self.entries, self._replication, self.writes, self._confirms)
         self._tables = [self._proposed, self._responding, *chain(*(part.tables for part in parts))]
 
-    @property
-    def is_idle(self) -> bool:
-        """Whether no sampled request is waiting for the core, the disk or a peer."""
-        return not any(self._tables)
-
     # --- From the driver ---------------------------------------------------------------
 
     def ready(self, ready: Ready, state: State) -> None:

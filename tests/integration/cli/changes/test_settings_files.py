@@ -8,8 +8,7 @@ import pytest
 
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.formats.spool import Spool
-from kvorum.bulk.planning.reconciling import Reconciler
-from kvorum.bulk.planning.replacing import replace
+from kvorum.bulk.planning.reconciling import Reconciler, replace
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import Journal
 from kvorum.client import Client

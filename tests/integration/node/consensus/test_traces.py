@@ -73,7 +73,7 @@ def put(
 
 
 def forgets_everything(cluster: NodeCluster) -> bool:
-    return all(cluster[node].tracing.is_idle for node in cluster.running)
+    return not any(any(cluster[node].tracing._tables) for node in cluster.running)
 
 
 def acknowledges(message: Message) -> bool:
@@ -174,7 +174,7 @@ async def test_a_peer_that_is_away_gets_a_span_that_fails() -> None:
         assert found.pop(away).error == "timeout"
         [other] = found.values()
         assert not other.error
-        assert cluster[leader].tracing.is_idle
+        assert not any(cluster[leader].tracing._tables)
 
 
 @in_virtual_time

@@ -339,10 +339,10 @@ def test_unsampled_trace_notes_are_ignored() -> None:
     spans.foreign_accepted = False
     note = TraceNote(Subject.ENTRY, 3, 1, spans.context(1))
     tracing.incoming(PEER, [note])
-    assert tracing.is_idle
+    assert not any(tracing._tables)
     spans.foreign_accepted = True
     tracing.incoming(PEER, [note])
-    assert not tracing.is_idle
+    assert any(tracing._tables)
 
 
 def test_a_peer_cannot_fill_a_node_with_notes() -> None:
