@@ -17,7 +17,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.bulk.formats import source
-from kvorum.bulk.formats.entries import Entry, InvalidEntry
+from kvorum.bulk.formats.entries import LOCK_PREFIXES, Entry, InvalidEntry
 from kvorum.bulk.formats.json_files import Content, content_of
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions, format_of
 from kvorum.bulk.formats.writers import lines_of
@@ -528,6 +528,8 @@ class TestToml:
         assert words in error_of(text, "toml")
 
 
+KEYS = st.text(min_size=1).filter(lambda key: not key.startswith(LOCK_PREFIXES))
+"""Keys that can be imported. Hypothesis also draws the constants of the code, such as these."""
 JSON_VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.text(),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(), inner, max_size=3),
@@ -556,14 +558,14 @@ class TestThereAndBack:
         [line] = lines_of([item("a", b"[\n1]")], "jsonl")
         assert read(line.replace("[1]", "[2]"), "jsonl") == [Entry(1, "a", b"[2]")]
 
-    @given(st.dictionaries(st.text(min_size=1), JSON_VALUES))
+    @given(st.dictionaries(KEYS, JSON_VALUES))
     def test_json(self, pairs: dict[str, object]) -> None:
         items = [item(key, json.dumps(value).encode()) for key, value in pairs.items()]
         for form in ("json", "jsonl"):
             expected = [(one.key, one.raw, one.content_type) for one in items]
             assert there_and_back(items, form) == expected
 
-    @given(st.lists(st.tuples(st.text(min_size=1), st.binary(), st.sampled_from(["a/b", "x/y"]))))
+    @given(st.lists(st.tuples(KEYS, st.binary(), st.sampled_from(["a/b", "x/y"]))))
     def test_bytes_as_json_lines(self, given_: list[tuple[str, bytes, str]]) -> None:
         items = [item(*one) for one in given_]
         assert there_and_back(items, "jsonl") == given_
