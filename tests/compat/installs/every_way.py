@@ -78,6 +78,7 @@ USE_OF_THE_CLIENT = (
     "--ignore=tests/unit/client/wire/test_dns.py",  # the same
     "--ignore=tests/unit/client/wire/test_token_renewal.py",  # signs tokens
     "--ignore=tests/unit/client/test_values.py",  # compares with the node's order of JSON values
+    "--ignore=tests/unit/client/test_backup_downloads.py",  # encodes files as a node does
     "--ignore=tests/unit/client/test_tracing.py",  # needs OpenTelemetry
 )
 
