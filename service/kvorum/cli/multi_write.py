@@ -19,7 +19,7 @@ from contextlib import contextmanager, suppress
 from kvorum.bulk.writing.journal import Journal, StepRejected
 from kvorum.cli.errors import MESSAGE_LOST, CommandFailed, as_failure, report_failure
 from kvorum.cli.output import json_line
-from kvorum.cli.shell_commands import Invocation
+from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import ClientError, OutcomeUnknown, RequestIdReused, Unavailable
@@ -33,13 +33,11 @@ class MultiWrite:
     noun = "key"
     verb = "changed"
 
-    def __init__(
-        self, invocation: Invocation, console: Console, *, as_json: bool, message: str = ""
-    ) -> None:
-        self.invocation = invocation
+    def __init__(self, arguments: CommandArguments, console: Console) -> None:
+        self.invocation = arguments.invocation
         self.console = console
-        self.as_json = as_json
-        self.journal = Journal(message, self._announce)
+        self.as_json = arguments.output == "json"
+        self.journal = Journal(arguments.message, self._announce)
         self.reads_stream = False  # Its input cannot be read a second time.
         self._shown_undo = ""
 

@@ -1,14 +1,16 @@
-"""Output formatting: JSON and aligned tables.
+"""A command's result, and its formatting as JSON and aligned tables.
 
 Control characters in stored text are escaped before they reach a terminal.
 """
 # ruff: noqa: PLC0414  # Commands import all formatting helpers from here.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from kvorum.bulk.formats.writers import value_fields as value_fields
+from kvorum.cli.stdio import Console, Exit
 from kvorum.client.model import KeyValue, RetainedPrefix
 from kvorum.util.local_time import local_time
 from kvorum.util.text import counted as counted
@@ -20,6 +22,27 @@ from kvorum.util.text import width_of as width_of
 
 LISTED_MAX = 20
 """The items of each kind that text output lists. Additions thus never hide a deletion."""
+
+
+class Result(NamedTuple):
+    """What a command prints: ``fields`` as JSON, ``raw`` for -o raw, and otherwise ``text``.
+
+    Without ``raw``, -o raw prints the text.
+    """
+
+    fields: object
+    text: str
+    raw: object = None
+    code: int = Exit.DONE
+    is_one_line: bool = False  # The JSON is not indented.
+
+    def print(self, output: str | None, console: Console) -> None:
+        """Print and flush the form that ``-o`` selects."""
+        if output == "json":
+            console.say(json_line(self.fields) if self.is_one_line else json_block(self.fields))
+        else:
+            console.say(str(self.raw) if output == "raw" and self.raw is not None else self.text)
+        console.flush()
 
 
 def printable_lines(text: str) -> str:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
 from kvorum.cli.errors import MESSAGE_LOST, report
+from kvorum.cli.output import Result
 from kvorum.cli.parsers.common import ClientArguments, CommandArguments, Declared
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
@@ -28,6 +29,8 @@ UNREACHED_S = 3.0
 T = TypeVar("T")
 Connected = TypeVar("Connected", bound=ClientArguments)
 Run = Callable[[Declared, Console], int]
+Outcome = Result | int | None
+"""What a handler returns: a result to print, or else its exit code. None means success."""
 
 
 def connect(connection: Connection, options: ClientOptions) -> ToolClient:
@@ -51,21 +54,18 @@ def note_replay(arguments: CommandArguments, console: Console, *, is_replay: boo
 
 
 @contextmanager
-def changeset_for(client: ToolClient, message: str, console: Console) -> Iterator[Changeset | None]:
+def changeset_for(
+    client: ToolClient, arguments: CommandArguments, console: Console
+) -> Iterator[Changeset | None]:
     """Yield the changeset for one write's --message, if any, and warn if that was not stored."""
-    changeset = client.changeset(message) if message else None
+    changeset = client.changeset(arguments.message) if arguments.message else None
     yield changeset
     if changeset is not None and not changeset.has_message:
         console.warn(MESSAGE_LOST)
 
 
 def send(
-    client: ToolClient,
-    call: Call[T],
-    arguments: CommandArguments,
-    console: Console,
-    *,
-    message: str = "",
+    client: ToolClient, call: Call[T], arguments: CommandArguments, console: Console
 ) -> tuple[T, bool]:
     """Send a write, and return its result with that of :func:`note_replay`."""
     responses: list[Response] = []
@@ -74,33 +74,30 @@ def send(
         responses.append(response)
         return call.read(response)
 
-    with changeset_for(client, message, console) as changeset:
+    with changeset_for(client, arguments, console) as changeset:
         result = run_write(client.executor, replace(call, read=read), "", changeset, None)
     return result, note_replay(arguments, console, is_replay=responses[-1].is_replay)
 
 
-def with_client(work: Callable[[ToolClient, Connected, Console], int | None]) -> Run[Connected]:
+def with_client(work: Callable[[ToolClient, Connected, Console], Outcome]) -> Run[Connected]:
     """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)
-    def run(arguments: Connected, console: Console) -> int | None:
+    def run(arguments: Connected, console: Console) -> Outcome:
         with connect(arguments.connection, options_of(arguments.connection)) as client:
             return work(client, arguments, console)
 
     return reports_errors(run)
 
 
-def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Declared]:
-    """Decorate a command so that the errors of kvorum are printed, not raised.
-
-    A command that returns no exit code has succeeded.
-    """
+def reports_errors(work: Callable[[Declared, Console], Outcome]) -> Run[Declared]:
+    """Decorate a command so that its result and the errors of kvorum are printed."""
 
     @wraps(work)
     def run(arguments: Declared, console: Console) -> int:
         as_json = arguments.output == "json"
         try:
-            return work(arguments, console) or Exit.DONE
+            outcome = work(arguments, console)
         except (ClientError, ToolError) as error:
             cause = error if isinstance(error, ClientError) else error.__cause__
             is_replay = isinstance(cause, ClientError) and cause.replayed
@@ -123,6 +120,10 @@ def reports_errors(work: Callable[[Declared, Console], int | None]) -> Run[Decla
         except UnicodeEncodeError:  # raised when a non-UTF-8 argument is put into a request
             unreadable = InvalidOption("keys, names and IDs must be valid UTF-8")
             return report(unreadable, console, as_json=as_json)
+        if not isinstance(outcome, Result):
+            return outcome or Exit.DONE
+        outcome.print(arguments.output, console.outliving_reader())
+        return outcome.code
 
     return run
 

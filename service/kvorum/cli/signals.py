@@ -1,16 +1,18 @@
-"""Signal handling for long-running commands, and cleanup of their child processes."""
+"""Signals and waits of long-running commands, and cleanup of their child processes."""
 
 import os
 import signal
 import socket
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from math import inf
 from pathlib import Path
+from queue import Empty, SimpleQueue
+from time import monotonic
 from types import FrameType
-from typing import TYPE_CHECKING, TextIO
+from typing import TYPE_CHECKING, Final, TextIO
 
 if TYPE_CHECKING:
     import subprocess
@@ -54,10 +56,10 @@ def terminate_descendants() -> None:
     """
     signalled: set[int] = set()
     pause = threading.Event()
-    deadline_s = time.monotonic() + GRACE_S
+    deadline_s = monotonic() + GRACE_S
     while reap():
         left = set(_descendants())
-        is_late = time.monotonic() > deadline_s
+        is_late = monotonic() > deadline_s
         for process in left if is_late else left - signalled:
             # It may have exited, or run as another user (sudo) and have to exit by itself.
             with suppress(ProcessLookupError, PermissionError):
@@ -206,3 +208,39 @@ def reaches_children(number: int, terminal: TextIO) -> bool:
         return os.tcgetpgrp(terminal.fileno()) == os.getpgrp()
     except OSError:  # not this process's controlling terminal
         return False
+
+
+# --- Waits that Ctrl-C can safely interrupt ------------------------------------------------
+
+SIGNAL_POLL_S: Final = 0.2
+"""The longest single wait. A signal that arrives just before a wait is handled after it."""
+
+
+class InterruptibleEvent:
+    """A replacement for ``threading.Event`` whose wait is safe to interrupt with Ctrl-C.
+
+    If a signal arrives just before ``Event.wait`` blocks, it can fail with "release unlocked lock"
+    or leave a lock held. Each notification ends one wait.
+    """
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._waits = SimpleQueue[None]()
+
+    def set(self) -> None:
+        """Set the flag and end one wait. Any thread may call this."""
+        self.is_set = True
+        self._waits.put(None)
+
+    def wait(self, timeout_s: float | None = None) -> bool:
+        """Wait for a notification. Return False on timeout."""
+        end_s = inf if timeout_s is None else monotonic() + timeout_s
+        while True:
+            left_s = max(0.0, end_s - monotonic())
+            try:
+                self._waits.get(timeout=min(left_s, SIGNAL_POLL_S))
+            except Empty:
+                if left_s <= SIGNAL_POLL_S:
+                    return False
+            else:
+                return True

@@ -7,7 +7,7 @@ import json
 import os
 import sys
 from codecs import lookup_error, register_error
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from copy import copy
 from enum import IntEnum
@@ -137,6 +137,10 @@ class Console:
         with self._printing():
             print(text, file=self.stdout)
 
+    def say_lines(self, lines: Iterable[str]) -> None:
+        for line in lines:
+            self.say(line)
+
     def print_verbatim(self, text: str) -> None:
         """Print a line without escaping, or raise if stdout's encoding cannot represent it."""
         encoding = self.stdout.encoding or "utf-8"
@@ -148,11 +152,6 @@ class Console:
                 f"{encoding} cannot encode {character!a}; set PYTHONIOENCODING=utf-8, or use -o raw"
             ) from error
         self.say(text)
-
-    def print_result(self, output: str | None, *, json: str, raw: str, text: str) -> None:
-        """Print and flush the form of a result that ``-o`` selects."""
-        self.say({"json": json, "raw": raw}.get(output or "", text))
-        self.flush()
 
     def write(self, raw: bytes) -> None:
         """Write bytes to stdout, after flushing any buffered text."""

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from kvorum.cli.waiting import InterruptibleEvent
+from kvorum.cli.signals import InterruptibleEvent
 
 pytestmark = pytest.mark.system
 

@@ -7,7 +7,7 @@ import pytest
 from kvorum.bulk.change_set import is_same
 from kvorum.bulk.recovery.lost_writes import select
 from kvorum.bulk.recovery.merging import RESTORE_GAP
-from kvorum.cli.changes.lost_writes import merge_notes
+from kvorum.cli.changes.exporting import merge_notes
 from kvorum.cli.parsers.backups import BUMP
 from tests.support.mvcc.forks import ModelStore, merged, names
 

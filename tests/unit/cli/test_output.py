@@ -22,8 +22,8 @@ from kvorum.cli.output import (
     value_text,
 )
 from kvorum.cli.progress import progress
+from kvorum.cli.signals import InterruptibleEvent
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client import errors
 from kvorum.client.errors import (
     ClientError,

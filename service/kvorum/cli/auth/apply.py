@@ -26,7 +26,6 @@ from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.auth import ApplyArguments
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import Console
 from kvorum.client import Users
 from kvorum.client.environment import read_secret
@@ -280,8 +279,8 @@ class _ApplyRun(MultiWrite):
     verb = "made"
     noun = "change"
 
-    def __init__(self, invocation: Invocation, console: Console, *, as_json: bool) -> None:
-        super().__init__(invocation, console, as_json=as_json)
+    def __init__(self, arguments: ApplyArguments, console: Console) -> None:
+        super().__init__(arguments, console)
         self._made: list[str] = []
         self._readding: Readded | None = None
 
@@ -345,7 +344,7 @@ def _retention_steps(
 @with_client
 def run_apply(client: ToolClient, arguments: ApplyArguments, console: Console) -> None:
     console = console.outliving_reader()
-    run = _ApplyRun(arguments.invocation, console, as_json=arguments.output == "json")
+    run = _ApplyRun(arguments, console)
     run.reads_stream = arguments.file == "-"
     file = Path(arguments.file)
     file_name, wanted = parse_applications(_read(arguments.file, console), file)

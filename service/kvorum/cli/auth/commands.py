@@ -16,7 +16,14 @@ from kvorum.cli.auth.passwords import (
 from kvorum.cli.credentials import Connection, Logins
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import LISTED_MAX, columns, counted, json_block, printable, printable_key
+from kvorum.cli.output import (
+    LISTED_MAX,
+    Result,
+    columns,
+    counted,
+    printable,
+    printable_key,
+)
 from kvorum.cli.parsers.auth import (
     AddUserArguments,
     CreateTokenArguments,
@@ -33,7 +40,7 @@ from kvorum.cli.parsers.auth import (
     UserArguments,
     UserRoleArguments,
 )
-from kvorum.cli.parsers.common import ClientArguments, CommandArguments
+from kvorum.cli.parsers.common import ClientArguments
 from kvorum.cli.session import connection_of, reports_errors, with_client
 from kvorum.cli.shell_commands import check_separator
 from kvorum.cli.stdio import Console, Exit
@@ -153,125 +160,119 @@ _SPARE_S = 60
 
 
 @with_client
-def run_enable(client: Client, arguments: EnableArguments, console: Console) -> None:
+def run_enable(client: Client, arguments: EnableArguments, console: Console) -> Result:
     if arguments.optional:
         text = (
             "authentication is optional; `kvorum auth status` lists the clients that would "
             "be rejected"
         )
-        _show(client.users.set_mode("optional"), arguments, console, text)
-        return
+        return Result(client.users.set_mode("optional"), text)
     connection = arguments.connection
-    is_root_by_password = connection.user == "root" and not connection.token_file
-    if is_root_by_password:
+    if connection.user == "root" and not connection.token_file:
         password = connection.password
     else:
         password = current_password("root", connection, console)
-    done = client.users.set_mode("on", root_password=password)
-    _show(done, arguments, console, "authentication enabled")
+    return Result(client.users.set_mode("on", root_password=password), "authentication enabled")
 
 
 @with_client
-def run_disable(client: Client, arguments: ClientArguments, console: Console) -> None:
+def run_disable(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     text = "authentication disabled: clients that need no credentials have full access"
-    _show(client.users.set_mode("off"), arguments, console, text)
+    return Result(client.users.set_mode("off"), text)
 
 
 @with_client
-def run_status(client: Client, arguments: ClientArguments, console: Console) -> None:
+def run_status(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     found = client.users.mode()
-    _show(found, arguments, console, status_text(found), raw=found.mode)
+    return Result(found, status_text(found), raw=found.mode)
 
 
 @with_client
-def run_whoami(client: Client, arguments: ClientArguments, console: Console) -> None:
+def run_whoami(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     me = client.users.me()
-    _show(me, arguments, console, caller_text(me), raw=me.user)
+    return Result(me, caller_text(me), raw=me.user)
 
 
 # --- user ------------------------------------------------------------------------------------
 
 
 @with_client
-def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> None:
+def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> Result:
     password = None
     if not arguments.no_password:
         check_password_source(console, password_stdin=arguments.password_stdin)
         password = new_password(arguments.name, console)
     added = client.users.add(arguments.name, password, roles=arguments.role)
-    _show(added, arguments, console, f"added user {arguments.name}")
+    return Result(added, f"added user {arguments.name}")
 
 
 @with_client
-def run_delete_user(client: Client, arguments: UserArguments, console: Console) -> None:
-    deleted = client.users.delete(arguments.name)
-    _show(deleted, arguments, console, f"deleted user {arguments.name}")
+def run_delete_user(client: Client, arguments: UserArguments, _console: Console) -> Result:
+    return Result(client.users.delete(arguments.name), f"deleted user {arguments.name}")
 
 
 @with_client
-def run_set_password(client: Client, arguments: SetPasswordArguments, console: Console) -> None:
+def run_set_password(client: Client, arguments: SetPasswordArguments, console: Console) -> Result:
     name = _named_user(client, arguments)
     needs_current = _needs_current_password(client, name, arguments.connection)
     check_password_source(console, password_stdin=arguments.password_stdin)
     current = current_password(name, arguments.connection, console) if needs_current else None
     password = new_password(name, console, follows_current=needs_current)
     done = client.users.set_password(name, password, current_password=current)
-    _show(done, arguments, console, f"changed the password of {name}, who must log in again")
+    return Result(done, f"changed the password of {name}, who must log in again")
 
 
 @with_client
-def run_list_users(client: Client, arguments: ClientArguments, console: Console) -> None:
+def run_list_users(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     me = _restricted(client)
     users = [client.users.show(me.user)] if me else client.users.list()
     names = "\n".join(user.name for user in users)
-    _show({"users": users}, arguments, console, user_table(users), raw=names)
+    return Result({"users": users}, user_table(users), raw=names)
 
 
 @with_client
-def run_show_user(client: Client, arguments: OwnUserArguments, console: Console) -> None:
+def run_show_user(client: Client, arguments: OwnUserArguments, _console: Console) -> Result:
     user = client.users.show(_named_user(client, arguments))
-    _show(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
+    return Result(user, user_table([user]), raw="\n".join(user.roles))
 
 
 @with_client
-def run_grant_role(client: Client, arguments: UserRoleArguments, console: Console) -> None:
+def run_grant_role(client: Client, arguments: UserRoleArguments, _console: Console) -> Result:
     done = client.users.grant(arguments.name, arguments.role)
-    _show(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
+    return Result(done, f"granted role {arguments.role} to {arguments.name}")
 
 
 @with_client
-def run_revoke_role(client: Client, arguments: UserRoleArguments, console: Console) -> None:
+def run_revoke_role(client: Client, arguments: UserRoleArguments, _console: Console) -> Result:
     done = client.users.revoke(arguments.name, arguments.role)
-    _show(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
+    return Result(done, f"revoked role {arguments.role} from {arguments.name}")
 
 
 # --- role ------------------------------------------------------------------------------------
 
 
 @with_client
-def run_add_role(client: Client, arguments: RoleArguments, console: Console) -> None:
-    added = client.users.roles.add(arguments.name)
-    _show(added, arguments, console, f"added role {arguments.name}")
+def run_add_role(client: Client, arguments: RoleArguments, _console: Console) -> Result:
+    return Result(client.users.roles.add(arguments.name), f"added role {arguments.name}")
 
 
 @with_client
-def run_delete_role(client: Client, arguments: RoleArguments, console: Console) -> None:
-    deleted = client.users.roles.delete(arguments.name)
-    _show(deleted, arguments, console, f"deleted role {arguments.name}")
+def run_delete_role(client: Client, arguments: RoleArguments, _console: Console) -> Result:
+    return Result(client.users.roles.delete(arguments.name), f"deleted role {arguments.name}")
 
 
 @with_client
-def run_list_roles(client: Client, arguments: ClientArguments, console: Console) -> None:
+def run_list_roles(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     me = _restricted(client)
     roles = [*map(client.users.roles.show, me.roles)] if me else client.users.roles.list()
     names = "\n".join(role.name for role in roles)
-    _show({"roles": roles}, arguments, console, role_table(roles), raw=names)
+    return Result({"roles": roles}, role_table(roles), raw=names)
 
 
 @with_client
-def run_show_role(client: Client, arguments: RoleArguments, console: Console) -> None:
+def run_show_role(client: Client, arguments: RoleArguments, _console: Console) -> Result:
     role = client.users.roles.show(arguments.name)
-    _show(role, arguments, console, role_text(role))
+    return Result(role, role_text(role))
 
 
 class _PermissionsRun(MultiWrite):
@@ -289,33 +290,34 @@ class _PermissionsRun(MultiWrite):
 @with_client
 def run_grant_permission(
     client: Client, arguments: GrantPermissionArguments, console: Console
-) -> None:
+) -> Result:
     check_separator(arguments.prefix)
     if arguments.key and arguments.key.endswith("*"):
         raise InvalidOption("KEY is a single key, not a pattern; use --prefix, without the *")
     prefixes = _lock_prefixes(arguments)
     grant = partial(client.users.roles.grant, arguments.name, arguments.access)
-    run = _PermissionsRun(arguments.invocation, console, as_json=arguments.output == "json")
+    run = _PermissionsRun(arguments, console)
     with run.running(is_enabled=bool(prefixes)):
         role = run.send(partial(grant, **_keys(arguments)))
         for prefix in prefixes:
             role = run.send(partial(grant, prefix=prefix))
-    _show(role, arguments, console, role_text(role))
+    return Result(role, role_text(role))
 
 
 @with_client
-def run_revoke_permission(client: Client, arguments: PermissionArguments, console: Console) -> None:
+def run_revoke_permission(
+    client: Client, arguments: PermissionArguments, console: Console
+) -> Result:
     prefixes = _lock_prefixes(arguments)
     revoke = partial(client.users.roles.revoke, arguments.name)
-    as_json = arguments.output == "json"
-    run = _PermissionsRun(arguments.invocation, console, as_json=as_json)
+    run = _PermissionsRun(arguments, console)
     with run.running(is_enabled=bool(prefixes)):
         for prefix in prefixes:  # first, so that a failed command can be repeated
             held = client.users.roles.show(arguments.name).permissions
             if any(permission.prefix == prefix for permission in held):
                 run.send(partial(revoke, prefix=prefix))
         role = run.send(partial(revoke, **_keys(arguments)))
-    _show(role, arguments, console, role_text(role))
+    return Result(role, role_text(role))
 
 
 def _lock_prefixes(arguments: PermissionArguments) -> list[str]:
@@ -347,15 +349,15 @@ def _keys(arguments: PermissionArguments) -> _Keys:
 
 
 @with_client
-def run_create_token(client: Client, arguments: CreateTokenArguments, console: Console) -> None:
+def run_create_token(client: Client, arguments: CreateTokenArguments, console: Console) -> Result:
     lasts_s = _whole_seconds(arguments.lasts)
     made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
     _warn_of_early_expiry(made, lasts_s or _LASTS_S, console)
-    _show(made, arguments, console, made.text)
+    return Result(made, made.text)
 
 
 @with_client
-def run_rotate_token(client: Client, arguments: RotateTokenArguments, console: Console) -> None:
+def run_rotate_token(client: Client, arguments: RotateTokenArguments, console: Console) -> Result:
     former = _find_token(client, arguments.token, arguments.owner)
     lasts_s = _whole_seconds(arguments.lasts)
     overlap_s = round(arguments.overlap or 0)
@@ -363,18 +365,18 @@ def run_rotate_token(client: Client, arguments: RotateTokenArguments, console: C
     if former.has_two_secrets and overlap_s:
         console.warn(f"kvorum: {_ONE_FORMER}")
     _warn_of_early_expiry(made, lasts_s or former.ends_in_s or inf, console)
-    _show(made, arguments, console, made.text)
+    return Result(made, made.text)
 
 
 @with_client
-def run_list_tokens(client: Client, arguments: ListTokensArguments, console: Console) -> None:
+def run_list_tokens(client: Client, arguments: ListTokensArguments, _console: Console) -> Result:
     tokens = _tokens(client, arguments.owner)
     ids = "\n".join(token.id for token in tokens)
-    _show({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
+    return Result({"tokens": tokens}, token_table(tokens), raw=ids)
 
 
 @with_client
-def run_revoke_token(client: Client, arguments: RevokeTokenArguments, console: Console) -> None:
+def run_revoke_token(client: Client, arguments: RevokeTokenArguments, _console: Console) -> Result:
     if bool(arguments.token or arguments.owner) == arguments.all:
         raise InvalidOption("give a TOKEN, --for USER or both, or else --all")
     tokens = client.users.tokens
@@ -383,7 +385,7 @@ def run_revoke_token(client: Client, arguments: RevokeTokenArguments, console: C
     else:
         done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
     text = f"revoked {done.ended} tokens" if (done.ended or 0) > 1 else "revoked"
-    _show(done, arguments, console, text)
+    return Result(done, text)
 
 
 def _find_token(client: Client, word: str, owner: str | None) -> Token:
@@ -424,19 +426,6 @@ def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> N
 
 
 # --- Helpers ---------------------------------------------------------------------------------
-
-
-def _show(
-    result: object,
-    arguments: CommandArguments,
-    console: Console,
-    text: str,
-    *,
-    raw: str | None = None,
-) -> None:
-    """Print a command's result in the format that ``-o`` selects."""
-    raw = text if raw is None else raw
-    console.print_result(arguments.output, json=json_block(result), raw=raw, text=text)
 
 
 def _restricted(client: Client) -> Me | None:
@@ -503,7 +492,5 @@ def run_logout(arguments: ClientArguments, console: Console) -> None:
         options = connection_of(arguments.connection) | {"token": token}
         with Client(**options) as client, suppress(Refused):
             client.users.tokens.logout()
-        Logins().keep(
-            arguments.connection.endpoints, ""
-        )  # Another login may have been saved meanwhile.
+        logins.keep(arguments.connection.endpoints, "")
     console.say("logged out" if token else "not logged in")

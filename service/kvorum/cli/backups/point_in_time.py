@@ -1,7 +1,7 @@
 """Loading the backup that a command's options select, and the `snapshot status` command."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from msgspec import Struct
@@ -19,11 +19,16 @@ from kvorum.backup.choice import (
 )
 from kvorum.backup.files import time_text
 from kvorum.backup.location import S3Location, newest_backups
-from kvorum.backup.source import BackupKeys, is_target, open_target
-from kvorum.cli.backups.selection import BackupSelection
-from kvorum.cli.backups.snapshot import load_single, show_status
-from kvorum.cli.output import columns, counted, json_block
-from kvorum.cli.parsers.backups import StatusArguments
+from kvorum.backup.source import (
+    BackupKeys,
+    is_data_directory,
+    is_target,
+    load_data_directory,
+    load_file,
+    open_target,
+)
+from kvorum.cli.output import Result, columns, counted, json_block
+from kvorum.cli.parsers.backups import BackupSelection, StatusArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit
@@ -31,6 +36,7 @@ from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 from kvorum.restore.load import Backup
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.shell import shell_line
+from kvorum.util.sizes import size_text
 
 _OUTDATED_COPY = (
     "The first node restored revision {revision}. Copy the backup from its machine again, and "
@@ -45,6 +51,18 @@ class Loaded(Struct, frozen=True):
     fields: dict[str, str] = {}  # for JSON output
     options: Sequence[str] = ()  # the arguments that select it again
     revisions: tuple[int, int] | None = None  # its own, and the highest in the target
+
+
+def load_single(
+    selection: BackupSelection, console: Console, scratch: Path | None = None
+) -> Backup:
+    identities, reporter = identities_of(selection.identity_files), ConsoleReporter(console)
+    if is_data_directory(selection.source):
+        return load_data_directory(selection.source, reporter)
+    check_hash = selection.checks_hash
+    return load_file(
+        selection.source, os.environ, identities, reporter, scratch=scratch, check_hash=check_hash
+    )
 
 
 def _archive(selection: BackupSelection, console: Console, hint: str = "") -> Archive:
@@ -177,12 +195,12 @@ def keys_of(
 
 
 @reports_errors
-def run_status(arguments: StatusArguments, console: Console) -> int:
+def run_status(arguments: StatusArguments, console: Console) -> Result | int:
     console = console.outliving_reader()
     selection = BackupSelection.of(arguments.source, arguments)
     is_json = arguments.output == "json"
     if not is_target(arguments.source, os.environ):
-        return show_status(selection, console, as_json=is_json)
+        return _status_of_single(selection, console)
     archive, chain = _archive(selection, console), selection.chain
     ranges = ranges_of(selected(archive.timelines, chain))
     if not is_json:
@@ -213,3 +231,65 @@ def _table(ranges: Sequence[Range]) -> list[str]:
         if span.restored_from:
             notes[span.timeline] = f"{span.timeline} was restored from {span.restored_from}"
     return [*columns(rows), *notes.values()]
+
+
+def _status_of_single(selection: BackupSelection, console: Console) -> Result:
+    backup = load_single(selection, console)
+    fields = contents(str(selection.source), backup)
+    table = columns((_label(name), _text(name, fields[name])) for name in fields)
+    text = "\n".join([*table, _verdict(backup)])
+    return Result(fields, text, code=Exit.FAILED if backup.damage else Exit.DONE)
+
+
+def _verdict(backup: Backup) -> str:
+    if backup.log_end is None:
+        return "verified: every block was read and loaded"
+    if backup.damage:
+        return f"incomplete: the log can be read only up to entry {backup.head.last.index}"
+    return "verified: the log was replayed to its end"
+
+
+def contents(file: str, backup: Backup) -> Mapping[str, object]:
+    """Return the JSON fields that summarize a backup."""
+    head, machine = backup.head, backup.machine
+    origin = {
+        "clusterId": head.cluster_id,
+        "index": head.last.index,
+        "term": head.last.term,
+        "voters": list(head.membership.voters),
+        "learners": list(head.membership.learners),
+    }
+    form = "etcd" if backup.is_from_etcd else "kvorum"
+    if (end := backup.log_end) is not None:
+        form = "data directory"
+        origin |= {"committedIndex": end.committed_index, "damage": end.damage or None}
+    return {
+        "file": file,
+        "format": form,
+        "sizeBytes": backup.size_bytes,
+        "fingerprint": backup.digest,
+        **({} if backup.is_from_etcd else origin),
+        "revision": machine.revision,
+        "compactedRevision": machine.compacted_revision,
+        "keys": machine.key_count,
+        "storeBytes": machine.size_bytes,
+        "historyRevisions": machine.history_revisions,
+        "historyBytes": machine.history_bytes,
+        "leases": machine.lease_count,
+        "users": len(machine.users.users),
+        "roles": len(machine.users.roles),
+        "authentication": machine.users.mode.name.lower(),
+        "isFull": machine.is_full,
+    }
+
+
+def _label(name: str) -> str:
+    return "".join(f" {char.lower()}" if char.isupper() else char for char in name)
+
+
+def _text(name: str, value: object) -> str:
+    if value is None or isinstance(value, list):
+        return ", ".join(value or ()) or "none"
+    if name.endswith("Bytes") and isinstance(value, int):
+        return size_text(value)
+    return {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)

@@ -10,12 +10,10 @@ from msgspec import to_builtins
 from msgspec.structs import replace
 
 from kvorum.backup.archive import Users
-from kvorum.cli.backups.point_in_time import Loaded, load
-from kvorum.cli.backups.selection import BackupSelection
-from kvorum.cli.backups.snapshot import load_single
+from kvorum.cli.backups.point_in_time import Loaded, load, load_single
 from kvorum.cli.node_setup import node_settings
-from kvorum.cli.output import counted, json_block, printable
-from kvorum.cli.parsers.backups import BUMP, RecoverArguments, RestoreArguments
+from kvorum.cli.output import Result, counted, printable
+from kvorum.cli.parsers.backups import BUMP, BackupSelection, RecoverArguments, RestoreArguments
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit
@@ -68,19 +66,17 @@ Save it on the machine whose old data has the highest term and, among those, the
 
 
 @reports_errors
-def run_restore(arguments: RestoreArguments, console: Console) -> None:
+def run_restore(arguments: RestoreArguments, console: Console) -> Result:
     settings = node_settings(arguments.env_file, _environ(arguments))
     path = settings.data_dir
     if not arguments.replace:
         restore = _Restore(arguments, settings, console, scratch=checks.check_data_dir(path))
-        restore.report(restore.write(ChownFileSystem(), path))
-        return
+        return restore.report(restore.write(ChownFileSystem(), path))
     fs, reporter = ChownFileSystem(like=path / IDENTITY), ConsoleReporter(console)
     with stopped_node(fs, path, reporter, allow_missing_log=arguments.allow_incomplete) as node:
         if settings.read_replica:
-            _empty_read_replica(node, arguments, settings, console)
-        else:
-            _replace_voter(fs, node, arguments, settings, console)
+            return _empty_read_replica(node, settings, console)
+        return _replace_voter(fs, node, arguments, settings, console)
 
 
 def _replace_voter(
@@ -89,7 +85,7 @@ def _replace_voter(
     arguments: RestoreArguments,
     settings: Settings,
     console: Console,
-) -> None:
+) -> Result:
     path = settings.data_dir
     restore = _Restore(arguments, settings, console, scratch=path, node=node)
     _announce(node.current, path, console)
@@ -106,24 +102,18 @@ def _replace_voter(
         )
         node.record(staged, record)
     _warn(console, lost_declarations(restore.backup, node.declarations))
-    restore.report(replace(restored, data_dir=str(path)), node.last_served)
+    return restore.report(replace(restored, data_dir=str(path)), node.last_served)
 
 
-def _empty_read_replica(
-    node: StoppedNode, arguments: RestoreArguments, settings: Settings, console: Console
-) -> None:
+def _empty_read_replica(node: StoppedNode, settings: Settings, console: Console) -> Result:
     path, old = settings.data_dir, node.current
     _announce(old, path, console)
     with node.replacing():
         pass  # It is no member of the new cluster yet.
-    if arguments.output == "json":
-        console.say(json_block({"node": settings.self_id, "dataDir": str(path), "replaced": old}))
-        return
-    console.say(
-        f"{settings.self_id} is a read replica, and is now empty. Start it after the voters."
-    )
+    text = f"{settings.self_id} is a read replica, and is now empty. Start it after the voters."
     if old is not None:
-        console.say(f"{path / old.directory} has {old}.")
+        text += f"\n{path / old.directory} has {old}."
+    return Result({"node": settings.self_id, "dataDir": str(path), "replaced": old}, text)
 
 
 def _announce(old: OldData | None, path: Path, console: Console) -> None:
@@ -239,25 +229,22 @@ class _Restore:
                 on_written=on_written,
             )
 
-    def report(self, restored: Restored, replaced: OldData | None = None) -> None:
+    def report(self, restored: Restored, replaced: OldData | None = None) -> Result:
         arguments, settings, console = self._arguments, self._settings, self._console
         _warn(console, checks.limit_warnings(self.backup, settings))
         _warn(console, checks.access_warnings(self.backup, was_secured=self._was_secured))
         if not arguments.replace:  # Otherwise, the next restore starts above this one anyway.
             _warn(console, checks.revision_warnings(restored, self.id, arguments.bump_revision))
-        if arguments.output == "json":
-            old = {"replaced": replaced} if arguments.replace else {}
-            console.say(json_block(to_builtins(restored) | self._loaded.fields | old))
-            return
-        console.say(
-            _summary(restored, self.backup, settings, _command(self._loaded, arguments, self.id))
-        )
+        command = _command(self._loaded, arguments, self.id)
+        lines = [_summary(restored, self.backup, settings, command)]
         if restored.users or self._keeps_users:
-            console.say(self._users_text(restored))
+            lines.append(self._users_text(restored))
         if self.backup.log_end is not None and len(restored.members) > 1:
-            console.say(_SAME_DIRECTORY)
+            lines.append(_SAME_DIRECTORY)
         if replaced is not None:
-            console.say(_undo_advice(replaced, settings))
+            lines.append(_undo_advice(replaced, settings))
+        old = {"replaced": replaced} if arguments.replace else {}
+        return Result(to_builtins(restored) | self._loaded.fields | old, "\n".join(lines))
 
 
 def _restore_id(arguments: RestoreArguments, console: Console) -> RestoreId:
@@ -275,13 +262,8 @@ def _undo_advice(old: OldData, settings: Settings) -> str:
     if not old.index:
         return f"The old files are in {kept}."
     # The name differs for each restore, so that an undo cannot take the file of an earlier one.
-    save = [
-        "kvorum",
-        "snapshot",
-        "save",
-        f"undo-{old.cluster_id}.snapshot",
-        *option("--from", str(kept)),
-    ]
+    file = f"undo-{old.cluster_id}.snapshot"
+    save = ["kvorum", "snapshot", "save", file, *option("--from", str(kept))]
     advice = _UNDO.format(kept=kept, old=old, save=shell_line(save))
     return f"{advice}\n{_UNDO_WHERE}" if len(settings.members) > 1 else advice
 

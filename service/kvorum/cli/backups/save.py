@@ -14,9 +14,8 @@ from msgspec.structs import astuple, replace
 from kvorum.backup.age import recipients_of
 from kvorum.backup.files import SUFFIX
 from kvorum.cli.errors import CommandFailed, is_unreachable
-from kvorum.cli.output import json_block
+from kvorum.cli.output import Result
 from kvorum.cli.parsers.backups import SaveArguments
-from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors, with_client
 from kvorum.cli.signals import graceful_termination
@@ -52,20 +51,19 @@ class SaveResult(Struct, frozen=True, rename="camel"):
 
 
 @reports_errors
-def run_save(arguments: SaveArguments, console: Console) -> int | None:
+def run_save(arguments: SaveArguments, console: Console) -> Result | int:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
         raise ToolError(f"{given} is not a directory: create it, or mount a volume there")
     _check_destination(given, force=arguments.force)
     if arguments.source is not None:
-        _save_directory(arguments.source, arguments, console)
-        return Exit.DONE
+        return _save_directory(arguments.source, arguments, console)
     if arguments.allow_incomplete:
         raise InvalidOption("--allow-incomplete requires --from")
     return _save_cluster(arguments, console)
 
 
-def _save_directory(source: Path, arguments: SaveArguments, console: Console) -> None:
+def _save_directory(source: Path, arguments: SaveArguments, console: Console) -> Result:
     from kvorum.backup.source import is_data_directory, load_data_directory  # noqa: PLC0415  # slow import
     from kvorum.restore.load import write_snapshot  # noqa: PLC0415  # slow import
 
@@ -90,11 +88,11 @@ def _save_directory(source: Path, arguments: SaveArguments, console: Console) ->
         with progress(console, "writing", None), written(fs, file, ()) as unfinished:
             write_snapshot(fs, unfinished, backup.head, backup.machine, with_past=True)
             saved = _verify(fs, unfinished, file)
-    _report_saved(path, saved, arguments, console)
+    return _result(path, saved)
 
 
 @with_client
-def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console) -> None:
+def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console) -> Result:
     given, recipients = Path(arguments.file), recipients_of(arguments.encrypt_to)
     with (
         graceful_termination(),
@@ -119,7 +117,7 @@ def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console
             else:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
                     saved = save(fs, file, backup, on_progress)
-    _report_saved(path, saved, arguments, console)
+    return _result(path, saved)
 
 
 @contextmanager
@@ -133,15 +131,9 @@ def _explaining_errors(path: Path, source: Path | str) -> Iterator[None]:
         raise ToolError(f"the backup from {source} is damaged: {damage}") from damage
 
 
-def _report_saved(
-    path: Path, saved: SaveResult, arguments: CommandArguments, console: Console
-) -> None:
-    console.say(
-        json_block(saved)
-        if arguments.output == "json"
-        else f"{path}: {size_text(saved.size_bytes)}, {saved.keys} keys at revision "
-        f"{saved.revision} of cluster {saved.cluster_id}; verified"
-    )
+def _result(path: Path, saved: SaveResult) -> Result:
+    contents = f"{saved.keys} keys at revision {saved.revision} of cluster {saved.cluster_id}"
+    return Result(saved, f"{path}: {size_text(saved.size_bytes)}, {contents}; verified")
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
 from kvorum.cli.credentials import Connection, password_file_of
-from kvorum.cli.output import json_block, json_line
+from kvorum.cli.output import Result, json_line
 from kvorum.cli.parsers.backups import FULL_EVERY_S, MAX_LAG_S, ScheduledArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors, with_client
@@ -31,7 +31,7 @@ from kvorum.util.sizes import size_text
 
 
 @with_client
-def run_backup(client: ToolClient, arguments: ScheduledArguments, console: Console) -> None:
+def run_backup(client: ToolClient, arguments: ScheduledArguments, console: Console) -> Result:
     if arguments.max_lag or arguments.full_every or arguments.probe_port:
         raise InvalidOption("--max-lag, --full-every and --probe-port require --follow")
     options = BackupOptions(
@@ -55,7 +55,7 @@ def run_backup(client: ToolClient, arguments: ScheduledArguments, console: Conso
         f"{report.revision} of cluster {report.cluster_id}; verified, stored, {proof}"
     )
     text = "\n".join([kept, *(f"removed {name}" for name in report.removed)])
-    console.print_result(arguments.output, json=json_block(report), raw=report.location, text=text)
+    return Result(report, text, raw=report.location)
 
 
 # --- --follow --------------------------------------------------------------------------------

@@ -132,8 +132,7 @@ def _print_json(history: ChangeHistory, arguments: HistoryArguments, console: Co
         return {"more": more, **_reach_fields(history), "warnings": _warnings(history, more=more)}
 
     name = "changesets" if arguments.changesets else "changes"
-    for line in json_block_from_list(name, items, last_fields):
-        console.say(line)
+    console.say_lines(json_block_from_list(name, items, last_fields))
 
 
 def _print_reach(
@@ -150,8 +149,7 @@ def _print_reach(
     console.say(history.reach + nothing if is_empty else history.reach)
     hints = [prefix_hint(arguments.key or "")] if is_empty else []
     advice = [] if arguments.changeset else retention_advice(client, history, arguments)
-    for line in filter(None, [*hints, *advice]):
-        console.say(line)
+    console.say_lines(filter(None, [*hints, *advice]))
 
 
 def _read_summarized(

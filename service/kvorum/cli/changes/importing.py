@@ -100,7 +100,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
     source = Source(file, reading, console.stdin)
     reporter = ConsoleReporter(console, as_json=as_json)
     kind = _ReplaceRun if options.replace else _ImportRun
-    run = kind(arguments.invocation, console, as_json=as_json, message=arguments.message)
+    run = kind(arguments, console)
     run.reads_stream = source.is_transient
     connect = partial(_connect, arguments)
     with run.running(is_enabled=not options.dry_run):
@@ -115,8 +115,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         finally:
             reporter.finish()
         if as_json:
-            for line in _json_lines(result, run.undo_fields(), arguments):
-                console.say(line)
+            console.say_lines(_json_lines(result, run.undo_fields(), arguments))
         else:
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
@@ -133,8 +132,7 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
     """Print the undo, except after a small import by a script, whose output is one line."""
     console = run.console
     if is_replacement or console.stdout.isatty():
-        for line in run.undo_lines():
-            console.say(line)
+        console.say_lines(run.undo_lines())
     elif run.journal.writes > 1:
         console.flush()
         for line in run.undo_lines():
@@ -144,12 +142,7 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
 def _show_verdicts(sent: SentKeys, arguments: ImportArguments, run: MultiWrite) -> None:
     with _connect(arguments) as client:
         show_verdicts(
-            client,
-            arguments.invocation,
-            run.console,
-            keys=sent.keys,
-            prefix=sent.rest_prefix,
-            run=run,
+            client, arguments, run.console, keys=sent.keys, prefix=sent.rest_prefix, run=run
         )
 
 
@@ -201,11 +194,11 @@ def _json_lines(
 def _print_result(
     file: str, result: ImportResult, arguments: ImportArguments, console: Console
 ) -> None:
-    for line in change_lines(result.changes or (), values=shows_values(arguments, console.stdout)):
-        console.say(line)
+    console.say_lines(
+        change_lines(result.changes or (), values=shows_values(arguments, console.stdout))
+    )
     if arguments.dry_run:
-        for line in lease_preview(result.lost_leases):
-            console.say(line)
+        console.say_lines(lease_preview(result.lost_leases))
     if result.rewritten:
         console.say(
             f"would rewrite {counted(result.rewritten, 'key')} with the same value, which wakes "

@@ -12,7 +12,7 @@ from kvorum.cli.changes.change_set import change_fields, change_lines, confirm
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import counted, json_block
+from kvorum.cli.output import Result, counted, json_block
 from kvorum.cli.parsers.changes import (
     EtcdAddresses,
     ExportArguments,
@@ -21,7 +21,7 @@ from kvorum.cli.parsers.changes import (
 )
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
-from kvorum.cli.shell_commands import Invocation, option, separator_problem
+from kvorum.cli.shell_commands import option, separator_problem
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import AsyncClient
@@ -37,17 +37,9 @@ FAILURES_LISTED: Final = 1000
 
 
 class _MigrationRun(MultiWrite):
-    def __init__(
-        self,
-        invocation: Invocation,
-        console: Console,
-        *,
-        as_json: bool,
-        message: str,
-        etcd_user: str | None,
-    ) -> None:
-        super().__init__(invocation, console, as_json=as_json, message=message)
-        self._etcd_user = etcd_user
+    def __init__(self, arguments: MigrationArguments, console: Console) -> None:
+        super().__init__(arguments, console)
+        self._etcd_user = arguments.etcd_user
 
     def finish_command(self) -> str:
         name, colon, _password = (self._etcd_user or "").partition(":")
@@ -71,7 +63,7 @@ def run_from_etcd(etcd: EtcdAddresses, arguments: ImportArguments, console: Cons
         _preview(options, connection, arguments, console)
     if arguments.dry_run:
         return Exit.DONE
-    return _run(options, connection, arguments, console, arguments.message)
+    return _run(options, connection, arguments, console)
 
 
 def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Console) -> int:
@@ -81,9 +73,7 @@ def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Consol
             "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
     options = _options_of(etcd, arguments, arguments.prefix, is_import=False)
-    return _run(
-        options, options_of(arguments.connection), arguments, console.outliving_reader(), ""
-    )
+    return _run(options, options_of(arguments.connection), arguments, console.outliving_reader())
 
 
 def _options_of(
@@ -120,12 +110,15 @@ def _preview(
     if not arguments.dry_run:
         console.warn("\n".join([*lines, f"This will {effect}."]))
         confirm("Replace the keys?", console)
-    elif arguments.output == "json":
-        changes = [change_fields(change, values=False) for change in deletes]
-        counts = {"imported": found.to_write, "deleted": len(deletes)}
-        console.say(json_block({**counts, "dryRun": True, "changes": changes}))
-    else:
-        console.say("\n".join([*lines, f"would {effect}"]))
+        return
+    changes = [change_fields(change, values=False) for change in deletes]
+    fields = {
+        "imported": found.to_write,
+        "deleted": len(deletes),
+        "dryRun": True,
+        "changes": changes,
+    }
+    Result(fields, "\n".join([*lines, f"would {effect}"])).print(arguments.output, console)
 
 
 def _run(
@@ -133,16 +126,9 @@ def _run(
     connection: ClientOptions,
     arguments: MigrationArguments,
     console: Console,
-    message: str,
 ) -> int:
     reporter = ConsoleReporter(console, as_json=arguments.output == "json")
-    run = _MigrationRun(
-        arguments.invocation,
-        console,
-        as_json=reporter.as_json,
-        message=message,
-        etcd_user=arguments.etcd_user,
-    )
+    run = _MigrationRun(arguments, console)
     migration = Migration(options, reporter, run.journal)
     with run.running():
         try:

@@ -8,9 +8,9 @@ from kvorum.bulk.history.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import (
+    Result,
     columns,
     counted,
-    json_block,
     point_text,
     printable,
     printable_key,
@@ -153,7 +153,7 @@ def _fields(
 
 
 @with_client
-def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> None:
+def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> Result:
     prefix = arguments.prefix
     name = printable(prefix)
     planned = {item.prefix: Limits.of(item) for item in retained_prefixes(client).values()}
@@ -175,16 +175,16 @@ def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> No
         assert result.retention is not None
         text = f"keeping the history of {name} since {start_text(result.retention)}: {limits}"
     fields = _fields(result, preview, arguments) | {"warnings": warnings}
-    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+    return Result(fields, text, raw=name)
 
 
 @with_client
-def run_list(client: Client, arguments: ClientArguments, console: Console) -> None:
+def run_list(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     items = client.retention.list()
     rows = [("PREFIX", "AGE", "BUDGET", "USED", "CHANGES", "SINCE", "START"), *map(_row, items)]
     text = "\n".join(columns(rows)) if items else _NONE_RETAINED
     raw = "\n".join(printable(item.prefix) for item in items)
-    console.print_result(arguments.output, json=json_block({"items": items}), raw=raw, text=text)
+    return Result({"items": items}, text, raw=raw)
 
 
 def _row(item: RetainedPrefix) -> tuple[str, ...]:
@@ -194,7 +194,7 @@ def _row(item: RetainedPrefix) -> tuple[str, ...]:
 
 
 @with_client
-def run_remove(client: Client, arguments: RemoveArguments, console: Console) -> None:
+def run_remove(client: Client, arguments: RemoveArguments, console: Console) -> Result:
     prefix = arguments.prefix
     name = printable(prefix)
     preview = client.retention.remove(prefix, dry_run=True)
@@ -202,7 +202,7 @@ def run_remove(client: Client, arguments: RemoveArguments, console: Console) -> 
     result = preview if arguments.dry_run else client.retention.remove(prefix)
     text = f"{'would stop' if arguments.dry_run else 'stopped'} keeping the history of {name}"
     fields = _fields(result, preview, arguments)
-    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+    return Result(fields, text, raw=name)
 
 
 class _ForgetRun(MultiWrite):
@@ -217,7 +217,7 @@ class _ForgetRun(MultiWrite):
 
 
 @with_client
-def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> None:
+def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> Result:
     key = arguments.key
     name = printable(key)
     preview = client.retention.forget(key, dry_run=True)
@@ -235,7 +235,7 @@ def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> 
     }
     result = preview
     if not arguments.dry_run:
-        run = _ForgetRun(arguments.invocation, console, as_json=arguments.output == "json")
+        run = _ForgetRun(arguments, console)
         with run.running(), run.journal.sending():
             result = client.retention.forget(key)
             run.journal.record()
@@ -250,7 +250,7 @@ def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> 
         "copies": [_copy_fields(copy, deletion) for copy, deletion in copies.items()],
     }
     text = "\n".join([*lines, _OUTSIDE_THE_STORE])
-    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+    return Result(fields, text, raw=name)
 
 
 def _check_is_known(client: Client, key: str) -> None:

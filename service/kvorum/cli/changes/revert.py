@@ -115,12 +115,11 @@ def run_revert(client: ToolClient, arguments: RevertArguments, console: Console)
     except Compacted as error:
         text = f"{error}. Nothing was changed"
         raise CommandFailed(Exit.FAILED, text, hint=_COMPACTED_HINT, kind="compacted") from error
+    preview.tally.check()
     if arguments.dry_run:
-        preview.tally.check()
         if arguments.output not in ("json", "raw"):
             console.say(preview.summary("would revert"))
         return
-    preview.tally.check()
     if asks and preview.counts:
         confirm(f"Revert {counted(preview.counts.total(), 'key')} of {preview.title}?", console)
     _revert(client, list(preview.left_alone()), arguments, console)
@@ -149,18 +148,17 @@ def _revert(
     client: ToolClient, shown: Sequence[str], arguments: RevertArguments, console: Console
 ) -> None:
     """Send the steps and print the result. ``shown`` has the preview's lines about kept keys."""
-    as_json = arguments.output == "json"
-    run = _RevertRun(arguments.invocation, console, as_json=as_json, message=arguments.message)
+    run = _RevertRun(arguments, console)
     done, sent = _Pages(arguments.changeset), SentKeys()
     changes = []
     with run.running():
         for change in done.changes(run.steps(client, arguments.changeset)):
             sent.add(change.key)
-            if as_json:
+            if run.as_json:
                 changes.append(change_fields(change, values=False))
         done.tally.check()
         revision = run.journal.last_revision
-        if as_json:
+        if run.as_json:
             fields = done.fields() | {"revision": revision or None, "dryRun": False}
             lines = json_block_from_list("changes", changes, lambda: fields | run.undo_fields())
         elif arguments.output == "raw":
@@ -169,8 +167,5 @@ def _revert(
             known = set(shown)
             newly = _bounded(line for line in done.left_alone() if line not in known)
             lines = iter([*newly, done.summary("reverted"), *run.undo_lines()])
-        for line in lines:
-            console.say(line)
-        show_verdicts(
-            client, arguments.invocation, console, keys=sent.keys, prefix=sent.rest_prefix, run=run
-        )
+        console.say_lines(lines)
+        show_verdicts(client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, run=run)

@@ -1,6 +1,6 @@
 """The `rollback` command."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -18,7 +18,6 @@ from kvorum.bulk.history.past_states import (
 from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.bulk.writing.journal import Journal
-from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.changes.change_set import change_counts, change_fields, confirm, show_preview
 from kvorum.cli.changes.history import retention_advice
 from kvorum.cli.errors import CommandFailed
@@ -26,12 +25,12 @@ from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
+from kvorum.cli.parsers.backups import BackupSelection
 from kvorum.cli.parsers.changes import RollbackArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import Invocation, check_separator
+from kvorum.cli.shell_commands import check_separator
 from kvorum.cli.stdio import Console, Exit
-from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import common_prefix
@@ -47,19 +46,11 @@ class _State(NamedTuple):
 
 
 class _RollbackRun(MultiWrite):
-    def __init__(
-        self,
-        invocation: Invocation,
-        console: Console,
-        *,
-        as_json: bool,
-        is_batched: bool,
-        message: str,
-    ) -> None:
-        super().__init__(invocation, console, as_json=as_json, message=message)
+    def __init__(self, arguments: RollbackArguments, console: Console) -> None:
+        super().__init__(arguments, console)
         self.target: tuple[Selection, int] | None = None
         """The selected keys and revision of the cluster's history, once they are known."""
-        self._is_batched = is_batched
+        self._is_batched = arguments.batched
 
     def command(self, *, is_batched: bool) -> str | None:
         """Return the running command, with the revision that a time has selected."""
@@ -81,15 +72,7 @@ class _RollbackRun(MultiWrite):
 def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Console) -> None:
     console = console.outliving_reader()
     scope = _selection_of(arguments)
-    as_json = arguments.output == "json"
-    invocation = arguments.invocation
-    run = _RollbackRun(
-        invocation,
-        console,
-        as_json=as_json,
-        is_batched=arguments.batched,
-        message=arguments.message,
-    )
+    run = _RollbackRun(arguments, console)
     with run.running(is_enabled=not arguments.dry_run):
         if arguments.source is None:
             past = _from_history(client, scope, arguments)
@@ -97,20 +80,18 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         else:
             past = _from_backup(client, scope, arguments.source, arguments, console)
         wanted = [item for item in past.items if scope.covers(item.key)]
-        warn = ConsoleReporter(console, as_json=as_json).warning
+        warn = ConsoleReporter(console, as_json=run.as_json).warning
         reconciler = Reconciler(client, scope, wanted, run.journal, keeps_leased=True, warn=warn)
         plan = reconciler.plan()
         _check_selection(plan, past)
-        since = (
-            past.revision if arguments.source is None else 0
-        )  # A backup may have another history.
+        since = 0 if arguments.source else past.revision  # A backup may have another history.
         plan = plan._replace(changes=OtherAuthors(client).since(scope, plan.changes, since))
         rollback = _Rollback(run, reconciler, plan, past, arguments, console)
         revision = rollback.carry_out()
         rollback.print_result(revision)
         if revision is not None:
             written = [change.key for change in plan.changes]
-            show_verdicts(client, arguments.invocation, console, keys=written, run=run)
+            show_verdicts(client, arguments, console, keys=written, run=run)
 
 
 def _selection_of(arguments: RollbackArguments) -> Selection:
@@ -145,10 +126,6 @@ def _not_found_hint(scope: Selection) -> str:
     return prefix_hint(scope.names[0]) if scope.names else ""
 
 
-def _spooled(items: Iterable[KeyValue]) -> list[Spooled]:
-    return list(map(Spool().keep, items))
-
-
 def _from_history(client: ToolClient, scope: Selection, arguments: RollbackArguments) -> _State:
     until = arguments.until, arguments.until_revision
     if until != (None, None) or arguments.chain or arguments.identity:
@@ -163,7 +140,7 @@ def _from_history(client: ToolClient, scope: Selection, arguments: RollbackArgum
             revision = revision_at(histories, time_ms)
         if isinstance(scope, NamedKeys):
             return _State(revision, past_keys(client, sorted(scope.names), revision, Spool()))
-        return _State(revision, _spooled(histories[0].keys_at(revision)))
+        return _State(revision, list(map(Spool().keep, histories[0].keys_at(revision))))
     except BeyondHistory as error:
         advice = retention_advice(client, error.history, arguments)
         error.hint = "\n  ".join([_OLDER_STATE_HINT, *advice])
@@ -194,7 +171,8 @@ def _from_backup(
             f"{source} is damaged, and may lack writes. Nothing was changed",
             hint="Use another backup, or read what is left with `kvorum export --from`.",
         )
-    items = _spooled(item for item in keys if scope.covers(item.key))
+    spool = Spool()
+    items = [spool.keep(item) for item in keys if scope.covers(item.key)]
     missing = sorted(set(scope.names).difference(item.key for item in items))
     if missing or not items:
         what = printable(missing[0]) if missing else scope
@@ -266,9 +244,7 @@ class _Rollback(NamedTuple):
         arguments = self.arguments
         scope = plan.scope
         counts = change_counts(plan.changes, self.reconciler.revisions)
-        state = f"revision {self.past.revision}" + (
-            "" if arguments.source is None else " of the backup"
-        )
+        state = f"revision {self.past.revision}{' of the backup' if arguments.source else ''}"
         if revision is not None:
             text = f"rolled back {scope} to {state}: {counts}"
         elif plan.changes:
@@ -289,8 +265,7 @@ class _Rollback(NamedTuple):
         }
         if arguments.output == "json":
             changes = (change_fields(change, values=arguments.values) for change in plan.changes)
-            for line in json_block_with_list(fields, "changes", changes):
-                self.console.say(line)
+            self.console.say_lines(json_block_with_list(fields, "changes", changes))
         elif arguments.output == "raw":
             self.console.say(str(revision or ""))
         else:

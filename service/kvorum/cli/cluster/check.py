@@ -18,7 +18,7 @@ from msgspec import Struct
 
 from kvorum.cli.cluster.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, sample_metrics
 from kvorum.cli.credentials import Connection
-from kvorum.cli.output import columns, json_block, printable
+from kvorum.cli.output import Result, columns, printable
 from kvorum.cli.parsers.cluster import CheckArguments
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
@@ -473,25 +473,19 @@ _MOUNTS = Path("/proc/self/mounts")
 
 
 @reports_errors
-def run_check(arguments: CheckArguments, console: Console) -> int:
-    console = console.outliving_reader()
-    as_json = arguments.output == "json"
+def run_check(arguments: CheckArguments, console: Console) -> Result:
     if arguments.seconds > _SECONDS_MAX:
         raise InvalidOption(f"--seconds must be at most {_SECONDS_MAX}")
     if arguments.disk is not None:
         report = _disk(arguments.disk, arguments.seconds)
-        console.say(json_block(disk_fields(report)) if as_json else disk_text(report))
-        return exit_of(report.ratings)
+        return Result(disk_fields(report), disk_text(report), code=exit_of(report.ratings))
     if not 1 <= arguments.value_bytes <= _VALUE_BYTES_MAX:
         raise InvalidOption(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
     plan = Plan(arguments.seconds, _writers(arguments.writers), arguments.value_bytes)
     measured = asyncio.run(_cluster(arguments.connection, plan, console))
     ratings = ratings_of(measured)
-    if as_json:
-        console.say(json_block(cluster_fields(measured, ratings)))
-    else:
-        console.say(cluster_text(measured, ratings))
-    return exit_of(ratings)
+    text = cluster_text(measured, ratings)
+    return Result(cluster_fields(measured, ratings), text, code=exit_of(ratings))
 
 
 def exit_of(ratings: Sequence[Rating]) -> Exit:

@@ -9,8 +9,8 @@ from shutil import get_terminal_size
 from time import monotonic
 from typing import TextIO
 
+from kvorum.cli.signals import SIGNAL_POLL_S, InterruptibleEvent
 from kvorum.cli.stdio import Console
-from kvorum.cli.waiting import SIGNAL_POLL_S, InterruptibleEvent
 
 PLAIN, BOLD, RED, YELLOW = "\x1b[0m", "\x1b[1m", "\x1b[1;31m", "\x1b[33m"
 _HOME, _ERASE_LINE, _ERASE_BELOW = "\x1b[H", "\x1b[2K", "\x1b[J"

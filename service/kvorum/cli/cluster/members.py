@@ -1,17 +1,16 @@
 """The `kvorum member` and `kvorum transfer` commands, and the cluster requests they share."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from functools import wraps
 from typing import TypeVar
 
-import msgspec
+from msgspec import Raw
 from msgspec.structs import replace
 
 from kvorum.cli.cluster.view import status_call
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
-from kvorum.cli.output import columns, counted
+from kvorum.cli.output import Result, columns, counted
 from kvorum.cli.parsers.cluster import (
     AddArguments,
     PromoteArguments,
@@ -19,7 +18,7 @@ from kvorum.cli.parsers.cluster import (
     TransferArguments,
 )
 from kvorum.cli.parsers.common import ClientArguments
-from kvorum.cli.session import Connected, Run, options_of, reports_errors
+from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
@@ -196,62 +195,53 @@ def _is_local(address: str) -> bool:
 
 # --- Commands --------------------------------------------------------------------------------
 
-Work = Callable[[Cluster, Connected, Console], tuple[bytes, str]]
-"""A command body that returns the node's raw response and a text summary."""
+
+def _cluster_of(arguments: ClientArguments) -> Cluster:
+    return Cluster(options_of(arguments.connection), arguments.connection.timeout_s)
 
 
-def _member_command(work: Work[Connected]) -> Run[Connected]:
-    """Decorate a command so that it receives a :class:`Cluster` and its result is printed."""
-
-    @reports_errors
-    @wraps(work)
-    def run(arguments: Connected, console: Console) -> None:
-        cluster = Cluster(options_of(arguments.connection), arguments.connection.timeout_s)
-        body, text = work(cluster, arguments, console)
-        indented = msgspec.json.format(body, indent=2).decode()
-        console.print_result(arguments.output, json=indented, raw=body.decode(), text=text)
-
-    return run
+def _result(body: bytes, text: str) -> Result:
+    """Return a summary, with the node's own response as JSON."""
+    return Result(Raw(body), text, raw=body.decode())
 
 
-@_member_command
-def run_list(cluster: Cluster, _arguments: ClientArguments, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.members()
-    return body, member_table(members)
+@reports_errors
+def run_list(arguments: ClientArguments, _console: Console) -> Result:
+    body, members = _cluster_of(arguments).members()
+    return _result(body, member_table(members))
 
 
-@_member_command
-def run_add(cluster: Cluster, arguments: AddArguments, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.send(_with_body(calls.add_member(arguments.address)))
+@reports_errors
+def run_add(arguments: AddArguments, _console: Console) -> Result:
+    body, members = _cluster_of(arguments).send(_with_body(calls.add_member(arguments.address)))
     if members.member is None:
-        return body, f"{arguments.address} was added, but has since been removed"
-    return body, learner_instructions(members.member, members)
+        return _result(body, f"{arguments.address} was added, but has since been removed")
+    return _result(body, learner_instructions(members.member, members))
 
 
-@_member_command
-def run_promote(
-    cluster: Cluster, arguments: PromoteArguments, _console: Console
-) -> tuple[bytes, str]:
-    body, members = cluster.send(_with_body(calls.promote_member(arguments.id)))
+@reports_errors
+def run_promote(arguments: PromoteArguments, _console: Console) -> Result:
+    body, members = _cluster_of(arguments).send(_with_body(calls.promote_member(arguments.id)))
     promoted = arguments.id
     if member := members.member:
         promoted = f"{member.id} ({member.name})" if member.name else member.id
-    return body, f"promoted {promoted} to voter: {_voters_text(members)}"
+    return _result(body, f"promoted {promoted} to voter: {_voters_text(members)}")
 
 
-@_member_command
-def run_remove(cluster: Cluster, arguments: RemoveArguments, console: Console) -> tuple[bytes, str]:
+@reports_errors
+def run_remove(arguments: RemoveArguments, console: Console) -> Result:
+    cluster = _cluster_of(arguments)
     if console.stdin.isatty() and not arguments.yes:
         console.warn(member_table(cluster.members()[1]))
         question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
-        if console.ask(question).lower() not in ("y", "yes"):
+        if not console.confirm(question):
             raise ToolError("nothing was removed")
     margins = _margins_if_removed(cluster)
     body, members = cluster.send(_with_body(calls.remove_member(arguments.id)))
     removed = margins.keys() - {member.id for member in members.members}
     if members.margin is None and len(removed) == 1:  # The leader was removed.
         members = replace(members, margin=margins[removed.pop()])
-    return body, f"removed {arguments.id}: {_voters_text(members)}"
+    return _result(body, f"removed {arguments.id}: {_voters_text(members)}")
 
 
 def _margins_if_removed(cluster: Cluster) -> dict[str, int | None]:
@@ -263,9 +253,7 @@ def _margins_if_removed(cluster: Cluster) -> dict[str, int | None]:
     return {member.id: member.margin_if_removed for member in status.members}
 
 
-@_member_command
-def run_transfer(
-    cluster: Cluster, arguments: TransferArguments, _console: Console
-) -> tuple[bytes, str]:
-    body, leader = cluster.send(_with_body(calls.transfer_leadership(arguments.id)))
-    return body, f"{leader} is now the leader"
+@reports_errors
+def run_transfer(arguments: TransferArguments, _console: Console) -> Result:
+    body, leader = _cluster_of(arguments).send(_with_body(calls.transfer_leadership(arguments.id)))
+    return _result(body, f"{leader} is now the leader")

@@ -15,7 +15,7 @@ from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.keys.verdicts import standing_rejections
-from kvorum.cli.output import columns, counted, json_block, printable, start_text
+from kvorum.cli.output import Result, columns, counted, printable, start_text
 from kvorum.cli.parsers.cluster import StatusArguments
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.session import with_client
@@ -452,14 +452,12 @@ _TIMEOUT_S = 2.0
 
 
 @with_client
-def run_status(client: ToolClient, arguments: StatusArguments, console: Console) -> int:
+def run_status(client: ToolClient, arguments: StatusArguments, console: Console) -> Result | int:
     timeout_s = arguments.connection.timeout_s or _TIMEOUT_S
     if takes_escapes(console.stdout) and not arguments.once and arguments.output in (None, "table"):
         return _show_live(client, timeout_s, arguments, console)
     overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
-    text = json_block(fields(overview)) if arguments.output == "json" else plain(overview)
-    console.outliving_reader().say(text)
-    return exit_of(overview)
+    return Result(fields(overview), plain(overview), code=exit_of(overview))
 
 
 def _with_rejections(

@@ -8,7 +8,14 @@ from os import terminal_size
 from msgspec import to_builtins
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, Line, show_live
-from kvorum.cli.output import columns, json_block, printable, printable_key, shortened, width_of
+from kvorum.cli.output import (
+    Result,
+    columns,
+    printable,
+    printable_key,
+    shortened,
+    width_of,
+)
 from kvorum.cli.parsers.cluster import TopArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
@@ -149,14 +156,12 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
 
 
 @with_client
-def run_top(client: ToolClient, arguments: TopArguments, console: Console) -> None:
+def run_top(client: ToolClient, arguments: TopArguments, console: Console) -> Result | None:
     load = _fetch(client, arguments)
     if takes_escapes(console.stdout) and not arguments.once and arguments.output in (None, "table"):
         _show_live(client, load, arguments, console)
-    elif arguments.output == "json":
-        console.say(json_block(load))
-    else:
-        console.say("\n".join(render(load, arguments.by)))
+        return None
+    return Result(load, "\n".join(render(load, arguments.by)))
 
 
 def _show_live(

@@ -16,6 +16,7 @@ from kvorum.cli.keys.readable import AFTER_ALL, StoredEncodings, end_of_prefix, 
 from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import (
+    Result,
     as_fields,
     columns,
     json_block,
@@ -72,7 +73,7 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     value = given(arguments, console)
     if not arguments.if_absent:
         value = StoredEncodings(client, arguments.connection).kept(arguments.key, value)
-    with changeset_for(client, arguments.message, console) as changeset:
+    with changeset_for(client, arguments, console) as changeset:
         written = client.put(
             arguments.key,
             value.raw,
@@ -88,9 +89,7 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
-    show_verdicts(
-        client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
-    )
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 @with_client
@@ -101,7 +100,7 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
     word = text_of(read_value(arguments, console)) if arguments.value is None else arguments.value
     value = Raw(new_value(word, arguments).raw)
     try:
-        with changeset_for(client, arguments.message, console) as changeset:
+        with changeset_for(client, arguments, console) as changeset:
             written = client.cas(
                 arguments.key,
                 expected,
@@ -119,9 +118,7 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
             hint = "Read its modRevision with `get -o json`, and use `put --if-revision N`."
         raise CommandFailed(Exit.CONFLICT, text, hint=hint, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
-    show_verdicts(
-        client, arguments.invocation, console, keys=[arguments.key], revision=written.revision
-    )
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 class _Counter(Struct):
@@ -135,12 +132,10 @@ def run_increment(client: ToolClient, arguments: IncrementArguments, console: Co
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
     with_revision = cast("Call[_Counter]", replace(call, read=reader(_Counter)))
-    done, replayed = send(client, with_revision, arguments, console, message=arguments.message)
+    done, replayed = send(client, with_revision, arguments, console)
     fields = {"key": arguments.key, "value": done.value, "replayed": replayed}
-    console.say(json_block(fields) if arguments.output == "json" else str(done.value))
-    show_verdicts(
-        client, arguments.invocation, console, keys=[arguments.key], revision=done.revision
-    )
+    Result(fields, str(done.value)).print(arguments.output, console.outliving_reader())
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=done.revision)
 
 
 def show_written(
@@ -159,23 +154,13 @@ def show_written(
     except ClientError as forgotten:
         console.warn(f"kvorum: {forgotten}")
         wants_previous = False
-    match arguments.output:
-        case "json":
-            fields: dict[str, object] = {
-                "key": key,
-                "revision": written.revision,
-                "requestId": written.request_id,
-                "replayed": replayed,
-            }
-            if wants_previous:
-                fields["previous"] = as_fields(before) if before else None
-            console.say(json_block(fields))
-        case "raw":
-            console.say(str(written.revision))
-        case _:
-            console.say(f"{verb} {printable_key(key)} at revision {written.revision}")
-            if wants_previous:
-                console.say(f"before: {_before(before)}")
+    fields = {"key": key, "revision": written.revision, "requestId": written.request_id}
+    fields["replayed"] = replayed
+    text = f"{verb} {printable_key(key)} at revision {written.revision}"
+    if wants_previous:
+        fields["previous"] = as_fields(before) if before else None
+        text += f"\nbefore: {_before(before)}"
+    Result(fields, text, raw=written.revision).print(arguments.output, console.outliving_reader())
 
 
 def _before(item: KeyValue | None) -> str:
@@ -501,14 +486,10 @@ def _show(revision: int, event: Event, arguments: WatchArguments, console: Conso
 
 
 @with_client
-def run_compact(client: ToolClient, arguments: CompactArguments, console: Console) -> None:
+def run_compact(client: ToolClient, arguments: CompactArguments, console: Console) -> Result:
     call = compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )
     oldest, replayed = send(client, call, arguments, console)
-    console.print_result(
-        arguments.output,
-        json=json_block({"compactedRevision": oldest, "replayed": replayed}),
-        raw=str(oldest),
-        text=f"compacted; the oldest available revision is {oldest}",
-    )
+    text = f"compacted; the oldest available revision is {oldest}"
+    return Result({"compactedRevision": oldest, "replayed": replayed}, text, raw=oldest)

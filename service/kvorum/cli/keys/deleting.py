@@ -1,6 +1,6 @@
 """The `del` command."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from itertools import islice
 from typing import NamedTuple
 
@@ -10,13 +10,13 @@ from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, lease_preview
-from kvorum.cli.output import LISTED_MAX, counted, json_block, json_block_with_list, printable
+from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_with_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
 from kvorum.cli.session import changeset_for, note_replay, with_client
 from kvorum.cli.shell_commands import check_separator, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import NotFound, Refused
-from kvorum.client.model import KeyValue, RangeDeleted, Written
+from kvorum.client.model import KeyValue, RangeDeleted
 from kvorum.client.request import write_id
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
@@ -42,29 +42,21 @@ class _Range(NamedTuple):
         return self == (None, None, None)
 
 
-class _Options(NamedTuple):
-    keys: Sequence[str]
-    selected: _Range
-    everything: bool
-    if_revision: int | None
-    previous: bool
-    request_id: str
-
-    def check(self) -> None:
-        if (bool(self.keys) + (not self.selected.is_everything) + self.everything) != 1:
-            raise InvalidOption(
-                "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or "
-                "--all"
-            )
-        check_separator(self.selected.prefix)
-        if self.if_revision is not None and len(self.keys) > 1:
-            raise InvalidOption("--if-revision requires a single KEY")
-        if self.request_id and len(self.keys) > 1:
-            raise InvalidOption(
-                "--request-id requires a single KEY, because each key is a separate request"
-            )
-        if not self.keys and (self.if_revision is not None or self.previous):
-            raise InvalidOption("--if-revision and --previous cannot be used with a range")
+def _check_options(arguments: DeleteArguments, selected: _Range) -> None:
+    keys, if_revision = arguments.keys, arguments.if_revision
+    if bool(keys) + (not selected.is_everything) + arguments.all != 1:
+        raise InvalidOption(
+            "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
+        )
+    check_separator(selected.prefix)
+    if if_revision is not None and len(keys) > 1:
+        raise InvalidOption("--if-revision requires a single KEY")
+    if arguments.request_id and len(keys) > 1:
+        raise InvalidOption(
+            "--request-id requires a single KEY, because each key is a separate request"
+        )
+    if not keys and (if_revision is not None or arguments.previous):
+        raise InvalidOption("--if-revision and --previous cannot be used with a range")
 
 
 @with_client
@@ -72,32 +64,20 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
     console = console.outliving_reader()
     selected = _Range(arguments.prefix, arguments.start, arguments.end)
     keys = arguments.keys
-    _Options(
-        keys,
-        selected,
-        everything=arguments.all,
-        if_revision=arguments.if_revision,
-        previous=arguments.previous,
-        request_id=arguments.request_id,
-    ).check()
-
+    _check_options(arguments, selected)
     if arguments.dry_run and keys:
-        return _preview_keys(client, keys, arguments.if_revision, arguments.output, console)
+        return _preview_keys(client, arguments, console)
     if arguments.dry_run:
         return _preview_range(client, selected, arguments.output, console)
-
-    def show(key: str, written: Written) -> None:
-        show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
-
     if len(keys) == 1:
         return _delete_one(client, keys[0], arguments, console)
     if keys:
-        each = _KeysDeletion(keys, arguments, console)
+        each = _KeysDeletion(arguments, console)
         with each.running():
-            code = each.delete(client, show, previous=arguments.previous)
-            if arguments.output not in ("json", "raw"):
-                each.print_undo()
-            show_verdicts(client, arguments.invocation, console, keys=each.deleted, run=each)
+            code = each.delete(client)
+            if arguments.output not in ("json", "raw") and console.stdout.isatty():
+                console.say_lines(each.undo_lines())  # Scripts read one line for each key.
+            show_verdicts(client, arguments, console, keys=each.deleted, run=each)
         return code
     deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
@@ -107,13 +87,13 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         deletion.print_result(arguments.output, replayed=replayed)
         if deletion.journal.changes:
             prefix = selected.prefix or ""
-            show_verdicts(client, arguments.invocation, console, prefix=prefix, run=deletion)
+            show_verdicts(client, arguments, console, prefix=prefix, run=deletion)
     return Exit.DONE
 
 
 def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, console: Console) -> int:
     try:
-        with changeset_for(client, arguments.message, console) as changeset:
+        with changeset_for(client, arguments, console) as changeset:
             written = client.delete(
                 key,
                 if_revision=arguments.if_revision,
@@ -124,7 +104,7 @@ def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, consol
     except NotFound as error:
         raise key_not_found_error(key, hint=prefix_hint(key)) from error
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
-    show_verdicts(client, arguments.invocation, console, keys=[key], revision=written.revision)
+    show_verdicts(client, arguments, console, keys=[key], revision=written.revision)
     return Exit.DONE
 
 
@@ -143,20 +123,19 @@ class _KeysDeletion(MultiWrite):
 
     verb = "deleted"
 
-    def __init__(self, keys: Sequence[str], arguments: DeleteArguments, console: Console) -> None:
-        as_json = arguments.output == "json"
-        super().__init__(arguments.invocation, console, as_json=as_json, message=arguments.message)
+    def __init__(self, arguments: DeleteArguments, console: Console) -> None:
+        super().__init__(arguments, console)
         self.deleted: list[str] = []
-        self._keys = keys
+        self._arguments = arguments
+        self._keys = arguments.keys
         self._stored: dict[str, KeyValue] | None = None  # at the start, if they can be read
         self._position = 0  # of the key that is being deleted
         self._request_id = ""  # of that key's request
 
-    def delete(
-        self, client: ToolClient, show: Callable[[str, Written], None], *, previous: bool
-    ) -> int:
+    def delete(self, client: ToolClient) -> int:
         """Return the exit code."""
-        journal = self.journal
+        journal, arguments = self.journal, self._arguments
+        previous = arguments.previous
         changeset = journal.begin(client)
         self._stored = _stored_keys(client, self._keys)
         code: int = Exit.DONE
@@ -176,8 +155,9 @@ class _KeysDeletion(MultiWrite):
                 code = _report_missing(key, self.console, as_json=self.as_json)
                 continue
             try:
-                show(key, written)
-                self.console.flush()
+                show_written(
+                    "deleted", key, written, arguments, self.console, wants_previous=previous
+                )
             except Unprintable as error:
                 unprintable = error
         journal.mark_complete()
@@ -211,12 +191,6 @@ class _KeysDeletion(MultiWrite):
         fields: dict[str, object] = {"deleted": len(self.deleted)}
         return fields | {"key": self._remaining[0]} if self._remaining else fields
 
-    def print_undo(self) -> None:
-        """Print the undo only on a terminal, because scripts read one line for each key."""
-        if self.console.stdout.isatty():
-            for line in self.undo_lines():
-                self.console.say(line)
-
     def hides_error_kind(self) -> bool:
         return self.journal.may_have_changed
 
@@ -237,8 +211,7 @@ class _RangeDeletion(MultiWrite):
     verb = "deleted"
 
     def __init__(self, selected: _Range, arguments: DeleteArguments, console: Console) -> None:
-        as_json = arguments.output == "json"
-        super().__init__(arguments.invocation, console, as_json=as_json, message=arguments.message)
+        super().__init__(arguments, console)
         self._selected = selected
         self._request_id = ""  # of the last request
 
@@ -288,40 +261,27 @@ class _RangeDeletion(MultiWrite):
         return bool(self.journal.writes)
 
     def print_result(self, output: str | None, *, replayed: bool) -> None:
-        deleted = self.journal.changes
         fields = self.details() | self.undo_fields() | {"replayed": replayed}
-        text = self.applied()
-        self.console.print_result(output, json=json_block(fields), raw=str(deleted), text=text)
+        Result(fields, self.applied(), raw=self.journal.changes).print(output, self.console)
         if not self.as_json:
             for line in self.undo_lines():
                 self.console.warn(line)
 
 
-def _listed(client: ToolClient, selected: _Range, revision: int = 0) -> Iterable[KeyValue]:
-    prefix, start, end = selected
-    return client.range(prefix=prefix, start=start, end=end, revision=revision, keys_only=True)
-
-
 # --- --dry-run -------------------------------------------------------------------------------
 
 
-def _preview_keys(
-    client: ToolClient,
-    keys: Sequence[str],
-    if_revision: int | None,
-    output: str | None,
-    console: Console,
-) -> int:
+def _preview_keys(client: ToolClient, arguments: DeleteArguments, console: Console) -> int:
     """Print the keys that exist, and return the exit code that deleting them would have."""
     code: int = Exit.DONE
     found: dict[str, KeyValue] = {}
-    for key in keys:
+    for key in arguments.keys:
         try:
             item = None if key in found else client.get(key)
         except NotFound:
             item = None
         revision = 0 if item is None else item.mod_revision
-        if if_revision not in (None, revision):
+        if arguments.if_revision not in (None, revision):
             state = f"was last modified at revision {revision}" if revision else "does not exist"
             text = f"condition not met: the key {state}"
             raise CommandFailed(
@@ -330,8 +290,8 @@ def _preview_keys(
         if item is not None:
             found[key] = item
         else:
-            code = _report_missing(key, console, as_json=output == "json")
-    _print_preview(found.values(), len(found), output, console)
+            code = _report_missing(key, console, as_json=arguments.output == "json")
+    _print_preview(found.values(), len(found), arguments.output, console)
     return code
 
 
@@ -341,7 +301,8 @@ def _preview_range(
     prefix, start, end = selected
     revision = current_revision(client, prefix or start or "")
     count = client.count(prefix=prefix, start=start, end=end, revision=revision)
-    _print_preview(_listed(client, selected, revision), count, output, console)
+    items = client.range(prefix=prefix, start=start, end=end, revision=revision, keys_only=True)
+    _print_preview(items, count, output, console)
     return Exit.DONE
 
 
@@ -350,8 +311,9 @@ def _print_preview(
 ) -> None:
     if output == "json":
         changes = ({"key": item.key, "change": "deleted"} for item in items)
-        for line in json_block_with_list({"deleted": count, "dryRun": True}, "changes", changes):
-            console.say(line)
+        console.say_lines(
+            json_block_with_list({"deleted": count, "dryRun": True}, "changes", changes)
+        )
     elif output == "raw":
         console.say(str(count))
     else:
@@ -360,6 +322,5 @@ def _print_preview(
             console.say(f"- {printable_key(item.key)}")
         if count > LISTED_MAX:
             console.say(f"- {ELLIPSIS} {count - LISTED_MAX} more; -o json lists all")
-        for line in lease_preview(leased_count(listed) if count <= len(listed) else None):
-            console.say(line)
+        console.say_lines(lease_preview(leased_count(listed) if count <= len(listed) else None))
         console.say(f"would delete {counted(count, 'key')}")

@@ -55,8 +55,7 @@ def run_du(client: ToolClient, arguments: DuArguments, console: Console) -> None
     ]
     if usage.more:
         table.append(("", "", "", "(smaller ones are not shown; see --limit)"))
-    for line in columns([*table, _cells(usage.total, "(total)")]):
-        console.say(line)
+    console.say_lines(columns([*table, _cells(usage.total, "(total)")]))
 
 
 def _measure(client: ToolClient, arguments: DuArguments, **selection: str | None) -> _Usage:

@@ -14,7 +14,15 @@ from kvorum.cli import signals
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.values import from_word
-from kvorum.cli.output import columns, counted, json_block, json_line, printable, printable_key
+from kvorum.cli.output import (
+    Result,
+    columns,
+    counted,
+    json_block,
+    json_line,
+    printable,
+    printable_key,
+)
 from kvorum.cli.parsers.common import ClientArguments, CommandArguments
 from kvorum.cli.parsers.leases import (
     ElectArguments,
@@ -25,8 +33,8 @@ from kvorum.cli.parsers.leases import (
     ShowArguments,
 )
 from kvorum.cli.session import send, with_client
+from kvorum.cli.signals import InterruptibleEvent
 from kvorum.cli.stdio import Console, Exit
-from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client.coordination.leasing import (
     EntryRemoved,
     Keeper,
@@ -77,12 +85,9 @@ def run_elect(client: ToolClient, arguments: ElectArguments, console: Console) -
 
 def _show(leader: Claim | None, arguments: CommandArguments, console: Console) -> None:
     value = json_line(leader.value) if leader else ""
-    console.print_result(
-        arguments.output,
-        json=json_line({"leader": _claim_fields(leader) if leader else None}),
-        raw=value,
-        text=f"{printable(value)} leads with token {leader.token}" if leader else "no leader",
-    )
+    fields = {"leader": _claim_fields(leader) if leader else None}
+    text = f"{printable(value)} leads with token {leader.token}" if leader else "no leader"
+    Result(fields, text, raw=value, is_one_line=True).print(arguments.output, console)
 
 
 def _claim_fields(claim: Claim) -> dict[str, object]:
@@ -100,12 +105,9 @@ def _lead(client: ToolClient, arguments: ElectArguments, console: Console) -> No
         client.campaign(arguments.name, value, ttl_s=arguments.ttl, on_lost=lost.set) as leadership,
     ):
         leader = Claim(leadership.lease_id, leadership.token, value)
-        console.print_result(
-            arguments.output,
-            json=json_line({"name": arguments.name, **_claim_fields(leader)}),
-            raw=str(leader.token),
-            text=f"leads {printable(arguments.name)} with token {leader.token}; Ctrl-C resigns",
-        )
+        fields = {"name": arguments.name, **_claim_fields(leader)}
+        text = f"leads {printable(arguments.name)} with token {leader.token}; Ctrl-C resigns"
+        Result(fields, text, raw=leader.token, is_one_line=True).print(arguments.output, console)
         lost.wait()
     raise ToolError(f"lost leadership of {printable(arguments.name)}: {reason_of(leadership.lost)}")
 
@@ -119,17 +121,13 @@ _OVERDUE_S = 1.0
 
 
 @with_client
-def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -> None:
+def run_grant(client: ToolClient, arguments: GrantArguments, console: Console) -> Result:
     call = grant_lease(arguments.ttl, arguments.id, request_id=arguments.request_id)
     lease, replayed = send(client, call, arguments, console)
     ttl = _seconds(lease.ttl_s)
     state = f"has a TTL of {ttl}, from an earlier request" if replayed else f"expires in {ttl}"
-    console.print_result(
-        arguments.output,
-        json=json_block({"id": lease.id, "ttlSeconds": lease.ttl_s, "replayed": replayed}),
-        raw=lease.id,
-        text=f"lease {lease.id} {state}",
-    )
+    fields = {"id": lease.id, "ttlSeconds": lease.ttl_s, "replayed": replayed}
+    return Result(fields, f"lease {lease.id} {state}", raw=lease.id)
 
 
 @with_client
@@ -185,24 +183,17 @@ def _keep_alive(client: ToolClient, arguments: KeepAliveArguments, console: Cons
 
 
 def _show_renewed(lease: LeaseInfo, arguments: CommandArguments, console: Console) -> None:
-    console.print_result(
-        arguments.output,
-        json=json_line(_times(lease)),
-        raw=f"{lease.remaining_s:g}",
-        text=f"lease {lease.id} expires in {_seconds(lease.remaining_s)}",
-    )
+    text = f"lease {lease.id} expires in {_seconds(lease.remaining_s)}"
+    raw = f"{lease.remaining_s:g}"
+    Result(_times(lease), text, raw, is_one_line=True).print(arguments.output, console)
 
 
 @with_client
-def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> None:
+def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> Result:
     call = revoke_lease(arguments.id, request_id=arguments.request_id)
-    deleted, replayed = send(client, call, arguments, console, message=arguments.message)
-    console.print_result(
-        arguments.output,
-        json=json_block({"id": arguments.id, "deleted": deleted, "replayed": replayed}),
-        raw=str(deleted),
-        text=f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}",
-    )
+    deleted, replayed = send(client, call, arguments, console)
+    text = f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}"
+    return Result({"id": arguments.id, "deleted": deleted, "replayed": replayed}, text, raw=deleted)
 
 
 @with_client
@@ -274,9 +265,9 @@ def _seconds(seconds: float) -> str:
 
 
 @with_client
-def run_lock(client: ToolClient, arguments: LockArguments, console: Console) -> int:
+def run_lock(client: ToolClient, arguments: LockArguments, console: Console) -> Result | int:
     if arguments.show:
-        return _show_holder(client, arguments, console)
+        return _show_holder(client, arguments)
     lock_run = LockRun(client, arguments, console)
     with signals.graceful_termination():
         if not arguments.no_wait:
@@ -285,7 +276,7 @@ def run_lock(client: ToolClient, arguments: LockArguments, console: Console) -> 
             return lock_run.run()
 
 
-def _show_holder(client: ToolClient, arguments: LockArguments, console: Console) -> int:
+def _show_holder(client: ToolClient, arguments: LockArguments) -> Result:
     if arguments.command_line:
         raise InvalidOption("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
@@ -305,13 +296,7 @@ def _show_holder(client: ToolClient, arguments: LockArguments, console: Console)
             f"semaphore {'held' if permit.held else 'awaited'} by {_described(permit)}"
             for permit in permits
         ]
-    console.print_result(
-        arguments.output,
-        json=json_line(fields),
-        raw=str((holder or permits[0]).token),
-        text="\n".join(lines),
-    )
-    return Exit.DONE
+    return Result(fields, "\n".join(lines), raw=(holder or permits[0]).token, is_one_line=True)
 
 
 def _semaphore_entries(client: ToolClient, name: str) -> list[Claim]:
@@ -374,12 +359,10 @@ class LockRun:
 
     def _show(self) -> None:
         lock = self.lock
-        self._console.print_result(
-            self._arguments.output,
-            json=json_line({"name": lock.name, "token": lock.token, "lease": lock.lease_id}),
-            raw=str(lock.token),
-            text=f"holding {printable(lock.name)} with token {lock.token}; Ctrl-C releases it",
-        )
+        fields = {"name": lock.name, "token": lock.token, "lease": lock.lease_id}
+        text = f"holding {printable(lock.name)} with token {lock.token}; Ctrl-C releases it"
+        result = Result(fields, text, raw=lock.token, is_one_line=True)
+        result.print(self._arguments.output, self._console)
 
     def _run_command(self) -> int:
         with signals.waiting() as wait:

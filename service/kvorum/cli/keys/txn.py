@@ -342,7 +342,7 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
-    with changeset_for(client, arguments.message, console) as changeset:
+    with changeset_for(client, arguments, console) as changeset:
         done = client.txn(
             when=when,
             then=then,
@@ -356,9 +356,7 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
-    show_verdicts(
-        client, arguments.invocation, console, keys=keys, prefix=prefix, revision=done.revision
-    )
+    show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=done.revision)
     return Exit.DONE if done.succeeded else Exit.CONFLICT
 
 

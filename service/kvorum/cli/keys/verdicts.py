@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from kvorum.cli.output import LISTED_MAX
+from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
@@ -58,7 +59,7 @@ class _Write(Struct):
 
 def show_verdicts(
     client: ToolClient,
-    invocation: Invocation,
+    arguments: CommandArguments,
     console: Console,
     *,
     keys: Collection[str] = (),
@@ -75,12 +76,12 @@ def show_verdicts(
     with suppress(BrokenPipeError):  # It must not replace the command's exit code.
         console.flush()
     if run is None:
-        undo = f"To undo it: {_pinned(invocation, client).revert(revision)}"
+        undo = f"To undo it: {_pinned(arguments.invocation, client).revert(revision)}"
         write = _Write(keys, prefix, revision, revision, iter([undo]))
     else:
         write = _Write(keys, prefix, run.journal.last_revision, run.revertible, run.undo_lines())
     verdicts = _wait(client, write, console)
-    invocation = _pinned(invocation, client)
+    invocation = _pinned(arguments.invocation, client)
     for release in _by_release(verdicts):
         for line in _describe_release(release, write, invocation):
             console.warn(printable(line))

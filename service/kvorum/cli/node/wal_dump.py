@@ -301,8 +301,7 @@ def dump(
             console.warn(f"kvorum: {path} is not a kvorum data directory: it has no {WAL}/")
             return Exit.FAILED
         for fields, lines in _dump_directory(fs, path, first, last):
-            for line in [json_line(fields)] if as_json else lines:
-                console.say(line)
+            console.say_lines([json_line(fields)] if as_json else lines)
     except BrokenPipeError:  # the reader has exited, which is not a read error
         raise
     except OSError as error:

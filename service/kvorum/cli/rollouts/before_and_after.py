@@ -12,8 +12,8 @@ from kvorum.cli.cluster.view import status_call
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers.rollouts import BeforeArguments, NodeSetArguments, StepArguments
 from kvorum.cli.session import options_of, reports_errors
+from kvorum.cli.signals import InterruptibleEvent
 from kvorum.cli.stdio import Console
-from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call

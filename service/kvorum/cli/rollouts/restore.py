@@ -12,10 +12,9 @@ from msgspec.structs import replace
 from kvorum.backup.archive import Users
 from kvorum.backup.files import time_text
 from kvorum.cli.backups.point_in_time import load
-from kvorum.cli.backups.selection import BackupSelection
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.node_setup import node_settings
-from kvorum.cli.parsers.backups import BUMP
+from kvorum.cli.parsers.backups import BUMP, BackupSelection
 from kvorum.cli.parsers.rollouts import RestoreArguments, RestoreJobArguments
 from kvorum.cli.rollouts.before_and_after import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors

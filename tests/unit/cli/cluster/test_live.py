@@ -1,7 +1,7 @@
 """The wait for a key between two refreshes of a live view."""
 
 from kvorum.cli.cluster import live
-from kvorum.cli.waiting import SIGNAL_POLL_S
+from kvorum.cli.signals import SIGNAL_POLL_S
 
 
 def test_a_long_interval_is_split_so_that_ctrl_c_is_noticed(monkeypatch):
