@@ -19,7 +19,7 @@ from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import validate_each
-from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, batches, check_accepted
+from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, ValueLimits, batches, check_accepted
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
     SUFFIX,
@@ -31,7 +31,7 @@ from kvorum.bulk.writing.import_batches import (
     load_state,
     save_state,
 )
-from kvorum.bulk.writing.journal import Journal
+from kvorum.bulk.writing.journal import Journal, StepRejected
 from kvorum.client.errors import (
     ClientError,
     Conflict,
@@ -181,22 +181,43 @@ class FileImport:
             preview.add(entry)
             total += 1
             deleted += entry.is_delete
-        result = ImportResult(
-            total - deleted, self._skipped, self._invalid, self._failures, deleted=deleted
-        )
+        invalid, why_not_compared = self._invalid, ""
         try:
             with (
                 self._connect() as client,
                 self._reporter.progress("comparing", total) as on_progress,
             ):
-                preview.compare(client, on_progress)
+                preview.compare(client, on_progress, partial(self._accepted, ValueLimits(client)))
         except (ClientError, ToolError) as error:
-            if self._options.must_compare:
+            if self._options.must_compare or isinstance(error, StepRejected):
                 raise
-            return result._replace(why_not_compared=str(error))
+            why_not_compared = str(error)
+        imported = total - deleted - (self._invalid - invalid)
+        result = ImportResult(
+            imported, self._skipped, self._invalid, self._failures, deleted=deleted
+        )
+        if why_not_compared:
+            return result._replace(why_not_compared=why_not_compared)
         return result._replace(
             changes=preview, lost_leases=preview.lost_leases, rewritten=preview.rewritten
         )
+
+    def _accepted(self, limits: ValueLimits, changes: list[KeyChange]) -> list[KeyChange]:
+        """Report the values that an import would find rejected, and return the other changes."""
+        if self._source.is_document:  # It is imported as a whole or not at all.
+            limits.check(changes)
+            return changes
+        rejected = set()
+        for change, error in limits.rejections(changes):
+            rejected.add(change.key)
+            self._add_invalid(Failure(getattr(change.new, "line", 0), str(error), change.key))
+        return [change for change in changes if change.key not in rejected]
+
+    def _add_invalid(self, failure: Failure) -> None:
+        self._invalid += 1
+        if len(self._failures) < FAILURES_KEPT:
+            self._failures.append(failure)
+        self._report_failure(failure)
 
     def _check_accepted(self, client: ToolClient) -> None:
         """Raise unless the node accepts every entry of a document."""
@@ -264,6 +285,7 @@ class FileImport:
             if self._options.dry_run:
                 plan = reconciler.plan()
                 check(plan)
+                ValueLimits(client).check(plan.changes)
                 if shortage := reconciler.shortage(plan):
                     self._warn(shortage)
                 replaced = Replaced(plan.revision)
@@ -360,10 +382,7 @@ class FileImport:
         """Yield the entries to write. Count and report the invalid ones."""
         for entry in self._source.entries():
             if isinstance(entry, InvalidEntry):
-                self._invalid += 1
-                if len(self._failures) < FAILURES_KEPT:
-                    self._failures.append(Failure(entry.line, entry.reason))
-                self._reporter.failure("", entry.reason, entry.line)
+                self._add_invalid(Failure(entry.line, entry.reason))
             elif _is_skipped(entry):
                 self._count_skipped(entry)
             else:

@@ -38,6 +38,8 @@ def split_address(address: str) -> tuple[str, int]:
     """Split ``host:port`` into the normalised host (IPv6 without brackets) and the port."""
     if not address.strip():
         raise ValueError("an address is empty; check for an extra comma")
+    if "@" in address:  # The other errors would show the password.
+        raise ValueError("an address takes no credentials; give only HOST:PORT")
     host, colon, port = address.strip().rpartition(":")
     if not colon or not _PORT.fullmatch(port) or int(port) > 65535:
         raise ValueError(f"{address!r} must end in a port from 1 to 65535, such as :8001")

@@ -7,6 +7,7 @@ import pytest
 
 from kvorum.cli.arguments import parse
 from kvorum.cli.main import main
+from kvorum.util.addresses import split_address
 
 
 def rejection(line: str, capsys: pytest.CaptureFixture[str], **environ: str) -> str:
@@ -115,3 +116,19 @@ def test_a_password_is_masked_in_a_url_that_is_given_as_a_file(
     error = capsys.readouterr().err
     assert "***@db.test/a.json" in error
     assert "hunter2" not in error
+
+
+@pytest.mark.parametrize("command", ["member add", "member promote", "member remove", "transfer"])
+def test_an_address_with_a_password_is_not_shown(
+    command: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    error = rejection(f"{command} ann:hunter2@host:8001", capsys)
+    assert "takes no credentials" in error
+    assert "hunter2" not in error
+
+
+@pytest.mark.parametrize("address", ["ann:hunter2@host", "ann:hunter2@host:8001"])
+def test_the_error_of_an_address_has_no_password(address: str) -> None:
+    with pytest.raises(ValueError, match="takes no credentials") as raised:
+        split_address(address)
+    assert "hunter2" not in str(raised.value)

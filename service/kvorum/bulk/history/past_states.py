@@ -173,6 +173,26 @@ class ChangeHistory:
             raise BeyondHistory(text, self) from error
 
 
+class PartialHistory(ChangeHistory):
+    """The history of the store for a caller who may read only ``spans``, which do not overlap.
+
+    It reaches back as far as the shortest of their histories.
+    """
+
+    def __init__(self, client: ToolClient, spans: Sequence[Span], since_ms: int | None) -> None:
+        super().__init__(client, Scope("", is_prefix=True), time.time, since_ms=since_ms)
+        self._parts = [ChangeHistory(client, span, time.time, since_ms=since_ms) for span in spans]
+
+    def read(self, limit: int | None = None, *, values: bool) -> Iterator[DatedChange]:
+        assert limit is None, "merging reads ahead, so a second call would miss changes"
+        each = [part.read(values=values) for part in self._parts]
+        changes = merge(*each, key=lambda past: -past.revision)
+        first = list(islice(changes, 1))  # This reads a page of each part.
+        shortest = max(self._parts, key=lambda part: part.oldest_revision)
+        self.page, self.oldest_ms = shortest.page, shortest.oldest_ms
+        return (past for past in chain(first, changes) if self.scope.covers(past.change.key))
+
+
 def _query(scope: Scope | Span) -> Query:
     if scope.names:
         return (("key", scope.names[0]),)

@@ -7,7 +7,7 @@ a file that only this process can open and that disappears with it.
 
 import sqlite3
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from kvorum.bulk.change_set import KeyChange, Value, changes_between, is_same
 from kvorum.bulk.formats.entries import Entry
@@ -19,7 +19,7 @@ from kvorum.client.txn import get
 from kvorum.util.reporting import Progress, ToolError
 
 _TABLES = """
-CREATE TABLE entries (key BLOB PRIMARY KEY, raw BLOB, type TEXT);
+CREATE TABLE entries (key BLOB PRIMARY KEY, raw BLOB, type TEXT, line INTEGER);
 CREATE TABLE changes (
     key TEXT, old_raw BLOB, old_type TEXT, new_raw BLOB, new_type TEXT, author TEXT
 );
@@ -41,11 +41,16 @@ class Preview:
         weakref.finalize(self, self._database.close)
 
     def add(self, entry: Entry) -> None:
-        row = (entry.key.encode(), *_columns(None if entry.is_delete else entry))
-        self._insert("REPLACE INTO entries VALUES (?, ?, ?)", row)
+        row = (entry.key.encode(), *_columns(None if entry.is_delete else entry), entry.line)
+        self._insert("REPLACE INTO entries VALUES (?, ?, ?, ?)", row)
 
-    def compare(self, client: ToolClient, on_progress: Progress) -> None:
-        """Read the keys that the entries name, and store the changes.
+    def compare(
+        self,
+        client: ToolClient,
+        on_progress: Progress,
+        accepted: Callable[[list[KeyChange]], list[KeyChange]],
+    ) -> None:
+        """Read the keys that the entries name, and store the changes that ``accepted`` returns.
 
         Raises :class:`ToolError` if the temporary file could not be written, now or before.
         """
@@ -57,7 +62,7 @@ class Preview:
             written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
             self.lost_leases += leased_count(stored.values())
             self.rewritten += sum(is_same(stored.get(key), new) for key, new in written.items())
-            for change in changes_between(stored, written):
+            for change in accepted(list(changes_between(stored, written))):
                 author = "" if change.old is None else authors.of_value(stored[change.key])
                 row = (change.key, *_columns(change.old), *_columns(change.new), author)
                 self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?, ?)", row)
@@ -74,9 +79,9 @@ class Preview:
         return any(True for _ in self)
 
     def _entries(self) -> Iterator[Entry]:
-        for name, raw, content_type in self._database.execute("SELECT * FROM entries ORDER BY key"):
-            key = name.decode()
-            yield _value(key, raw, content_type) or Entry(0, key, b"", is_delete=True)
+        rows = self._database.execute("SELECT * FROM entries ORDER BY key")
+        for name, raw, content_type, line in rows:
+            yield Entry(line, name.decode(), raw or b"", content_type, is_delete=raw is None)
 
     def _insert(self, statement: str, row: tuple[object, ...]) -> None:
         """Insert a row. A failure is reported later, so that the whole file is still checked."""

@@ -1,12 +1,13 @@
 """Splitting changes into batches that each fit in one request, and checking that they are valid."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange, Value
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.writing.journal import StepRejected, changing_nothing
-from kvorum.client.errors import InvalidRequest, TooLarge
+from kvorum.client.errors import Full, InvalidRequest, PermissionDenied, Refused, TooLarge
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.text import printable, shortened
@@ -73,6 +74,8 @@ def change_batches(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
 
 _NESTING_MAX = 100
 """No value with fewer brackets is too deep for a node."""
+_SMALL_BYTES = 1024
+"""A dry run assumes that a node accepts values of this size."""
 
 
 class _Null(NamedTuple):
@@ -101,6 +104,39 @@ def check_accepted(client: ToolClient, changes: Sequence[KeyChange]) -> None:
         for probe in batch:
             if error := _rejection(client, [probe]):
                 raise StepRejected(_described(originals[probe.key], error)) from error
+
+
+class ValueLimits:
+    """Finds the values of a dry run that are too large or too deep for the node.
+
+    It asks only about values that may be, and ignores other errors: a dry run needs no permission
+    to write, and works while the store is full.
+    """
+
+    def __init__(self, client: ToolClient) -> None:
+        self._client = client
+        self._accepted_bytes = _SMALL_BYTES
+
+    def check(self, changes: Iterable[KeyChange]) -> None:
+        """Raise ``StepRejected`` for the first value that the node would reject."""
+        for change, error in self.rejections(changes):
+            raise StepRejected(_described(change, error)) from error
+
+    def rejections(self, changes: Iterable[KeyChange]) -> Iterator[tuple[KeyChange, Refused]]:
+        for batch in change_batches(list(filter(self._is_suspect, changes))):
+            if self._rejection(batch):
+                yield from ((one, error) for one in batch if (error := self._rejection([one])))
+
+    def _is_suspect(self, change: KeyChange) -> bool:
+        new = change.new
+        return new is not None and (len(new.raw) > self._accepted_bytes or _may_be_deep(new))
+
+    def _rejection(self, changes: list[KeyChange]) -> Refused | None:
+        with suppress(PermissionDenied, Full):
+            if error := _rejection(self._client, changes):
+                return error
+        self._accepted_bytes = max(self._accepted_bytes, *map(_size_bytes, changes))
+        return None
 
 
 def _size_bytes(change: KeyChange) -> int:

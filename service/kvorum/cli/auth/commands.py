@@ -12,18 +12,12 @@ from kvorum.cli.auth.passwords import (
     current_password,
     login_password,
     new_password,
+    rejected_login,
 )
 from kvorum.cli.credentials import Connection, Logins
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
-from kvorum.cli.output import (
-    LISTED_MAX,
-    Result,
-    columns,
-    counted,
-    printable,
-    printable_key,
-)
+from kvorum.cli.output import LISTED_MAX, Result, columns, counted, printable, printable_key
 from kvorum.cli.parsers.auth import (
     AddUserArguments,
     CreateTokenArguments,
@@ -45,7 +39,7 @@ from kvorum.cli.session import connection_of, reports_errors, with_client
 from kvorum.cli.shell_commands import check_separator
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
-from kvorum.client.errors import Refused
+from kvorum.client.errors import NotSignedIn, Refused
 from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
 from kvorum.util.reporting import InvalidOption, ToolError
 
@@ -467,7 +461,10 @@ def run_login(arguments: LoginArguments, console: Console) -> None:
         raise InvalidOption("a user name is required: kvorum login NAME")
     password = login_password(user, arguments.connection, console)
     with Client(**connection_of(arguments.connection)) as client:
-        token = client.users.tokens.login(user, password, name="kvorum login")
+        try:
+            token = client.users.tokens.login(user, password, name="kvorum login")
+        except NotSignedIn as error:
+            raise rejected_login(error, user, arguments.connection, console) from error
     logins = Logins()
     logins.keep(arguments.connection.endpoints, token.text, arguments.connection.cert_file)
     if logins.problem:

@@ -17,9 +17,11 @@ from kvorum.cli.credentials import (
     password_of,
     prompt_password,
 )
+from kvorum.cli.errors import CommandFailed, as_failure
 from kvorum.cli.keys.values import read_stdin, text_of
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import SECRET_FILE_BYTES_MAX
+from kvorum.client.errors import NotSignedIn
 from kvorum.util.reporting import InvalidOption
 
 _NO_PASSWORD = "no password on standard input; nothing was changed"
@@ -30,6 +32,19 @@ def login_password(user: str, connection: Connection, console: Console) -> str:
     if password_file_of(user, connection) or console.stdin.isatty():
         return password_of(user, connection)
     return _next_line(console.stdin) or password_of(user, connection)
+
+
+def rejected_login(
+    error: NotSignedIn, user: str, connection: Connection, console: Console
+) -> CommandFailed:
+    """Return the error of a login, which says so if it has consumed a line of standard input."""
+    failure = as_failure(error)
+    if not (password_file_of(user, connection) or console.stdin.isatty()):
+        failure.hint = (
+            "The password was read from the next line of standard input. In a script that is piped "
+            "to a shell, that line was not run: add `< FILE`, or set KVORUM_PASSWORD_FILE."
+        )
+    return failure
 
 
 def current_password(user: str, connection: Connection, console: Console) -> str:

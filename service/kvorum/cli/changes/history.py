@@ -8,15 +8,16 @@ from kvorum.bulk.change_set import KINDS
 from kvorum.bulk.history.past_states import (
     ChangeHistory,
     DatedChange,
+    PartialHistory,
     RevisionSummary,
     author_name,
     merge_bursts,
     summarize,
     summarize_changesets,
 )
-from kvorum.bulk.selection import Scope, Selection
+from kvorum.bulk.selection import Scope, Selection, Span
 from kvorum.cli.changes.change_set import change_fields, describe, describe_unchanged, shows_values
-from kvorum.cli.keys.commands import prefix_hint
+from kvorum.cli.keys.commands import own_ranges, prefix_hint
 from kvorum.cli.output import columns, counted, json_block_from_list, printable, shortened
 from kvorum.cli.parsers.changes import HistoryArguments
 from kvorum.cli.parsers.common import CommandArguments
@@ -25,6 +26,7 @@ from kvorum.cli.progress import progress
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import positional
 from kvorum.cli.stdio import Console
+from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.history_calls import utc
 from kvorum.util.local_time import local_time
@@ -88,7 +90,19 @@ def _history_of(client: ToolClient, arguments: HistoryArguments) -> ChangeHistor
 
 @with_client
 def run_history(client: ToolClient, arguments: HistoryArguments, console: Console) -> None:
-    history = _history_of(client, arguments)
+    try:
+        _print_history(client, _history_of(client, arguments), arguments, console)
+    except PermissionDenied as denied:
+        if not arguments.changesets or arguments.key or arguments.prefix or arguments.changeset:
+            raise
+        ranges = own_ranges(client, denied, arguments, console)
+        spans = [Span(start, end) for _, start, end in ranges]
+        _print_history(client, PartialHistory(client, spans, arguments.since), arguments, console)
+
+
+def _print_history(
+    client: ToolClient, history: ChangeHistory, arguments: HistoryArguments, console: Console
+) -> None:
     if arguments.output == "json":
         _print_json(history, arguments, console)
         return

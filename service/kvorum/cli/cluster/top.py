@@ -8,14 +8,7 @@ from os import terminal_size
 from msgspec import to_builtins
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, Line, show_live
-from kvorum.cli.output import (
-    Result,
-    columns,
-    printable,
-    printable_key,
-    shortened,
-    width_of,
-)
+from kvorum.cli.output import Result, columns, printable, printable_key, shortened, width_of
 from kvorum.cli.parsers.cluster import TopArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console

@@ -41,12 +41,7 @@ from kvorum.cli.session import changeset_for, note_replay, send, with_client
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
-from kvorum.client.errors import (
-    ClientError,
-    NotFound,
-    PermissionDenied,
-    ValueMismatch,
-)
+from kvorum.client.errors import ClientError, NotFound, PermissionDenied, ValueMismatch
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import Call, WireKeyValue
 from kvorum.client.tool_client import ToolClient

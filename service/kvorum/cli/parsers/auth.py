@@ -2,21 +2,8 @@
 
 from pathlib import Path
 
-from kvorum.cli.declarations import (
-    Argument,
-    duration,
-    flag,
-    number,
-    optional,
-    repeated,
-    required,
-)
-from kvorum.cli.parsers.common import (
-    ClientArguments,
-    Command,
-    CommandArguments,
-    Commands,
-)
+from kvorum.cli.declarations import Argument, duration, flag, number, optional, repeated, required
+from kvorum.cli.parsers.common import ClientArguments, Command, CommandArguments, Commands
 from kvorum.client.model import Access
 
 # --- Authentication --------------------------------------------------------------------------

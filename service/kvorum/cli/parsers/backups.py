@@ -21,13 +21,7 @@ from kvorum.cli.declarations import (
     repeated,
     required,
 )
-from kvorum.cli.parsers.common import (
-    OUTPUT,
-    ClientArguments,
-    CommandArguments,
-    Commands,
-    switch,
-)
+from kvorum.cli.parsers.common import OUTPUT, ClientArguments, CommandArguments, Commands, switch
 from kvorum.cli.parsers.times import time_ms
 
 if TYPE_CHECKING:

@@ -15,10 +15,7 @@ from kvorum.cli.declarations import (
     required,
 )
 from kvorum.cli.parsers.backups import PointArguments, backup_source
-from kvorum.cli.parsers.common import (
-    ClientArguments,
-    Commands,
-)
+from kvorum.cli.parsers.common import ClientArguments, Commands
 from kvorum.cli.parsers.keys import COUNT, END, MESSAGE, PREFIX_HELP, REVISION, START_HELP
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address

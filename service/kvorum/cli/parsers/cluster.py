@@ -3,17 +3,8 @@
 from argparse import ArgumentTypeError
 from pathlib import Path
 
-from kvorum.cli.declarations import (
-    duration_s,
-    flag,
-    number,
-    optional,
-    required,
-)
-from kvorum.cli.parsers.common import (
-    ClientArguments,
-    Commands,
-)
+from kvorum.cli.declarations import duration_s, flag, number, optional, required
+from kvorum.cli.parsers.common import ClientArguments, Commands
 from kvorum.util.sizes import parse_size
 
 COMMANDS = Commands()
@@ -77,23 +68,31 @@ examples:
 
 _ANY_NAME = "ID, address or name (SELF_ID) of the member"
 
+
+def _member_name(text: str) -> str:
+    """Reject an address with credentials, which the node's error and logs would show."""
+    if "@" in text:
+        raise ArgumentTypeError("a member's address takes no credentials; give only HOST:PORT")
+    return text
+
+
 _member = COMMANDS.group("member", "list, add, promote and remove members", MEMBER)
 _member.add("list", "list the members", LIST, ".cluster.members:run_list")
 
 
 @_member.add("add", "add a node as a learner", ADD, ".cluster.members:run_add")
 class AddArguments(ClientArguments):
-    address = required("ADDRESS", "SELF_ADDRESS of the new node: host:port")
+    address = required("ADDRESS", "SELF_ADDRESS of the new node: host:port", type=_member_name)
 
 
 @_member.add("promote", "promote a learner to a voter", PROMOTE, ".cluster.members:run_promote")
 class PromoteArguments(ClientArguments):
-    id = required("ID", _ANY_NAME)
+    id = required("ID", _ANY_NAME, type=_member_name)
 
 
 @_member.add("remove", "remove a member", REMOVE, ".cluster.members:run_remove")
 class RemoveArguments(ClientArguments):
-    id = required("ID", _ANY_NAME)
+    id = required("ID", _ANY_NAME, type=_member_name)
     yes = flag("--yes", "do not ask for confirmation")
 
 
@@ -101,7 +100,7 @@ class RemoveArguments(ClientArguments):
     "transfer", "transfer leadership to another node", TRANSFER, ".cluster.members:run_transfer"
 )
 class TransferArguments(ClientArguments):
-    id = optional("ID", _ANY_NAME)
+    id = optional("ID", _ANY_NAME, type=_member_name)
 
 
 # --- Health ----------------------------------------------------------------------------------

@@ -13,10 +13,7 @@ from kvorum.cli.declarations import (
     repeated,
     required,
 )
-from kvorum.cli.parsers.common import (
-    ClientArguments,
-    Commands,
-)
+from kvorum.cli.parsers.common import ClientArguments, Commands
 from kvorum.util.text import check_message
 
 GET = """\

@@ -2,18 +2,8 @@
 
 from pathlib import Path
 
-from kvorum.cli.declarations import (
-    Argument,
-    flag,
-    number,
-    optional,
-    required,
-)
-from kvorum.cli.parsers.common import (
-    OUTPUT,
-    CommandArguments,
-    Commands,
-)
+from kvorum.cli.declarations import Argument, flag, number, optional, required
+from kvorum.cli.parsers.common import OUTPUT, CommandArguments, Commands
 
 SERVE = """\
 Start a node in the foreground. Stop it with Ctrl-C or SIGTERM. Settings are read from the env file

@@ -4,15 +4,8 @@ import math
 import re
 from argparse import ArgumentTypeError
 
-from kvorum.cli.declarations import (
-    flag,
-    optional,
-    required,
-)
-from kvorum.cli.parsers.common import (
-    ClientArguments,
-    Commands,
-)
+from kvorum.cli.declarations import flag, optional, required
+from kvorum.cli.parsers.common import ClientArguments, Commands
 from kvorum.util.sizes import parse_duration_ms, parse_size
 
 DEFAULT_AGE = "365d"

@@ -15,6 +15,7 @@ import pytest
 from kvorum.cli.keys import readable
 from kvorum.cli.parsers.auth import AUTH
 from kvorum.client import Client, PermissionDenied
+from kvorum.client.txn import put
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, ended, line_of, pasted
 from tests.support.net.certificates import Authority
 from tests.support.processes.nodes import NodeProcess
@@ -216,6 +217,43 @@ def test_a_login_reads_only_its_own_line(node: NodeProcess) -> None:
     script = f"kvorum auth enable\n{ROOT}\nkvorum login root\n{ROOT}\necho the next line runs"
     printed = run_script(node, 'cat "$SCRIPT" | bash', script).stdout
     assert printed == "authentication enabled\nlogged in as root\nthe next line runs\n"
+    failed = run_script(node, 'cat "$SCRIPT" | bash', "kvorum login root\necho lost\necho $?")
+    assert failed.stdout == "1\n"
+    assert "that line was not run" in failed.stderr
+    assert "lost" not in failed.stderr
+
+
+def test_a_limited_reader_lists_changesets_and_previews_an_import(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path))
+    with Client(node.url, user="root", password=ROOT) as root:
+        root.users.roles.add("jobs")
+        for prefix in ("a/", "c/", "_locks/"):
+            root.users.roles.grant("jobs", "read", prefix=prefix)
+        root.users.add("ann", roles=["jobs"])
+        token = root.users.tokens.create("t", user="ann").text
+        first = root.put("c/1", 1).revision
+        root.put("b/1", 1)
+        root.put("_locks/x/1", 1)
+        second = root.batch(put(key, 2) for key in ("a/1", "b/1", "c/1")).revision
+    ann = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", token))
+
+    listed = ann("history", "--changesets", "-o", "json").json["changesets"]
+    counts = [(each["changeset"], each["added"], each["changed"]) for each in listed]
+    assert counts == [(second, 1, 1), (first, 1, 0)]
+    ran = ann("history", "--changesets", "--limit", "1")
+    assert "2 keys" in ran.out
+    assert "there are older changes" in ran.out
+    assert "only what you may read" in ran.err
+    ann("history", "--changesets", "--prefix", "b/", code=1)
+
+    def preview(size_bytes: int, code: int) -> str:
+        line = json.dumps({"key": "a/2", "value": "x" * size_bytes})
+        return ann("import", "-", "--dry-run", stdin=line.encode(), code=code).out
+
+    assert "1 added" in preview(5000, code=0)
+    assert "1 failed" in preview(1_600_000, code=1)
 
 
 def test_put_reads_the_encoding_of_a_key_only_with_permission(

@@ -89,3 +89,29 @@ def test_the_file_is_checked_although_the_temporary_disk_is_full(
     ran = kvorum("import", "-", "--dry-run", stdin=large_file(own, 100) + b"{}\n", code=1)
     assert ran.lines[0] == "would import 100 keys from -; 1 failed"
     assert "a temporary file cannot be written (database or disk is full)" in ran.lines[1]
+
+
+REJECTED = {"large": "x" * 1_600_000, "deep": json.loads("[" * 300 + "]" * 300)}
+
+
+def test_it_reports_the_lines_that_the_import_rejects(kvorum: CommandLine, own: str) -> None:
+    values = {"fine": [[]] * 1000, **REJECTED}
+    file = lines(*({"key": own + name, "value": value} for name, value in values.items()))
+    dry = kvorum("import", "-", "--dry-run", "-o", "json", stdin=file, code=1).json
+    assert kvorum("ls", own, "--count").out == "0\n"
+    real = kvorum("import", "-", "-o", "json", stdin=file, code=1).json
+    for result in (dry, real):
+        failed = sorted((failure["line"], failure["key"]) for failure in result["failures"])
+        assert (result["imported"], failed) == (1, [(2, f"{own}large"), (3, f"{own}deep")])
+    assert [change["key"] for change in dry["changes"]] == [f"{own}fine"]
+
+
+@pytest.mark.parametrize("name", REJECTED)
+@pytest.mark.parametrize("options", [(), ("--replace",)])
+def test_it_fails_for_a_document_that_the_import_rejects(
+    kvorum: CommandLine, own: str, name: str, options: tuple[str, ...]
+) -> None:
+    file = json.dumps({"fine": 1, name: REJECTED[name]}).encode()
+    words = ("import", "-", "--format", "json", "--prefix", own, *options)
+    assert own + name in kvorum(*words, "--dry-run", stdin=file, code=1).err
+    kvorum(*words, stdin=file, code=1)
