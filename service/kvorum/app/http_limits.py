@@ -12,9 +12,20 @@ from typing import Final, Protocol, cast
 from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from kvorum.net.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
+from kvorum.net.asgi import (
+    CLOSE,
+    PROBLEM_TYPE,
+    ASGIApp,
+    EncodedResponse,
+    HTTPScope,
+    Receive,
+    Scope,
+    Send,
+    UnreadResponses,
+)
 from kvorum.net.pacing import InputPacer, Pacer
 from kvorum.net.shared_limits import ConnectionShares
+from kvorum.rest.probes import PROBE_PATHS
 from kvorum.util.logs import Throttle
 
 # --- Connection limit -----------------------------------------------------------------------------
@@ -24,7 +35,6 @@ RESERVED_MAX: Final = 16
 STARTS_MAX: Final = 32
 """The ASGI requests that start per event loop iteration. Each takes about 0.3 ms."""
 _WARNING_INTERVAL_S: Final = 30.0
-PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
 _LIMIT_PROBLEM: Final = (
     b'{"type":"urn:kvorum:problem:rejected","title":"Rejected","status":503,'
     b'"detail":"this node has as many clients as it can serve; use another node or retry later"}'
@@ -41,21 +51,14 @@ def probes_only(
     rejected: Callable[[], None] = lambda: None,
 ) -> ASGIApp:
     """Restrict ``app`` to probes and metrics. Other requests get ``problem`` as a response."""
-    headers = [
-        (b"content-type", b"application/problem+json"),
-        (b"content-length", b"%d" % len(problem)),
-        (b"cache-control", b"no-store"),
-        *extra_headers,
-        (b"connection", b"close"),
-    ]
+    response = EncodedResponse(status, problem, PROBLEM_TYPE, (*extra_headers, CLOSE))
 
     async def serve(scope: Scope, receive: Receive, send: Send) -> None:
-        if cast("HTTPScope", scope)["path"] in PROBES:
+        if cast("HTTPScope", scope)["path"] in PROBE_PATHS:
             await app(scope, receive, send)
-            return
-        rejected()
-        await send({"type": "http.response.start", "status": status, "headers": headers})
-        await send({"type": "http.response.body", "body": problem, "more_body": False})
+        else:
+            rejected()
+            await response(scope, receive, send)
 
     return serve
 

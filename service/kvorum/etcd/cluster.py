@@ -22,7 +22,7 @@ from kvorum.etcd.api import (
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.auth import OPERATOR
-from kvorum.net.http2.calls import Call, CallFailed, Handlers, Status, StreamHandler, UnaryCall
+from kvorum.net.http2.calls import Call, Handlers, StreamHandler, UnaryCall
 from kvorum.node.api import Action, KvService, MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Move, Promote, Remove
 from kvorum.raft.types import NodeId
@@ -60,9 +60,7 @@ class Cluster:
         """Return a handler that makes a change, and responds with the new members."""
 
         async def handle(messages: Messages[Any]) -> None:
-            request = await messages.receive()
-            if request is None:
-                raise CallFailed(Status.INTERNAL, "the call ended without a request")
+            request = await messages.receive_only()
             view = await change(request)
             members, header = self._to_pb(view, messages.call), self._headers.at(0)
             if not isinstance(request, pb.MemberAddRequest):  # these responses have the same fields

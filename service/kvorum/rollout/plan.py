@@ -13,6 +13,7 @@ from msgspec import Struct
 from kvorum.client.model import Member, Members
 from kvorum.mvcc.format_level import NEWEST_LEVEL, RETENTION_LEVEL
 from kvorum.schemas.conventions import explain_old_peers
+from kvorum.schemas.health_issues import LAG_MAX
 from kvorum.util.addresses import canonical_address, is_wildcard, pod_of, short_name, split_address
 from kvorum.util.text import counted_voters
 
@@ -60,9 +61,6 @@ class Ordinals(Struct, frozen=True):
 
 
 # --- The leader's view of the cluster --------------------------------------------------------
-
-LAG_MAX = 64
-"""The lag, in entries, above which a node is unhealthy. It also fails its readiness probe."""
 
 
 class Replica(Struct, frozen=True):

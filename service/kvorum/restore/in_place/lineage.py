@@ -26,7 +26,7 @@ from typing import Self, TypeVar
 from urllib.parse import quote, unquote
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from kvorum.restore.in_place.request import RestoreRequest
 from kvorum.schemas.restore_origin import RestoreOrigin
@@ -154,17 +154,8 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
     origins: frozenset[RestoreOrigin] = frozenset()
 
     def __or__(self, other: Self) -> "RestoreHistory":
-        return RestoreHistory(
-            clusters=self.clusters | other.clusters,
-            closed=self.closed | other.closed,
-            openings=self.openings | other.openings,
-            replacements=self.replacements | other.replacements,
-            requested=self.requested | other.requested,
-            failures=self.failures | other.failures,
-            switches=self.switches | other.switches,
-            first_revisions=self.first_revisions | other.first_revisions,
-            origins=self.origins | other.origins,
-        )
+        unions = {kind: records | getattr(other, kind) for kind, records in asdict(self).items()}
+        return RestoreHistory(**unions)
 
     @property
     def shared(self) -> "RestoreHistory":

@@ -81,18 +81,8 @@ class Participant:
         claims = (opening for opening in self.history.openings if opening.command == request)
         return next((claim.attempt for claim in claims), "")
 
-    def _record(self, opening: Opening) -> None:
-        self.history |= RestoreHistory(openings=frozenset({opening}))
-
     def _record_cluster(self, cluster_id: str) -> None:
         self.history |= RestoreHistory(clusters=frozenset({cluster_id}))
-
-    def _record_closed(self, digest: str) -> None:
-        self.history |= RestoreHistory(closed=frozenset({digest}))
-
-    def _record_failure(self, request: RestoreRequest, *, is_cancelled: bool) -> None:
-        failure = Failure(self._cluster_id, int(self._wall_clock()), is_cancelled, request)
-        self.history |= RestoreHistory(failures=frozenset({failure}))
 
     def record_requested(self) -> None:
         """Record that the restore which created this node's cluster is no longer the last one."""
@@ -130,8 +120,10 @@ class Participant:
             self._failures[request] = why
             _log.error("the restore request is closed: %s", why)
         if self._is_open(request) and not request.created(self._cluster_id):
-            self._record_failure(request, is_cancelled=why.startswith(request.cancellation("")))
-        self._record_closed(request.digest)
+            is_cancelled = why.startswith(request.cancellation(""))
+            failure = Failure(self._cluster_id, int(self._wall_clock()), is_cancelled, request)
+            self.history |= RestoreHistory(failures=frozenset({failure}))
+        self.history |= RestoreHistory(closed=frozenset({request.digest}))
 
     def save(self) -> None:
         """Store the history, and discard staged data that must not be used. Raises OSError."""
@@ -176,7 +168,9 @@ class Participant:
         for other in self.open_requests():
             if other != request:
                 raise ParticipantUnavailable(f"it takes part in restore {other.name}")
-        self._record(Opening(request.digest, request, attempt))
+        self.history |= RestoreHistory(
+            openings=frozenset({Opening(request.digest, request, attempt)})
+        )
         self.record_requested()
         _log.warning("restore %s has started, and will replace this node's data", request.name)
         self._renewed_s[request] = now_s
