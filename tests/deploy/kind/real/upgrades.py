@@ -2,9 +2,12 @@
 
 import shutil
 from functools import cache
+from pathlib import Path
 
+import httpx_sse
 import yaml
 
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.compat.released.kept import unpack_documents, unpack_program
 from tests.deploy.kind.real import cluster
 from tests.deploy.kind.real.cluster import STATE, create, get, kubectl, run_documented, wait_for
@@ -31,8 +34,11 @@ def _last_release(image):
     """Load an image with the last release's package, and return the directory of its chart."""
     for name in ("derived", "released"):
         shutil.rmtree(STATE / name, ignore_errors=True)
-    package = f"/tmp/derived/{unpack_program(STATE / 'derived').path.name}/kvorum"
-    script = f"cd /opt/kvorum/lib/python*/site-packages && rm -r kvorum && mv {package} ."
+    program = unpack_program(STATE / "derived").path
+    # That release needs this package, which today's image lacks.
+    shutil.copytree(Path(httpx_sse.__file__).parent, program / "httpx_sse")
+    packages = " ".join(f"/tmp/derived/{program.name}/{name}" for name in ("kvorum", "httpx_sse"))
+    script = f"cd /opt/kvorum/lib/python*/site-packages && rm -r kvorum && mv {packages} ."
     cluster.derive_image(image, _TAG, f"{script} && python -m compileall -q kvorum")
     return unpack_documents(STATE / "released") / CHART
 
@@ -69,19 +75,28 @@ def _assert_stops(reason, *options):
 
 
 def upgrade_secured(image):
-    """Upgrade a release with production values in one step, and roll it back."""
+    """Upgrade a release with production values in one step.
+
+    Before that, roll back a partial upgrade. A complete one may raise the format level for good.
+    """
     release, shop = _install_last_release(image, is_production=True)
     secrets, old = secret_data(), _versions()
+    options = ("--reuse-values", f"--set-string=image.tag={release.values['image']['tag']}")
 
-    helm(*_UPGRADE, "--reuse-values", f"--set-string=image.tag={release.values['image']['tag']}")
-    assert secret_data().items() > secrets.items(), "the credentials have changed"
-    assert not _versions() & old
-    helm("test", "kvorum", TIMEOUT)
-    yield f"upgraded from {old} with --reuse-values, and the same credentials; {shop.verify()}"
+    helm(*_UPGRADE, *options, "--set=updateStrategy.rollingUpdate.partition=1")
+    assert _versions() > old
+    yield f"upgraded two of three pods; {shop.verify()}"
 
     helm("rollback", "kvorum", "1", "--wait", TIMEOUT)
     assert (secret_data().items() > secrets.items(), _versions()) == (True, old)
     yield f"rolled back; {shop.verify()}"
+
+    helm(*_UPGRADE, *options)
+    assert secret_data().items() > secrets.items(), "the credentials have changed"
+    assert not _versions() & old
+    wait_for("the new format", lambda: wait_until_healthy()["store"]["formatLevel"] == NEWEST_LEVEL)
+    helm("test", "kvorum", TIMEOUT)
+    yield f"upgraded from {old} with --reuse-values, and the same credentials; {shop.verify()}"
 
 
 def upgrade_with_users(image):
