@@ -161,3 +161,18 @@ def test_anonymous_clients_can_use_the_names_of_the_release(values: dict[str, ob
     names = {"prod-kvorum", "prod-kvorum.data", "prod-kvorum-read.data.svc", "kv.example"}
     assert names <= set(read.allowed_hosts)
     assert "ALLOW_ANONYMOUS" not in settings(render())
+
+
+def test_anonymous_clients_can_use_the_names_of_the_pods() -> None:
+    values: dict[str, object] = {"auth.enabled": False}
+    small, large = render(values), render(values | {"replicaCount": 5, "readReplicas": 1})
+
+    assert set(one(large, "ConfigMap", "prod-kvorum")["data"]["ALLOWED_HOSTS"].split(",")) >= {
+        "prod-kvorum-headless",
+        "prod-kvorum-headless.data.svc.cluster.local",
+        "prod-kvorum-0.prod-kvorum-headless",
+        "prod-kvorum-4.prod-kvorum-headless.data.svc",
+        "prod-kvorum-read-0.prod-kvorum-read-headless.data",
+    }
+    before, after = (one(found, "StatefulSet", "prod-kvorum")["spec"] for found in (small, large))
+    assert before["template"] == after["template"], "scaling restarts no pod"

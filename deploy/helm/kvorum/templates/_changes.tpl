@@ -151,6 +151,7 @@ pre-upgrade hook checks that (service/kvorum/rollout/phases.py).
 {{- $file := get $live "CLUSTER_SECRET_FILE" -}}
 {{- $choice := cat
   "To keep it open, set auth.enabled=false. To secure it, first upgrade with auth.stage=optional,auth.peers=optional."
+  "In both cases, add host names that the chart does not know, such as a load balancer's, to config.ALLOWED_HOSTS."
   "See \"Secure a running release\" in the chart's README" -}}
 {{- if and $isOpen (eq $stage "required") -}}
 {{- $problems = append $problems (cat "this release is open, and auth.enabled=true, the default, would lock out its clients." $choice) -}}

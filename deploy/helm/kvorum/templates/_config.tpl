@@ -56,7 +56,27 @@ clients, or if that setting has other names.
 {{- end -}}
 
 {{/*
-The settings of all pods, except OTHER_NODES. They do not depend on replicaCount.
+The names of the headless Services and of their pods, as a YAML list, in each form that a pod's DNS
+search path resolves.
+*/}}
+{{- define "kvorum.podHosts" -}}
+{{- $hosts := list -}}
+{{- $namespace := .Release.Namespace -}}
+{{- $domains := list "" (print "." $namespace) (print "." $namespace ".svc") (print "." $namespace ".svc." .Values.clusterDomain) -}}
+{{- range $set, $count := dict (include "kvorum.fullname" .) .Values.replicaCount (include "kvorum.readName" .) .Values.readReplicas -}}
+{{- range $domain := $domains -}}
+{{- $service := printf "%s-headless%s" $set $domain -}}
+{{- $hosts = append $hosts $service -}}
+{{- range $ordinal := until (int $count) -}}
+{{- $hosts = append $hosts (printf "%s-%d.%s" $set $ordinal $service) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $hosts -}}
+{{- end -}}
+
+{{/*
+The settings of all pods, except what depends on their number: OTHER_NODES and kvorum.podHosts.
 */}}
 {{- define "kvorum.configData" -}}
 {{- $data := dict

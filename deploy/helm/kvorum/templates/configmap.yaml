@@ -6,10 +6,13 @@ metadata:
 data:
   {{- $data := include "kvorum.configData" . | fromYaml }}
   {{- /*
-  Excluded from the pod template's checksum: pods read it at startup and need no restart when it
-  changes.
+  Excluded from the pod template's checksum: pods read these at startup, and need no restart when
+  the number of pods changes.
   */}}
   {{- $_ := set $data "OTHER_NODES" (include "kvorum.otherNodes" .) }}
+  {{- with $data.ALLOWED_HOSTS }}
+  {{- $_ := set $data "ALLOWED_HOSTS" (prepend (include "kvorum.podHosts" $ | fromYamlArray) . | join ",") }}
+  {{- end }}
   {{- toYaml $data | nindent 2 }}
 ---
 # Running nodes read the restore entries. Hooks compare the checksum, to learn whether they run early.
