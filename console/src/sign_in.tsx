@@ -8,7 +8,7 @@ import { visible } from "./format.ts";
 import { Problem } from "./problem.tsx";
 import { runbookAddress } from "./runbook.tsx";
 import { isSigningIn, me, needsSignIn, signIn, signInReason, signOut } from "./session.ts";
-import { pollNow } from "./status.ts";
+import { isLeaderless as hasNoLeader, pollNow } from "./status.ts";
 import { failure } from "./texts.ts";
 
 /** The dialog opens over the current page, so unsaved edits survive an expired session. */
@@ -87,13 +87,17 @@ export function SignIn() {
   );
 }
 
-/** The current user and a button to sign in or out. Hidden while authentication is disabled. */
+/**
+ * The current user and a button to sign in or out. Hidden while authentication is disabled. A page
+ * that was loaded without a leader knows neither the user nor the mode, so it offers to sign out.
+ */
 export function Account() {
   const problem = useSignal("");
   const isBusy = useSignal(false);
   const who = me.value;
-  if (!who || who.mode === "off" || needsSignIn.value) return null;
-  if (who.user === undefined) {
+  const isOffered = who ? who.mode !== "off" : hasNoLeader.value;
+  if (!isOffered || needsSignIn.value) return null;
+  if (who && who.user === undefined) {
     return (
       <p>
         <button type="button" class="link" onClick={() => (isSigningIn.value = true)}>
@@ -112,7 +116,7 @@ export function Account() {
   return (
     <>
       <p class="account">
-        <bdi>{visible(who.user)}</bdi>{" "}
+        <bdi>{visible(who?.user ?? "")}</bdi>{" "}
         <button type="button" class="link" disabled={isBusy.value} onClick={leave}>
           {isBusy.value ? "Signing out…" : "Sign out"}
         </button>

@@ -37,10 +37,14 @@ test("an object may have keys named like the fields of an entry", () => {
   deepEqual(keys('{"key":"a","valueBase64":"AA==","contentType":"image/png"}'), ["a"]);
 });
 
-test("the last value of a duplicate key wins", () => {
+test("the last line of a key wins in JSON Lines", () => {
   const last = ['{"key":"\\u0061","value":3}', '{"key":"b","value":2}'];
   deepEqual(imported(`{"key":"a","value":1}\n${last[1]}\n${last[0]}`).puts, last);
-  deepEqual(imported('{"a":1,"a":2}'), { puts: ['{"key":"a","value":2}'], leftOut: 0 });
+});
+
+test("a JSON document that repeats a key is rejected", () => {
+  throws(() => imported('{"a":1,"b":2,"\\u0061":3}'), /the key a twice/);
+  throws(() => imported('[{"key":"a","value":1},{"key":"a","value":2}]'), /the key a twice/);
 });
 
 test("parse errors include the line number", () => {

@@ -146,13 +146,24 @@ export function imported(text: string): Imported {
       throw new Error("This file is an API response, not an export. Create a file with Export or kvorum export.");
     }
     rejectUnsupported(whole);
-    return sorted(whole.members.map((one) => `{"key":${one.rawName},"value":${source.slice(one.node.start, one.node.end)}}`));
+    const puts = whole.members.map((one) => `{"key":${one.rawName},"value":${source.slice(one.node.start, one.node.end)}}`);
+    return sorted(withoutRepeats(puts));
   }
-  return sorted(whole?.kind === "array" ? ofArray(whole.items, source) : ofLines(source));
+  return sorted(whole?.kind === "array" ? withoutRepeats(ofArray(whole.items, source)) : ofLines(source));
+}
+
+/** Return the entries of one JSON document. Throws `Error` if it repeats a key, as `kvorum import` does. */
+function withoutRepeats(found: (string | null)[]): (string | null)[] {
+  const seen = new Set<string>();
+  for (const key of found.filter(isPortable).map(keyOf)) {
+    if (seen.has(key)) throw new Error(`The file has the key ${visible(key)} twice. Keep one.`);
+    seen.add(key);
+  }
+  return found;
 }
 
 /**
- * Drop skipped entries and duplicates. The last value of a key wins, because a transaction cannot
+ * Drop skipped entries. In JSON Lines, the last line of a key wins, because a transaction cannot
  * write a key twice.
  */
 function sorted(found: (string | null)[]): Imported {

@@ -133,7 +133,10 @@ function emptyText(changes: Changes, prefix: string): string {
 
 function Controls({ changes }: { changes: Changes }) {
   const { query } = route.value;
-  const set = (part: Record<string, string | undefined>): void => go(to("live", "", { ...query, ...part }), true);
+  const set = (part: Record<string, string | undefined>): void => {
+    // An edited field also reports a change when it is removed, because the user has left the page.
+    if (route.peek().page === "live") go(to("live", "", { ...query, ...part }), true);
+  };
   return (
     <div class="controls">
       <label class="field">

@@ -62,6 +62,20 @@ export function folded(lines: Line[]): Line[] {
   return found;
 }
 
+/**
+ * Read a page that reaches index `end` (exclusive). The node ends a large page early, which would
+ * omit the newest entries, so the start moves forward until the page fits.
+ */
+async function pageBefore(end: number): Promise<Node> {
+  let from = Math.max(1, end - LIMIT);
+  for (;;) {
+    const response = parse(await ask("GET", "cluster/log", { query: { from, limit: Math.max(1, end - from) } }));
+    const next = JSON.parse(raw(response, "nextFrom")) as number | null;
+    if (next === null || next >= end) return response;
+    from = Math.max(next, end - (next - from));
+  }
+}
+
 class Pages {
   readonly lines = signal<Line[] | null>(null);
   readonly firstIndex = signal(1);
@@ -69,9 +83,8 @@ class Pages {
 
   /** Load the page of entries that precedes index `end`. */
   async load(end: number): Promise<void> {
-    const from = Math.max(1, end - LIMIT);
     try {
-      const response = parse(await ask("GET", "cluster/log", { query: { from, limit: Math.max(1, end - from) } }));
+      const response = await pageBefore(end);
       const entries = child(response, "entries");
       const lines = entries?.kind === "array" ? entries.items.map(lineOf) : [];
       this.firstIndex.value = Number(raw(response, "firstIndex"));

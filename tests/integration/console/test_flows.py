@@ -4,6 +4,7 @@ from base64 import b64encode
 from pathlib import Path
 
 import httpx
+import pytest
 from selenium.webdriver import Chrome
 
 from kvorum.client import Client
@@ -180,6 +181,19 @@ def test_a_semaphore_lists_its_holders_by_process(page: ConsolePage, store: http
         page.sees("flow/exports", "semaphore")
         assert page.text.count(f'"{process_name()}"') == 2
         assert "waiter" not in page.text
+
+
+@pytest.mark.long
+def test_the_log_opens_on_the_newest_entries_after_large_ones(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    for _ in range(10):  # A page of the log ends after 8 MiB.
+        store.put("/key/logged/large", json={"value": "x" * 1_000_000}).raise_for_status()
+    # The page's own node has the entry by the time that it acknowledges the write.
+    store.put(f"{page.origin}/key/logged/newest", json={"value": 1}).raise_for_status()
+    page.open("raft", tab="log")
+    page.sees("logged/newest")
+    store.delete("/keys?prefix=logged/").raise_for_status()
 
 
 def test_history_is_compacted(page: ConsolePage, store: httpx.Client) -> None:

@@ -85,3 +85,10 @@ def test_a_very_large_delete_is_counted(page: ConsolePage, store: httpx.Client) 
         store.delete("/keys?prefix=burst/&limit=6000").raise_for_status()
     page.find(".waiting").click()
     page.sees("12 000 deletes of at least 10 000 keys")
+
+
+def test_a_half_typed_prefix_does_not_keep_the_user_on_the_page(page: ConsolePage) -> None:
+    page.open("live")
+    page.write("[data-search]", "half")
+    page.browser.execute_script("location.hash = '#/locks'")  # As Back does, it keeps the focus.
+    page.sees("Locks and elections")

@@ -267,6 +267,8 @@ def test_without_a_leader_a_user_signs_out_and_is_told_what_to_do(
             nodes[number].stop(signal.SIGKILL)
         page.sees("Writes to this node fail", "most voters do not respond")
         assert page.find("main > *").text.startswith("Writes to this node fail")
+        page.sees("ann Sign out")
+        page.open("cluster")  # A page that loads now cannot learn who is signed in.
         sign_out(page)
         sign_in(page, "ann", PASSWORDS["ann"])
         page.sees("Signing in needs a leader", "kvorum status")
