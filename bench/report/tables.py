@@ -47,6 +47,7 @@ SUMMARY_ROWS = (
 """The load, variant and measure of each row that the manual shows."""
 _UNITS = {"µs": "CPU µs per handover"}
 GAPS: Line = ("load", "kvorum per s", "compared with", "its rate", "ratio")
+OVERVIEW: Line = ("interface", "loads", "faster in", "median ratio", "lowest", "in the load")
 AIMED: Line = ("target", "wanted", "found", "spread", "")
 LEGEND = (
     "Values are medians, with the lowest and highest round in brackets. Latencies and the "
@@ -115,6 +116,22 @@ def gaps(results: Results) -> list[Line]:
         medians = number(median(ours)), number(median(theirs))
         lines.append((name_of(row), medians[0], peer, medians[1], _ratio(ours, theirs)))
     return sorted(lines, key=lambda line: float(line[-1].split()[0]))
+
+
+def overview(results: Results) -> Iterator[Line]:
+    """Yield a line for each interface, which sums up its comparisons with etcd."""
+    for interface in INTERFACES:
+        ratios = [
+            (float(shown.split()[0]), name.removeprefix(f"{interface}: "))
+            for name, _, peer, _, shown in gaps(results)
+            if name.startswith(f"{interface}: ") and not peer.startswith(KVORUM)
+        ]
+        if ratios:
+            values = [value for value, _ in ratios]
+            faster = sum(value > 1 for value in values)
+            lowest, slowest = min(ratios)
+            figures = f"{median(values):.2f}", f"{lowest:.2f}"
+            yield (interface, str(len(values)), str(faster), *figures, slowest)
 
 
 def _is_interface(row: Row) -> bool:
@@ -264,7 +281,7 @@ def replace_figures(document: str, results: Results) -> str:
     if len(runs) > 1:
         raise ValueError("the manual's table of interfaces needs one run of all rows, without ROWS")
     for run in runs:
-        parts = GAPS_BEGIN, describe(run), markdown(GAPS, gaps(run)), GAPS_END
+        parts = GAPS_BEGIN, describe(run), markdown(OVERVIEW, list(overview(run))), GAPS_END
         document = _replace(document, GAPS_BEGIN, GAPS_END, "\n\n".join(parts))
     return document
 

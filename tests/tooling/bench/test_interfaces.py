@@ -123,7 +123,10 @@ def test_the_worst_gap_is_printed_first() -> None:
 def test_the_manual_takes_the_table_from_one_run() -> None:
     text = DOCUMENT.read_text(encoding="utf-8")
     table = [Row(*names, {"kvorum": [1.0] * 5, "etcd": [1.0] * 5}) for names in SUMMARY_ROWS]
-    run = replace(RESULTS, rows=GAPS, earlier=[replace(RESULTS, rows=table)])
-    assert "| CLI: get, 200 bytes | 2 | etcdctl | 10.0 | 0.20 |" in replace_figures(text, run)
+    listing = Row("CLI: ls", "9 keys", "per second", {"kvorum": [14.0], "etcdctl": [10.0]})
+    run = replace(RESULTS, rows=[*GAPS, listing], earlier=[replace(RESULTS, rows=table)])
+    page = replace_figures(text, run)
+    assert "| CLI | 2 | 1 | 0.80 | 0.20 | get, 200 bytes |" in page
+    assert "| REST |" not in page, "its only row compares kvorum with itself"
     with pytest.raises(ValueError, match="one run of all rows"):
         replace_figures(text, replace(RESULTS, rows=GAPS[:1], earlier=[run, *run.earlier]))
