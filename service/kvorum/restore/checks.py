@@ -13,7 +13,6 @@ from kvorum.storage.datadir import check_empty
 from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.layout import (
     IDENTITY,
-    FormerIdentity,
     Identity,
     lock_directory,
     read_diverged_index,
@@ -62,7 +61,7 @@ def check_pin(restore_id: RestoreId, fingerprint: str) -> None:
         )
 
 
-def check_stopped(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
+def check_stopped(fs: FileSystem, data_dir: Path) -> Identity:
     """Return the identity of a data directory. Raises StartError if it is unusable or in use."""
     try:
         identity = read_identity(fs, data_dir)
@@ -78,8 +77,6 @@ def check_stopped(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
 def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
     """Say why a cluster should not be recovered from this data directory."""
     identity = read_identity(fs, data_dir)
-    if not isinstance(identity, Identity):
-        return
     wrong_at = read_diverged_index(fs, data_dir, identity.member_id)
     if wrong_at is not None:
         yield (

@@ -473,12 +473,11 @@ def _replayed(fs: FileSystem, path: Path, data: SurvivingData, progress: Progres
         size_bytes += len(entry.data)
     # Members whose logs end with the same entry get the same digest, whatever their snapshots.
     state = f"{identity.cluster_id} {data.last.term}.{data.last.index} {machine.state_hash}"
-    cluster_uid = machine.cluster_uid
+    # A restored node may not have replicated its UID and origin yet.
+    cluster_uid = machine.cluster_uid or identity.inherited_uid
     history = machine.restore_history | {identity.cluster_id}
-    if isinstance(identity, Identity):  # A restored node may not have replicated these yet.
-        cluster_uid = cluster_uid or identity.inherited_uid
-        if identity.restore_origin:
-            history |= {identity.restore_origin}
+    if identity.restore_origin:
+        history |= {identity.restore_origin}
     return Backup(
         Head(identity.cluster_id, data.last, membership),
         machine,

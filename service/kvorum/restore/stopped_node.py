@@ -282,11 +282,6 @@ def recover_directory(
     with _explaining_errors(path), closing(lock_directory(fs, path)):
         staging.finish_switch_locked(fs, path)
         identity = read_identity(fs, path)
-        if not isinstance(identity, Identity):
-            raise DataDirectoryError(
-                f"{path} was written by an older release: start its node with this one, stop it "
-                "again, and then try again"
-            )
         address = address_of(NodeId(identity.member_id))
         source = survivor_backup(fs, path, [address])
         kept = path / staging.next_kept(fs, path)

@@ -26,8 +26,7 @@ Data directory
 that.
 
 ``identity.json`` is written after the first segment, so a directory with an identity always has a
-log. Format 1 has no ``member_id`` (it was the address) and no ``uid``; it is upgraded when it is
-opened. The field ``rescue`` marks an interrupted ``kvorum recover``, which must be run again.
+log. The field ``rescue`` marks an interrupted ``kvorum recover``, which must be run again.
 ``restoring`` is present while a backup is being restored into the directory, and
 ``putting_aside`` while a former member's data is being archived (``kvorum.storage.datadir``).
 

@@ -43,7 +43,6 @@ from kvorum.storage.layout import (
     SNAPSHOTS,
     UNFINISHED_RECOVERY,
     WAL,
-    FormerIdentity,
     Identity,
     PendingArchive,
     check_not_restoring,
@@ -166,9 +165,9 @@ class DataDirectory:
     ) -> "DataDirectory":
         """Create or open the directory, lock it, and check that it belongs to this node.
 
-        ``cluster_id``, ``members`` and ``uid`` apply only to a new directory (``uid`` also to one
-        in format 1); afterwards the recorded values are used. Raises DataDirectoryError, or
-        CorruptLog if there is a damaged log without an identity.
+        ``cluster_id``, ``members`` and ``uid`` apply only to a new directory; afterwards the
+        recorded values are used. Raises DataDirectoryError, or CorruptLog if there is a damaged log
+        without an identity.
         """
         given = Identity(FORMAT_VERSION, node_id, address, uid, cluster_id, tuple(members))
         with _explain_errors(path):
@@ -310,7 +309,7 @@ def make_directories(fs: FileSystem, path: Path) -> None:
 def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> Identity:
     """Return the data directory's verified identity, or record ``given`` on the first start.
 
-    Also upgrades format 1 and finishes an interrupted reinitialization or recovery.
+    Also finishes an interrupted reinitialization or recovery.
     """
     remove_leftover(fs, path)
     if not fs.exists(path / IDENTITY):
@@ -323,13 +322,8 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
             f"{path} belongs to node {recorded.node_id!r}, but this node is {given.node_id!r}. "
             "Set SELF_ID back, or give this node its own DATA_DIR."
         )
-    if isinstance(recorded, FormerIdentity):
-        _check_address(path, recorded.members, given)
-        upgraded = replace(given, cluster_id=recorded.cluster_id, members=recorded.members)
-        write_identity(fs, path, upgraded)
-        return upgraded
     check_not_restoring(path, recorded)
-    _check_address(path, (address_of(NodeId(recorded.member_id)),), given)
+    _check_address(path, address_of(NodeId(recorded.member_id)), given)
     if recorded.putting_aside is not None:
         return finish_reinitialize(fs, path, recorded, segment_bytes=segment_bytes)
     if recorded.rescue is not None:
@@ -353,10 +347,10 @@ def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
     create_log(fs, wal, segment_bytes=segment_bytes)
 
 
-def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None:
-    if given.member_id not in possible:
+def _check_address(path: Path, address: str, given: Identity) -> None:
+    if given.member_id != address:
         raise DataDirectoryError(
-            f"{path} belongs to the member at {' or '.join(possible)}, but SELF_ADDRESS is "
+            f"{path} belongs to the member at {address}, but SELF_ADDRESS is "
             f"{given.member_id}. A member keeps its address: set it back. To move a node, run "
             "`etcdctl member update` and set LISTEN_ADDRESS, or "
             "add it at its new address with a new DATA_DIR and promote it, then remove this member."
@@ -437,7 +431,7 @@ def check_empty(fs: FileSystem, path: Path) -> None:
     mount_points = {part for part in names & {WAL, SNAPSHOTS} if not data_files(fs, path / part)}
     occupants = sorted(names - _IGNORED_NAMES - mount_points)
     identity = read_identity(fs, path) if IDENTITY in occupants else None
-    if not occupants or (isinstance(identity, Identity) and identity.restoring):
+    if not occupants or (identity is not None and identity.restoring):
         return
     raise DataDirectoryError(
         f"{path} is not empty: it contains {occupants[0]}. To replace a stopped node's data and "

@@ -22,7 +22,6 @@ from kvorum.storage.layout import (
     SNAPSHOTS,
     UNFINISHED_RECOVERY,
     WAL,
-    FormerIdentity,
     Identity,
     read_diverged_index,
 )
@@ -236,7 +235,7 @@ def _read_snapshot(fs: FileSystem, path: Path) -> FoundSnapshot:
 
 
 def predict_start(
-    fs: FileSystem, path: Path, snapshots: list[FoundSnapshot], identity: Identity | FormerIdentity
+    fs: FileSystem, path: Path, snapshots: list[FoundSnapshot], identity: Identity
 ) -> StartPrediction:
     """Predict whether a node would start from the data directory ``path``.
 
@@ -247,8 +246,6 @@ def predict_start(
     before = None
     while (verdict := _predict_once(fs, path, damage, identity)).start_error and verdict != before:
         before = verdict
-    if not isinstance(identity, Identity):
-        return verdict
     kept = None
     if verdict.start_error:
         kept = _predict_once(fs, path, damage, identity, is_last_copy=True).recovered
@@ -261,7 +258,7 @@ def _predict_once(
     fs: FileSystem,
     path: Path,
     damage: dict[Path, str],
-    identity: Identity | FormerIdentity,
+    identity: Identity,
     *,
     is_last_copy: bool = False,
 ) -> StartPrediction:
@@ -270,7 +267,7 @@ def _predict_once(
     ``damage`` caches each snapshot's defect and is updated in place.
     """
     log, directory = path / WAL, path / SNAPSHOTS
-    rescue = identity.rescue if isinstance(identity, Identity) else None
+    rescue = identity.rescue
     if rescue is not None and not is_last_copy:
         return StartPrediction(None, ORIGIN, UNFINISHED_RECOVERY)
     former = () if rescue is None else (rescue.former_cluster_id,)

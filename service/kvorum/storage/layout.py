@@ -119,14 +119,6 @@ class Identity(
     restore_origin: str = ""
 
 
-class FormerIdentity(Struct, frozen=True, gc=False):
-    """An identity in format 1, whose member ID is the configured address, one of ``members``."""
-
-    node_id: str
-    cluster_id: str
-    members: tuple[str, ...]
-
-
 def format_at(level: int) -> int:
     """Return the number that a directory records if it may hold data of this format level."""
     return FORMAT_VERSION if level <= FIRST_LEVEL else level
@@ -136,7 +128,7 @@ class _AnyIdentity(Struct):
     format: int
 
 
-def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
+def read_identity(fs: FileSystem, path: Path) -> Identity:
     """Read the identity of the data directory ``path``. Raises DataDirectoryError."""
     file = path / IDENTITY
     content = fs.read(file)
@@ -144,8 +136,6 @@ def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
         version = msgspec.json.decode(content, type=_AnyIdentity).format
         if FORMAT_VERSION <= version <= NEWEST_LEVEL:
             return msgspec.json.decode(content, type=Identity)
-        if version == 1:
-            return msgspec.json.decode(content, type=FormerIdentity)
     except (msgspec.DecodeError, UnicodeDecodeError) as cause:
         raise DataDirectoryError(
             f"{file} is damaged ({cause}). Restore the file, or choose another DATA_DIR."

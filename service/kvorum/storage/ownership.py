@@ -26,7 +26,6 @@ from kvorum.storage.layout import (
     IDENTITY,
     PARTS,
     WAL,
-    FormerIdentity,
     Identity,
     read_record,
     write_identity,
@@ -52,14 +51,13 @@ class ForeignPart(CorruptLog):
         )
 
 
-def check_parts(fs: FileSystem, path: Path, identity: Identity | FormerIdentity) -> None:
+def check_parts(fs: FileSystem, path: Path, identity: Identity) -> None:
     """Raise ForeignPart if a part of the data directory belongs to another one. Raises OSError."""
-    needs_mark = isinstance(identity, Identity) and identity.has_marked_parts
     for part in (path / name for name in PARTS):
         owner = _read_owner(fs, part)
         if owner is not None and not _is_owner(identity, owner):
             raise _other_owner(part, owner)
-        if owner is None and needs_mark and part.name == WAL and has_log(fs, path):
+        if owner is None and identity.has_marked_parts and part.name == WAL and has_log(fs, path):
             raise _unknown_owner(part)
 
 
@@ -107,9 +105,7 @@ def _read_owner(fs: FileSystem, part: Path) -> Identity | None:
     return None if owner is _DAMAGED else owner
 
 
-def _is_owner(identity: Identity | FormerIdentity, owner: Identity) -> bool:
-    if isinstance(identity, FormerIdentity):
-        return False
+def _is_owner(identity: Identity, owner: Identity) -> bool:
     return identity.uid == owner.uid or _was_recovered_from(identity, owner)
 
 

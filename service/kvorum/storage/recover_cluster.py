@@ -14,7 +14,6 @@ from kvorum.storage.layout import (
     PARTS,
     SNAPSHOTS,
     WAL,
-    FormerIdentity,
     Identity,
     check_not_restoring,
     read_identity,
@@ -31,7 +30,7 @@ class SurvivingData(Struct, frozen=True):
     ``warnings`` name damage that cost no data, unless ``log.damage`` is set too.
     """
 
-    identity: Identity | FormerIdentity
+    identity: Identity
     snapshot: Path | None
     log: Salvaged
     last: EntryId
@@ -46,8 +45,7 @@ def surviving_data(fs: FileSystem, path: Path, *, is_last_copy: bool) -> Survivi
     ForeignFile or OSError.
     """
     identity = read_identity(fs, path)
-    if isinstance(identity, Identity):
-        _check_complete(path, identity)
+    _check_complete(path, identity)
     snapshots = _SurvivingSnapshots(DryRun(fs), path, identity)
     base = snapshots.last or ORIGIN
     log = salvage(FrozenLog(fs), path / WAL, base, is_last_copy=is_last_copy)
@@ -75,7 +73,7 @@ def _check_complete(path: Path, identity: Identity) -> None:
 class _SurvivingSnapshots:
     """A data directory's snapshot files. ``last`` and ``path`` describe the newest valid one."""
 
-    def __init__(self, fs: FileSystem, path: Path, identity: Identity | FormerIdentity) -> None:
+    def __init__(self, fs: FileSystem, path: Path, identity: Identity) -> None:
         self.last: EntryId | None = None
         self.path: Path | None = None
         self.warnings: list[str] = []
@@ -85,7 +83,7 @@ class _SurvivingSnapshots:
         if not fs.exists(directory):
             return
         fs.sync_directory(directory)  # Make the snapshots' names durable before use.
-        rescue = identity.rescue if isinstance(identity, Identity) else None
+        rescue = identity.rescue
         former = () if rescue is None else (rescue.former_cluster_id,)
         files = SnapshotFiles(fs, directory, identity.cluster_id, former)
         self.warnings += files.warnings
@@ -134,8 +132,6 @@ class OwnCopy:
         try:
             other, own = read_identity(self._fs, self._path), self._own
         except DataDirectoryError:  # A restart would report that, and change nothing.
-            return False
-        if not isinstance(other, Identity):
             return False
         is_same_node = (other.cluster_id, other.node_id) == (own.cluster_id, own.node_id)
         is_earlier = added_at_index(NodeId(other.member_id)) < added_at_index(NodeId(own.member_id))

@@ -24,7 +24,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import prefix_range
 from kvorum.raft.types import ORIGIN, Entry, EntryKind, Index
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.layout import SNAPSHOTS, WAL, Identity, read_identity
+from kvorum.storage.layout import SNAPSHOTS, WAL, read_identity
 from kvorum.storage.recovery import recover
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_store import SnapshotFiles
@@ -50,7 +50,6 @@ def change_users(data_dir: Path, changes: tuple[Change, ...]) -> None:
     """Append the changes as one entry to the log of a stopped single-node cluster."""
     fs = OsFileSystem()
     identity = read_identity(fs, data_dir)
-    assert isinstance(identity, Identity)
     kept = SnapshotFiles(fs, data_dir / SNAPSHOTS, identity.cluster_id).kept
     found = recover(fs, data_dir / WAL, kept[-1].last if kept else ORIGIN)
     stamp = next(

@@ -105,13 +105,6 @@ async def test_a_running_node_cannot_be_recovered(fs: MemoryFileSystem) -> None:
     data.close()
 
 
-async def test_an_older_release_must_be_upgraded_first(fs: MemoryFileSystem) -> None:
-    former = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": []}'
-    fs.replace(DATA / "identity.json", former)
-    with pytest.raises(DataDirectoryError, match="start its node with this one"):
-        force_recovery(fs, DATA)
-
-
 async def test_a_full_disk_is_reported_and_recovery_can_be_retried(fs: MemoryFileSystem) -> None:
     fs.fault = fails_with(errno.ENOSPC, "create", ".snap.tmp")
     with pytest.raises(DataDirectoryError, match="ENOSPC"):

@@ -44,7 +44,6 @@ async def check_new(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2")
 async def check_all_there(fs: MemoryFileSystem, path: Path, member_id: str = OLD) -> None:
     """Assert that ``path`` still has its identity, its whole log and both snapshots."""
     identity = read_identity(fs, path)
-    assert isinstance(identity, Identity)
     assert (identity.member_id, identity.putting_aside) == (member_id, None)
     found = recover(fs, path / "wal", at(20))
     assert [entry.index for entry in found.entries] == list(range(21, LAST + 1))

@@ -189,7 +189,7 @@ def test_other_errors_of_the_disk_are_explained() -> None:
     [
         (b'{"format": 99, "new": true}', "has format level 99"),
         (b"", "is damaged"),
-        (b'{"format": 1, "node_id": "Node-1"}', "is damaged"),
+        (b'{"format": 1, "node_id": "Node-1"}', "has format level 1,"),
         (b'{"format": 2, "node_id": "Node-1"}', "is damaged"),
         (b"\xff", "is damaged"),
     ],
@@ -219,27 +219,6 @@ def test_a_crash_at_any_step_of_the_first_start_is_harmless(keep: bool) -> None:
             assert survivor.exists(path / "identity.json"), "durable when open returns"
         opened(path, fs=survivor)
         assert recover(survivor, path / "wal").entries == []
-
-
-FORMER = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": ["localhost:8001"]}'
-
-
-def test_an_identity_of_format_1_is_upgraded(tmp_path: Path) -> None:
-    """Format 1 used the address as the member ID and had no UID."""
-    opened(tmp_path).close()
-    (tmp_path / "identity.json").write_bytes(FORMER)
-    opened(tmp_path, uid="new", cluster_id="c2").close()
-    again = opened(tmp_path, uid="newer")
-    expected = Identity(2, "Node-1", "localhost:8001", "new", "c1", ("localhost:8001",))
-    assert again.identity == expected
-    again.close()
-
-
-def test_format_1_with_another_address_is_rejected(tmp_path: Path) -> None:
-    opened(tmp_path).close()
-    (tmp_path / "identity.json").write_bytes(FORMER)
-    assert "SELF_ADDRESS is localhost:8002" in refused(tmp_path, address="localhost:8002")
-    assert (tmp_path / "identity.json").read_bytes() == FORMER
 
 
 def test_a_node_that_joins_adopts_what_it_is_given(tmp_path: Path) -> None:

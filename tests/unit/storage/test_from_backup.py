@@ -104,16 +104,6 @@ def test_a_directory_with_foreign_files_is_rejected() -> None:
     assert fs.names(DATA) == ["thesis.tex"]
 
 
-def test_a_directory_of_an_older_format_is_not_overwritten() -> None:
-    fs = MemoryFileSystem()
-    fs.make_directory(DATA)
-    fs.create(DATA / "identity.json").close()
-    former = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": []}'
-    fs.replace(DATA / "identity.json", former)
-    with pytest.raises(DataDirectoryError, match="is not empty"):
-        restored(fs)
-
-
 async def test_an_interrupted_restore_cannot_be_recovered() -> None:
     fs = MemoryFileSystem()
     fs.fault = fails_with(errno.ENOSPC, "create", ".snap.tmp")

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError
-from kvorum.storage.layout import FormerIdentity, PendingArchive, read_identity, write_identity
+from kvorum.storage.layout import PendingArchive, read_identity, write_identity
 from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.segment import RECORDS_OFFSET
 from tests.simulator.memory_fs import MemoryFileSystem
@@ -118,15 +118,6 @@ def test_a_log_without_its_snapshots_is_not_used(fs: MemoryFileSystem) -> None:
     data = read(fs)
     assert (data.last.index, data.log.entries) == (0, [])
     assert "the log continues a snapshot" in data.log.damage
-
-
-def test_the_first_format_is_read(fs: MemoryFileSystem) -> None:
-    identity = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": ["a:1"]}'
-    former = changed(fs, DATA / "identity.json", identity)
-    for part in ("wal", "snapshots"):
-        former.remove(DATA / part / "owner.json")
-    data = read(former)
-    assert (data.identity, data.last.index) == (FormerIdentity("Node-1", "c1", ("a:1",)), LAST)
 
 
 @pytest.mark.parametrize(

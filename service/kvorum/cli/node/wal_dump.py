@@ -26,7 +26,7 @@ from kvorum.storage.inspection import (
     read_log,
     read_snapshots,
 )
-from kvorum.storage.layout import IDENTITY, SNAPSHOTS, WAL, FormerIdentity, Identity, read_identity
+from kvorum.storage.layout import IDENTITY, SNAPSHOTS, WAL, Identity, read_identity
 from kvorum.storage.recovery import Recovered
 from kvorum.util.sizes import size_text
 
@@ -151,7 +151,7 @@ def _shown(value: object) -> str:
 # --- Identity, snapshots, segments and records -----------------------------------------------
 
 
-def directory_line(path: Path, identity: Identity | FormerIdentity | None, problem: str) -> Line:
+def directory_line(path: Path, identity: Identity | None, problem: str) -> Line:
     fields: Fields = {"found": "directory", "path": str(path)}
     if identity is None:
         return fields | {"trouble": problem}, [f"{path}: {problem}"]
@@ -159,15 +159,14 @@ def directory_line(path: Path, identity: Identity | FormerIdentity | None, probl
     lines = [
         f"{path}",
         f"  node       {identity.node_id}",
+        f"  member     {identity.member_id}, directory {identity.uid}",
         f"  cluster    {identity.cluster_id}, formed by {formers}",
     ]
-    if isinstance(identity, Identity):
-        lines.insert(2, f"  member     {identity.member_id}, directory {identity.uid}")
-        fields |= {"member": identity.member_id, "uid": identity.uid}
-        if identity.restoring or identity.rescue:
-            what = "a restore" if identity.restoring else "a rescue"
-            lines.append(f"  unfinished {what} was started but not completed")
-            fields["unfinished"] = what
+    fields |= {"member": identity.member_id, "uid": identity.uid}
+    if identity.restoring or identity.rescue:
+        what = "a restore" if identity.restoring else "a rescue"
+        lines.append(f"  unfinished {what} was started but not completed")
+        fields["unfinished"] = what
     named = {"node": identity.node_id, "cluster": identity.cluster_id, "members": identity.members}
     return fields | named, lines
 
@@ -333,7 +332,7 @@ def _dump_directory(fs: FileSystem, path: Path, first: int, last: int | None) ->
                     end = batch.base.index
                 if batch.entries:
                     end = batch.entries[-1].index
-    if isinstance(identity, Identity) and identity.restoring:
+    if identity is not None and identity.restoring:
         identity, problem = None, "a backup was not restored completely"
     yield verdict_line(
         predict_start(fs, path, snapshots, identity)
@@ -342,7 +341,7 @@ def _dump_directory(fs: FileSystem, path: Path, first: int, last: int | None) ->
     )
 
 
-def _identity(fs: FileSystem, path: Path) -> tuple[Identity | FormerIdentity | None, str]:
+def _identity(fs: FileSystem, path: Path) -> tuple[Identity | None, str]:
     """Return the directory's identity and "", or None and the reason why it is unreadable."""
     try:
         return read_identity(fs, path), ""

@@ -288,8 +288,7 @@ class RestoreAgent:
             identity = read_identity(self._fs, self._path)
         except (OSError, DataDirectoryError):  # The node has logged why it cannot start.
             return NodeState()
-        uid = identity.uid if isinstance(identity, Identity) else ""
-        return NodeState(cluster_id=identity.cluster_id, directory_uid=uid)
+        return NodeState(cluster_id=identity.cluster_id, directory_uid=identity.uid)
 
     def rejoin(self, cluster_id: str) -> None:
         """Set the stopped node's data aside for the cluster that has replaced its own."""

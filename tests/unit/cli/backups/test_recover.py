@@ -38,9 +38,7 @@ def fs() -> MemoryFileSystem:
 
 
 def identity(fs: MemoryFileSystem) -> Identity:
-    found = read_identity(fs, DATA)
-    assert isinstance(found, Identity)
-    return found
+    return read_identity(fs, DATA)
 
 
 @pytest.mark.parametrize(
