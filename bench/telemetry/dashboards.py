@@ -184,10 +184,8 @@ async def run(seconds: float) -> None:
         port = places.clients[SPARE][1]
         async with Prometheus(directory, port, targets) as watcher:
             await prepare(f"http://{rest[leader]}", await watcher.now_s())
-            clients = asyncio.create_task(Load(rest, peers, pause_s=0.03, clients=2).run())
-            events = await run_scenario(nodes, watcher, seconds)
-            clients.cancel()
-            await asyncio.wait([clients])
+            async with Load(rest, peers, pause_s=0.03, clients=2).running():
+                events = await run_scenario(nodes, watcher, seconds)
             await picture(watcher, events, PICTURE)
     shutil.rmtree(directory)
     shutil.rmtree(nodes.directory)

@@ -3,8 +3,8 @@
 import asyncio
 import itertools
 import json
-from collections.abc import Coroutine, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import AsyncIterator, Coroutine, Iterator, Mapping
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 import grpc.aio
@@ -12,10 +12,11 @@ import httpx
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 WATCH_S = 1.0
+TIMEOUT_S = 5.0
 
 
 class Load:
-    """Clients of the nodes at ``rest`` and ``peers`` (host:port), which run until cancelled.
+    """Clients of the nodes at ``rest`` and ``peers`` (host:port).
 
     Errors and timeouts are expected, because the tests kill nodes.
     """
@@ -31,20 +32,36 @@ class Load:
         self._peers = peers
         self._pause_s = pause_s
         self._clients = clients
+        self._is_stopping = False
 
-    async def run(self) -> None:
-        async with httpx.AsyncClient(timeout=5.0) as client, asyncio.TaskGroup() as clients:
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Run the clients during the block, and then let each finish its request.
+
+        They are not cancelled, because httpx then leaks the idle connections that it is closing.
+        """
+        clients = asyncio.create_task(self._run())
+        try:
+            yield
+        finally:
+            self._is_stopping = True
+            await clients
+
+    async def _run(self) -> None:
+        async with httpx.AsyncClient(timeout=TIMEOUT_S) as client, asyncio.TaskGroup() as clients:
             for node in self._rest:
                 for _ in range(self._clients):
-                    clients.create_task(self._forever(self._keys(client, node)))
-                clients.create_task(self._forever(self._watches(client, node)))
-                clients.create_task(self._forever(self._health_checks(node)))
+                    clients.create_task(self._repeat(self._keys(client, node)))
+                clients.create_task(self._repeat(self._watches(client, node)))
+                clients.create_task(self._repeat(self._health_checks(node)))
 
-    async def _forever(self, turns: "Turns") -> None:
+    async def _repeat(self, turns: "Turns") -> None:
         for turn in turns:
             with suppress(httpx.TransportError, grpc.aio.AioRpcError):
                 await turn
             await asyncio.sleep(self._pause_s)  # Paces the client and synchronises nothing.
+            if self._is_stopping:
+                return
 
     def _keys(self, client: httpx.AsyncClient, node: int) -> "Turns":
         for number in itertools.count():
@@ -62,8 +79,8 @@ class Load:
         """Read a watch stream for ``WATCH_S`` seconds, then disconnect."""
         with suppress(TimeoutError):
             async with (
-                asyncio.timeout(WATCH_S),
                 client.stream("GET", f"http://{self._rest[node]}/watch?prefix=load/") as events,
+                asyncio.timeout(WATCH_S),
             ):
                 async for _ in events.aiter_lines():
                     pass
@@ -75,7 +92,7 @@ class Load:
     async def _health_check(self, node: int) -> None:
         async with grpc.aio.insecure_channel(self._peers[node]) as channel:
             health: Any = health_pb2_grpc.HealthStub(channel)  # Its types omit asyncio.
-            await health.Check(health_pb2.HealthCheckRequest())
+            await health.Check(health_pb2.HealthCheckRequest(), timeout=TIMEOUT_S)
 
 
 Turns = Iterator[Coroutine[Any, Any, object]]

@@ -3,7 +3,6 @@
 The rules run ``PACE`` times faster than in production. See :mod:`tests.deploy.live.scaled`.
 """
 
-import asyncio
 import shutil
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -141,15 +140,10 @@ async def monitored_cluster(directory: Path) -> AsyncIterator[MonitoredCluster]:
         rules = scaled(RULES, directory / "rules.yaml")
         async with Prometheus(directory, watcher_port, targets_of(rest), rules) as watcher:
             await prepare(f"http://{rest[leader]}", await watcher.now_s())
-            load = asyncio.create_task(Load(rest, peers, pause_s=0.3).run())
-            try:
+            async with Load(rest, peers, pause_s=0.3).running():
                 yield MonitoredCluster(nodes, watcher)
-            finally:
-                load.cancel()
-                await asyncio.wait([load])
         assert nodes.surprises() == []
     shutil.rmtree(nodes.directory)
-    assert load.cancelled(), "no client failed"
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
