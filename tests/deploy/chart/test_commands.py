@@ -89,6 +89,24 @@ def test_hooks(default: list[Manifest], job: str, run: list[str]) -> None:
     assert understood(pod).replicas == 3
 
 
+def test_extra_arguments_override_the_charts_options() -> None:
+    values = {
+        "rollout.before.extraArgs": ["--drain", "2s"],
+        "rollout.after.extraArgs": ["--timeout=9s"],
+        "backup.enabled": True,
+        "backup.follow.enabled": True,
+        "backup.persistence.enabled": True,
+        "backup.extraArgs": ["--keep", "2", "--max-lag=3s"],
+    }
+    pods = dict(pod_templates(render(values)))
+
+    for hook in ("pre-upgrade", "pre-rollback"):
+        assert understood(pods[f"Job/prod-kvorum-{hook}"]).drain == 2
+    assert understood(pods["Job/prod-kvorum-post-upgrade"]).timeout == 9
+    backup = understood(pods["Deployment/prod-kvorum-backup"])
+    assert (backup.keep, backup.max_lag) == (2, 3)
+
+
 def test_when_hooks_run(default: list[Manifest]) -> None:
     hooks = {
         each["metadata"]["name"]: each["metadata"]["annotations"]

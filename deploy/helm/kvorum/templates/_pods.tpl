@@ -234,3 +234,19 @@ wins, as it does in Kubernetes. The order is kept, because a value can refer to 
 {{- range . }}{{ if deepEqual . (get $last .name) }}{{ $kept = append $kept . }}{{ end }}{{ end -}}
 {{- toYaml (uniq $kept) -}}
 {{- end -}}
+
+{{/*
+The chart's options for a command, except those that extraArgs sets, because kvorum rejects an
+option with two values. Takes a list: the options, each followed by its value, and extraArgs.
+*/}}
+{{- define "kvorum.optionsUnlessGiven" -}}
+{{- $given := list }}
+{{- range last . }}
+{{- $given = append $given (toString . | splitList "=" | first) }}
+{{- end }}
+{{- $options := list }}
+{{- range chunk 2 (first .) }}
+{{- if not (has (first .) $given) }}{{ $options = concat $options . }}{{ end }}
+{{- end }}
+{{- toJson $options }}
+{{- end -}}

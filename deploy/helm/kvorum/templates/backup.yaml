@@ -28,18 +28,21 @@
 {{- $_ := set $pod "volumeMounts" $mounts }}
 {{- $_ := set $pod "env" (concat $env (.extraEnv | default list)) }}
 {{- end }}
-{{- $args := list "backup" $destination "--keep" (.keep | int | toString) "--prefix" (.prefix | default $fullname) }}
+{{- $extra := .extraArgs | default list }}
+{{- $options := list "--keep" (.keep | int | toString) "--prefix" (.prefix | default $fullname) }}
+{{- $args := concat (list "backup" $destination) (include "kvorum.optionsUnlessGiven" (list $options $extra) | fromJsonArray) }}
 {{- range .encryptTo }}
 {{- $args = concat $args (list "--encrypt-to" .) }}
 {{- end }}
 {{- if $follow.enabled }}
 {{- $lag := printf "%ds" ($follow.maxLagSeconds | default 10 | int) }}
 {{- $every := printf "%dh" ($follow.fullEveryHours | default 24 | int) }}
-{{- $args = concat $args (list "--follow" "--max-lag" $lag "--full-every" $every "--probe-port" "8082") }}
+{{- $times := include "kvorum.optionsUnlessGiven" (list (list "--max-lag" $lag "--full-every" $every) $extra) | fromJsonArray }}
+{{- $args = concat $args (list "--follow") $times (list "--probe-port" "8082") }}
 {{- $_ := set $pod "probePort" 8082 }}
 {{- $_ := set $pod "restartPolicy" "Always" }}
 {{- end }}
-{{- $_ := set $pod "args" (concat $args (.extraArgs | default list)) }}
+{{- $_ := set $pod "args" (concat $args $extra) }}
 {{- if $follow.enabled }}
 apiVersion: apps/v1
 kind: Deployment

@@ -24,7 +24,7 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- $root := .root -}}
 {{- $options := index $root.Values.rollout .phase -}}
 {{- $hook := printf "%s-%s" (eq .phase "before" | ternary "pre" "post") .hook }}
-{{- $args := list "rollout" .phase
+{{- $args := list
   "--replicas" ($root.Values.replicaCount | int | toString)
   "--members" (include "kvorum.memberPattern" $root)
   "--timeout" (printf "%ds" (int $options.timeoutSeconds)) }}
@@ -34,7 +34,9 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- if eq .phase "before" }}
 {{- $args = concat $args (list "--drain" (printf "%ds" (max $drain 10))) }}
 {{- end }}
-{{- $args = concat $args (.extraArgs | default list) ($options.extraArgs | default list) }}
+{{- $extra := concat (.extraArgs | default list) ($options.extraArgs | default list) | default list }}
+{{- $args = include "kvorum.optionsUnlessGiven" (list $args $extra) | fromJsonArray }}
+{{- $args = concat (list "rollout" .phase) $args $extra }}
 {{- $env := list (dict "name" "KVORUM_ROLLOUT_WANTED" "value" (include "kvorum.podsChecksum" $root)) }}
 {{- $envFrom := list }}
 {{- if eq .phase "before" }}
