@@ -86,6 +86,13 @@ def test_default_values_warn_only_of_tls_and_backups(default_notes: str) -> None
     assert [bullet.split()[1] for bullet in bullets] == ["Passwords", "Backups"], warnings
 
 
+def test_without_a_warning_there_is_no_heading() -> None:
+    backup: dict[str, object] = {"backup.enabled": True, "backup.persistence.enabled": True}
+    values = backup | {"image.repository": "registry.example/kvorum", "tls.mode": "generated"}
+
+    assert "WARNINGS" not in notes(values)
+
+
 def test_references_that_are_expanded_cause_no_warning() -> None:
     config = {"REST_URL": "http://$(POD_NAME)/", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://$(HOST)"}
 
