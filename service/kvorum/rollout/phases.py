@@ -175,7 +175,9 @@ def lockout(running: Mapping[str, str], *, requires_users: bool, requires_secret
         return (
             "this release is open, and auth.enabled=true, the default, would lock out its clients. "
             "Nothing was changed. To keep it open, set auth.enabled=false. To secure it, first "
-            f"upgrade with auth.stage=optional,auth.peers=optional. {_GUIDE}"
+            "upgrade with auth.stage=optional,auth.peers=optional. In both cases, add host names "
+            "that the chart does not know, such as a load balancer's, to config.ALLOWED_HOSTS. "
+            f"{_GUIDE}"
         )
     is_known = running.get("CLUSTER_SECRET_FILE") or running.get("PEER_TLS_MODE") == "required"
     if requires_secret and not is_known:
