@@ -48,7 +48,7 @@ examples:
 APPLY = """\
 Create, change and delete users and roles so that they match the applications in a YAML file. Only
 what a file of the same name created is changed or deleted. A file without a name removes no user.
-Requires the role root. See docs/how-to/connect-an-application.md for all fields.
+Requires the role root. See docs/reference/permissions.md for all fields.
 
   name: web-team
   applications:
