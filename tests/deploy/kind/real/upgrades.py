@@ -21,6 +21,7 @@ from tests.deploy.kind.real.release import (
     helm,
     helm_error,
     pod_uids,
+    pods,
     secret_data,
     wait_until_healthy,
 )
@@ -84,7 +85,8 @@ def upgrade_secured(image):
     options = ("--reuse-values", f"--set-string=image.tag={release.values['image']['tag']}")
 
     helm(*_UPGRADE, *options, "--set=updateStrategy.rollingUpdate.partition=1")
-    assert _versions() > old
+    images = {name: pod["spec"]["containers"][0]["image"] for name, pod in pods().items()}
+    assert [name for name in images if images[name].endswith(_TAG)] == ["kvorum-0"], images
     yield f"upgraded two of three pods; {shop.verify()}"
 
     helm("rollback", "kvorum", "1", "--wait", TIMEOUT)
