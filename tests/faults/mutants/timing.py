@@ -96,6 +96,6 @@ TIMING = (
         "results-not-in-snapshots",
         "a snapshot omits the typed results of outcomes",
         ("values",),
-        (Edit(snapshot, "_outcome_block", "if any(results)", "if False"),),
+        (Edit(snapshot, "_outcome_block", "[outcome.result for", "[None for"),),
     ),
 )
