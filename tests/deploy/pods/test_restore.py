@@ -38,8 +38,10 @@ async def test_a_read_replica_can_outlive_all_voters(image: Image) -> None:
         for ordinal in range(3):
             cluster.claims.delete(f"data-kvorum-{ordinal}")
         cluster.held.clear()
+        # The empty voters form a new cluster, so one of them must name the data to replace.
+        await installation.nodes.become(voters(3))
         command = "kvorum rollout restore-job --from-node kvorum-read-0 2>/dev/null"
-        job = await execute(cluster.readers.pod(0), "sh", "-c", command)
+        job = await execute(cluster.pod(0), "sh", "-c", command)
         await cluster.run_job(json.loads(job))
         await cluster.settled()
 
