@@ -143,22 +143,26 @@ async def test_a_cancelled_watch_is_removed(node: Peer, stub: Any) -> None:
     await soon(lambda: node.watches.hub.watchers == 0)
 
 
-async def test_a_client_that_does_not_read_is_cut_off(node: Peer, stub: Any) -> None:
-    call = await opened(stub, Request(prefix=b""))
-    service = node.transport._server._watches
-    written = 0
-    while node.watches.hub.watchers:
-        node.watches.put(b"a", b"x" * 100_000)
-        written += 1
-        assert written < 2000, "200 MB went somewhere"
-        await asyncio.sleep(0.001)  # so that what can be sent is sent
-    seen, cancelled = await read_all(call)
-    assert 0 < seen < written - 50
-    assert cancelled.reason == pb.WatchCancelled.REASON_LAGGING
-    assert cancelled.resume_revision == seen + 1
-    await soon(lambda: service.streams == 0)
-    again = await opened(stub, Request(prefix=b"", from_revision=seen + 1))
-    assert (await read(again)).change.revision == seen + 1
+async def test_a_client_that_does_not_read_is_cut_off(cluster: PeerGroup) -> None:
+    """With room for one stream, the second watch shows that the first has been released."""
+    (node,) = await cluster.start(node_options(free_addresses(2), 1, watch_streams_max=1))
+    async with aio.insecure_channel(node.address) as channel:
+        stub: Any = kvorum_pb2_grpc.WatchStub(channel)
+        call = await opened(stub, Request(prefix=b""))
+        assert node.recorder.open_streams.total() == 1
+        written = 0
+        while node.watches.hub.watchers:
+            node.watches.put(b"a", b"x" * 100_000)
+            written += 1
+            assert written < 2000, "200 MB went somewhere"
+            await asyncio.sleep(0.001)  # so that what can be sent is sent
+        seen, cancelled = await read_all(call)
+        assert 0 < seen < written - 50
+        assert cancelled.reason == pb.WatchCancelled.REASON_LAGGING
+        assert cancelled.resume_revision == seen + 1
+        await soon(lambda: node.recorder.open_streams.total() == 0)
+        again = await opened(stub, Request(prefix=b"", from_revision=seen + 1))
+        assert (await read(again)).change.revision == seen + 1
 
 
 async def test_a_full_stream_counts(cluster: PeerGroup) -> None:
