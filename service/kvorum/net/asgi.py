@@ -382,9 +382,8 @@ def challenges_for(headers: Mapping[bytes, bytes]) -> bytes:
     """Return the value of ``WWW-Authenticate`` for a request with these headers.
 
     Many HTTP libraries send a password only after a 401, and some read only the first challenge, so
-    Basic comes first. A browser answers Basic with a password dialog of its own, so its scripts are
-    not offered Basic. For a page that the user opens, Basic comes second, where Chromium ignores
-    it.
+    Basic comes first. A browser opens its own password dialog for Basic, so its scripts are not
+    offered Basic. For a page that the user opens, Basic comes second, where Chromium ignores it.
     """
     mode = headers.get(b"sec-fetch-mode")  # Browsers send it only over trusted connections.
     if mode is not None:

@@ -86,16 +86,16 @@ _ON: Final = Mode.ON
 _LOCAL_PEERS: Final = ("127.", "[::1]:")
 """How a connection from loopback begins. Listeners never map IPv4 addresses to IPv6."""
 _REMEDIES: Final = (
-    "enable authentication (kvorum user add root --role root, then kvorum auth enable), or set "
-    "ALLOW_ANONYMOUS=true on the nodes"
+    "If the cluster has no users, run kvorum user add root --role root and kvorum auth enable on "
+    "a node's machine. To serve every client, set ALLOW_ANONYMOUS=true on the nodes"
 )
 _ONLY_LOCAL: Final = (
-    "this node serves clients without credentials only from its own machine, at localhost; there, "
-    + _REMEDIES
+    "this node serves clients without credentials only from its own machine, at localhost; send a "
+    "password or a token. " + _REMEDIES
 )
 _ONLY_CERTIFIED: Final = (
     "this node has TLS_CLIENT_CA_FILE, so it serves no client without credentials; send a client "
-    "certificate (--cert and --key), " + _REMEDIES
+    "certificate (--cert and --key), a password or a token. " + _REMEDIES
 )
 
 

@@ -21,6 +21,7 @@ OPEN_MODES = pytest.mark.parametrize("mode", [Mode.OFF, Mode.OPTIONAL])
 LOCAL = ("127.0.0.1", "127.8.9.10", "::1")
 REMOTE = ("10.0.0.9", "12.7.0.1", "::1:2", "2001:db8::1", "")
 MADE_UP = b"Basic " + b64encode(b"root:guessed")
+REMEDIES = r"send a password .* If the cluster has no users, .*auth enable.*ALLOW_ANONYMOUS=true"
 
 
 @OPEN_MODES
@@ -30,7 +31,7 @@ async def test_only_the_own_machine_is_served(mode: Mode) -> None:
         for address in LOCAL:
             assert await bench.put(Caller(address=address), b"k") is Status.SUCCESS
         for address in REMOTE:
-            with pytest.raises(AnonymousDenied, match=r"auth enable.*ALLOW_ANONYMOUS=true"):
+            with pytest.raises(AnonymousDenied, match=REMEDIES):
                 await bench.service(Caller(address=address))
 
 
