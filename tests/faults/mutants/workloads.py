@@ -78,7 +78,7 @@ VERDICTS = (
             ("etcd",),
             (Edit(StateMachine, "resume", "if shadow is None else shadow", ""),),
         ),
-        "log says",
+        "log says|the etcd watch of",
     ),
     (
         Mutant(

@@ -37,6 +37,7 @@ from tests.simulator.workloads.base import Workload
 
 _PREFIXES = (b"r/a/", b"r/b/", b"c/")
 _RECENT = 8
+_PLANNING_S = 0.005
 
 _Net = dict[bytes, tuple[Kept | None, Kept | None]]
 """Each key's record before and after a changeset."""
@@ -127,11 +128,23 @@ class Changesets(Workload):
             self._expect("reused request IDs", partial(_fail_as_reused, second))
 
     async def _revert(self) -> None:
-        """Revert a changeset. A step that has lost a race is repeated, on any node."""
+        """Revert a changeset, sometimes while another client writes one of its keys."""
         number = self.random.choice(self._numbers[-_RECENT:])
         if number == 1:  # It is another workload's.
             return
-        await self.attempt(lambda service: service.reverts.preview(number, None))
+        preview = await self.attempt(lambda service: service.reverts.preview(number, None))
+        clients = [self._revert_pages(number)]
+        if preview is not None and preview.items and self.random.random() < 0.5:
+            clients.append(self._interfere(self.random.choice(preview.items).key))
+        await asyncio.gather(*clients)
+
+    async def _interfere(self, key: bytes) -> None:
+        """Write a key at about the time between a step's plan and its transaction."""
+        await asyncio.sleep(self.random.random() * _PLANNING_S)
+        await self.write(lambda service, id_: service.put(id_, key, b"3"))
+
+    async def _revert_pages(self, number: int) -> None:
+        """Send a revert's steps. One that has lost a race is repeated, on any node."""
         start = None
         while page := await self.attempt(partial(_step, self.new_id(), number, start)):
             if page.outcome is not None and page.outcome.changed:
