@@ -3,18 +3,19 @@
 # not stored in the image:
 #   deploy/image/build.sh --secret id=pip.conf,src=/etc/pip.conf --secret id=ca.crt,src=…
 #
-# The image uses Debian's Python, so it is small and gets security updates from one source. For
-# reproducible builds, pin the base image: --build-arg BASE=debian:trixie-slim@sha256:…
-ARG BASE=debian:trixie-slim
+# For reproducible builds, pin the base image: --build-arg BASE=python:3.15-slim-trixie@sha256:…
+ARG BASE=python:3.15-slim-trixie
 
 # The base of both the builder and the final image, so that the virtual environment works in both.
 FROM ${BASE} AS python
 ARG DEBIAN_FRONTEND=noninteractive
-# Recompile the standard library: Debian's bytecode is validated by modification time, which
-# reproducible builds reset. Remove caches, logs and list backups, which also contain timestamps.
+# Remove pip, and compile the standard library to bytecode that does not depend on modification times,
+# which reproducible builds reset. Remove caches, logs and list backups, which contain timestamps.
 # hadolint ignore=DL3008 # unpinned to get security updates
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends ca-certificates python3 tini \
+    && apt-get install --yes --no-install-recommends ca-certificates tini \
+    && python3 -m pip uninstall --quiet --yes --root-user-action=ignore pip \
+    && rm -f /usr/local/bin/pip* \
     && PYTHONHASHSEED=0 python3 -m compileall -q -f --invalidation-mode unchecked-hash \
         "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')" \
     && apt-get clean \
@@ -26,7 +27,7 @@ ARG DEBIAN_FRONTEND=noninteractive
 WORKDIR /build
 # hadolint ignore=DL3008 # as above; only /opt/kvorum is copied from this stage
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends binutils python3-venv \
+    && apt-get install --yes --no-install-recommends binutils \
     && rm -rf /var/lib/apt/lists/* \
     && python3 -m venv /build/venv \
     && python3 -m venv --without-pip /opt/kvorum
@@ -50,7 +51,7 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
     --mount=type=secret,id=ca.crt,target=/run/secrets/ca.crt \
     [ "$COMPILED" != 1 ] || { \
       apt-get update \
-      && apt-get install --yes --no-install-recommends gcc libc6-dev python3-dev \
+      && apt-get install --yes --no-install-recommends gcc libc6-dev \
       && for name in ast-serialize librt mypy mypy-extensions pathspec typing-extensions; do \
         sed -n "/^$name==/,/[^\\\\]\$/p" requirements.lock; \
       done >compiler.lock \

@@ -75,9 +75,6 @@ test-long: setup programs ## tests that are too slow for CI, then `make accident
 	@$(BIN)/pytest --tier=long $(ARGS)
 	$(if $(ARGS),,@$(MAKE) --no-print-directory accidents)
 
-test-python%: ## `make test` on one version of Python, in a temporary clone (make test-python3.14)
-	@$(PYTHON) -m tools.pythons $*
-
 # A release is recorded after its gate, so the newest record is that of the last release.
 PRINT_LAST_RELEASE := from tests.compat.released.kept import LAST_COMMIT; print(LAST_COMMIT)
 
@@ -105,8 +102,8 @@ etcd: setup $(SELECTED_PACKAGE) ## compare etcd and kvorum, then test programs w
 upgrade: setup $(SELECTED_PACKAGE) ## upgrade clusters of the latest release to this version under load, for TIME=300 seconds
 	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.released --time $(or $(TIME),300)
 
-installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
-	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
+installs: setup ## test every installation method (minutes)
+	@$(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
 
 generated-clients: setup ## generate Python and TypeScript clients from api/swagger.yaml, and run them (minutes; needs npm)
 	@$(BIN)/pytest --timeout=900 tests/compat/openapi/try_generated_clients.py $(ARGS)

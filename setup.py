@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from setuptools import Extension
 
 
-def extensions() -> "list[Extension]":
+def extensions() -> list[Extension]:
     """Return extensions for `[tool.kvorum] compiled`, or none if pip only wants metadata."""
     if os.environ.get("KVORUM_COMPILE") != "1" or "dist_info" in sys.argv:
         return []

@@ -33,7 +33,7 @@ ALL = "requirements.lock"
 STAMP = VENV / "kvorum-lock.sha256"
 """Written once all development dependencies are installed."""
 RUNTIME_STAMP = VENV / "kvorum-runtime-lock.sha256"
-PYTHON_MIN = (3, 11)
+PYTHON_MIN = (3, 15)
 LOCKED = ("--no-compile", "--only-binary", ":all:", "--require-hashes", "--requirement")
 ATTEMPTS = 3
 PROGRESS_INTERVAL_S = 3.0
@@ -167,7 +167,7 @@ def advice_for(printed: str) -> str:
         return "the packages could not be installed; see the error above"
     return (
         "a locked package is unavailable for Python {}.{} on this platform. Try another Python: "
-        "make PYTHON=python3.13 …; or install without the lock: docs/getting-started/install.md"
+        "make PYTHON=python3.15 …; or install without the lock: docs/getting-started/install.md"
     ).format(*sys.version_info)
 
 
@@ -196,8 +196,8 @@ def require_python() -> None:
     if sys.version_info < PYTHON_MIN:  # This script can run on older versions.
         have = ".".join(str(part) for part in sys.version_info[:3])
         raise SetupError(
-            f"Python 3.11 or newer is needed, but {sys.executable} is {have}. "
-            "Select another one: make PYTHON=python3.12 …, or PYTHON=python3.12 ./run1.sh"
+            f"Python 3.15 or newer is needed, but {sys.executable} is {have}. "
+            "Select another one: make PYTHON=python3.15 …, or PYTHON=python3.15 ./run1.sh"
         )
 
 

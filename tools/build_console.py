@@ -1,7 +1,7 @@
 """Build ``console/`` into the files that a node serves under ``/console/``.
 
 The output is committed, so that releases and running nodes do not need Node.js. Run
-``tools/ensure_programs.py`` first to install Node.js and the npm packages.
+``tools/ensure_programs.py`` first to install the npm packages.
 """
 
 import argparse

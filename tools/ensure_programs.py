@@ -7,8 +7,6 @@ packages go to `console/node_modules`. The oldest supported pip is downloaded fo
 Run it after `make setup` as `python -m tools.ensure_programs`. It uses only the standard library.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -29,26 +27,19 @@ PROGRAMS = {
     "chromium": "chromium",
     "curl": "curl",
     "ip": "iproute2",
-    "node": "nodejs",
-    "npm": "npm",
     "prometheus": "prometheus",
     "promtool": "prometheus",
     "shellcheck": "shellcheck",
     "systemd-analyze": "systemd",
     "tini": "tini",
-    "uwsgi_python3": "uwsgi-plugin-python3",
     "zstd": "zstd",
 }
 
 CONSOLE = ROOT / "console"
 
-# Each Python version has its own oldest usable pip.
-OLDEST_PIPS = {
-    11: ("pip==23.0", "b5f88adff801f5ef052bcdef3daa31b55eb67b0fccd6d0106c206fa248e0463c"),
-    12: ("pip==23.2", "78e5353a9dda374b462f2054f83a7b63f3f065c98236a68361845c1b0ee7e35f"),
-    15: ("pip==25.3", "9655943313a94722b7774661c21049070f6bbb0a1516bf02f7c8d5d9201514cd"),
-}
-"""The pinned pip and its SHA-256, keyed by the first Python 3 minor version that uses it."""
+OLDEST_PIP = "pip==25.3"
+"""The oldest pip that runs on Python 3.15."""
+OLDEST_PIP_SHA256 = "9655943313a94722b7774661c21049070f6bbb0a1516bf02f7c8d5d9201514cd"
 
 
 class MissingError(Exception):
@@ -124,13 +115,10 @@ def link_system_helm(helm: Path, reason: str) -> None:
 
 def ensure_oldest_pip() -> Path:
     """Download the oldest supported pip if necessary, and return the path of its wheel."""
-    [library] = (VENV / "lib").glob("python3.*")
-    minor = int(library.name.removeprefix("python3."))
-    pinned, sha256 = OLDEST_PIPS[max(first for first in OLDEST_PIPS if first <= minor)]
-    wheel = VENV / f"{pinned.replace('==', '-')}-py3-none-any.whl"
+    wheel = VENV / f"{OLDEST_PIP.replace('==', '-')}-py3-none-any.whl"
     if not wheel.exists():
         with tempfile.TemporaryDirectory(dir=VENV, prefix="pip-") as scratch:
-            downloaded_wheel(Path(scratch), pinned, sha256).replace(wheel)
+            downloaded_wheel(Path(scratch), OLDEST_PIP, OLDEST_PIP_SHA256).replace(wheel)
     return wheel
 
 
@@ -139,6 +127,10 @@ def ensure_console_packages() -> None:
     stamp = CONSOLE / "node_modules" / "kvorum-lock.json"
     if stamp.is_file() and stamp.read_bytes() == lock:
         return
+    if not is_installed("npm"):
+        raise MissingError(
+            "npm is not on the PATH. Install Node.js 26 or newer: https://nodejs.org"
+        )
     say("installing the console's npm packages (once, 50 MB)")
     try:
         subprocess.run(["npm", "ci", "--loglevel=error"], cwd=CONSOLE, check=True)

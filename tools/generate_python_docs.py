@@ -205,8 +205,8 @@ def _stub(node: ast.FunctionDef) -> Iterator[str]:
 
 def _arguments(node: ast.arguments) -> list[str]:
     defaults = [None] * (len(node.args) - len(node.defaults)) + node.defaults
-    positional = list(map(_argument, node.args, defaults))
-    keywords = list(map(_argument, node.kwonlyargs, node.kw_defaults))
+    positional = list(map(_argument, node.args, defaults, strict=False))
+    keywords = list(map(_argument, node.kwonlyargs, node.kw_defaults, strict=False))
     rest = [f"**{_argument(node.kwarg, None)}"] if node.kwarg else []
     if _WRITE_ARGUMENTS.issubset(keywords):
         keywords = [keyword for keyword in keywords if keyword not in _WRITE_ARGUMENTS]

@@ -17,7 +17,7 @@ COMMON_OPTIONS = (
     "--quiet",
     "--universal",
     "--python-version",
-    "3.11",
+    "3.15",
     "--generate-hashes",
     "--no-config",
     "--no-header",

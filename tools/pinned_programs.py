@@ -4,8 +4,6 @@ Each package is downloaded once and verified by its SHA-256. The programs need n
 it. This module needs only the standard library, plus ``zstd`` for conda-forge packages.
 """
 
-from __future__ import annotations
-
 import hashlib
 import lzma
 import os

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from threading import Event
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.support.processes.nodes import NodeProcess
 
@@ -107,11 +107,10 @@ class Cluster(ABC):
         raise TimeoutError(f"no leader within {within_s} s; logs are in {self._directory}")
 
 
-ClusterT = TypeVar("ClusterT", bound=Cluster)
-
-
 @contextmanager
-def running(make: Callable[[Path], ClusterT], *, prefix: str) -> Iterator[ClusterT]:
+def running[ClusterT: Cluster](
+    make: Callable[[Path], ClusterT], *, prefix: str
+) -> Iterator[ClusterT]:
     """Start a cluster and wait for a leader. On exit, kill it and delete its data.
 
     ``make`` receives a temporary directory whose name starts with ``prefix``.
@@ -132,5 +131,5 @@ def ask(url: str, body: bytes | None = None) -> dict[str, Any] | None:
         with urllib.request.urlopen(asked, timeout=1) as response:
             answer: dict[str, Any] = json.load(response)
             return answer
-    except (urllib.error.URLError, OSError, http.client.HTTPException):
+    except urllib.error.URLError, OSError, http.client.HTTPException:
         return None

@@ -112,7 +112,7 @@ class System:
         try:
             connection.request("GET", self.health)
             return connection.getresponse().status == 200
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         finally:
             connection.close()

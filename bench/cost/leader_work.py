@@ -68,16 +68,16 @@ class _Disk:
         _hard_state: HardState | None,
         _entries: Sequence[Entry],
         _base: EntryId | None = None,
-    ) -> "Future[None]":
+    ) -> Future[None]:
         loop = asyncio.get_running_loop()
         written: Future[None] = loop.create_future()
         loop.call_soon(written.set_result, None)
         return written
 
-    def release(self, _index: Index) -> "Future[None]":
+    def release(self, _index: Index) -> Future[None]:
         return done(None)
 
-    def use_level(self, _level: int) -> "Future[None]":
+    def use_level(self, _level: int) -> Future[None]:
         return done(None)
 
 

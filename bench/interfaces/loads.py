@@ -2,13 +2,13 @@
 
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Struct
 
 from bench.load.dialects import Keys
 
-Driver: TypeAlias = Any
+type Driver = Any
 Call = Callable[[int], Awaitable[None]]
 """One repetition of a load, which gets its sequence number."""
 

@@ -13,14 +13,12 @@ from collections.abc import Coroutine, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from pkgutil import resolve_name
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from bench.interfaces import loads
 from bench.interfaces.loads import Call, Job
-
-T = TypeVar("T")
 
 
 class Library:
@@ -40,7 +38,7 @@ class Library:
         subprocess.run([sys.executable, "-c", f"{names}\n{self.program}"], check=True)
 
 
-def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+def finish[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that never suspends."""
     try:
         coroutine.send(None)

@@ -38,7 +38,7 @@ class Connection(asyncio.Protocol):
         self._response: asyncio.Future[int] | None = None
 
     @classmethod
-    async def open(cls, port: int) -> "Connection":
+    async def open(cls, port: int) -> Connection:
         """Connect to a local port. Raises ``OSError``."""
         _, connection = await asyncio.get_running_loop().create_connection(cls, HOST, port)
         return connection

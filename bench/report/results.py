@@ -53,7 +53,7 @@ class Results(Struct, frozen=True):
     """The titles of the steps that succeeded."""
     scale: float = 1.0
     """The fraction of their keys that the steps with a large store used."""
-    earlier: "list[Results]" = field(default_factory=list)
+    earlier: list[Results] = field(default_factory=list)
     """Earlier runs, newest first, each with only the rows that no later run has measured."""
 
     def row(self, load: str, at: str, measure: str) -> Row | None:

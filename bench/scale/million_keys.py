@@ -94,7 +94,7 @@ async def fill(directory: Path, keys: int, value: bytes) -> None:
     data.close()
 
 
-def serve(directory: Path, log: Path) -> "subprocess.Popen[bytes]":
+def serve(directory: Path, log: Path) -> subprocess.Popen[bytes]:
     environ = {
         **os.environ,
         "EXECUTED_COMMANDS_KEY": "_executed",

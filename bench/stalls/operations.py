@@ -50,7 +50,7 @@ class Operation(NamedTuple):
     burst_max: int | None = None
     errors: tuple[str, ...] = ()
     is_endless: bool = False
-    waiting: "tuple[Operation, int] | None" = None
+    waiting: tuple[Operation, int] | None = None
     is_collected: bool = False
 
     @property

@@ -125,7 +125,7 @@ def _is_leader(node: NodeProcess) -> bool:
     return bool(node.request("GET", "/cluster/members", headers=headers).json()["isLeader"])
 
 
-async def _open_watches(channel: grpc.aio.Channel, count: int) -> "asyncio.Task[None]":
+async def _open_watches(channel: grpc.aio.Channel, count: int) -> asyncio.Task[None]:
     """Watch the first ``count`` keys. Return the task that discards their events."""
     requests = (
         pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key(number).encode()))

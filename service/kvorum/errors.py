@@ -136,7 +136,7 @@ class UserChangeRefused(Conflict):
         self.reason = reason
 
     @classmethod
-    def because(cls, reason: StrEnum) -> "UserChangeRefused":
+    def because(cls, reason: StrEnum) -> UserChangeRefused:
         """Return the error whose message is the reason's text."""
         return cls(reason.value, reason=reason)
 

@@ -32,7 +32,7 @@ def acknowledged(fs: MemoryFileSystem, recovered: Recovered, batches: Sequence[B
         for batch in batches:
             writer.write(writer.frame(batch.hard_state, batch.entries, batch.base))
             done += 1
-    except (PowerCut, OSError):
+    except PowerCut, OSError:
         return done
     return done
 

@@ -49,7 +49,7 @@ class Model(Struct, frozen=True):
     commit: int = 0
     hard_term: int = 0
 
-    def after(self, step: Step) -> "Model":
+    def after(self, step: Step) -> Model:
         match step:
             case Append(first, terms, commit):
                 whole = self.terms[: first - 1] + terms

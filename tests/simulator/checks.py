@@ -58,7 +58,7 @@ class Durable:
 
     def writing(
         self,
-        written: "Future[None]",
+        written: Future[None],
         hard_state: HardState | None,
         entries: Sequence[Entry],
         base: EntryId | None,
@@ -88,7 +88,7 @@ class Durable:
         if hard_state is not None:
             self.hard_state = hard_state
 
-    def require_in(self, found: "Durable", node: NodeId) -> None:
+    def require_in(self, found: Durable, node: NodeId) -> None:
         """Require that the recovered state ``found`` contains everything that was durable."""
         self.settle()
         mine, theirs = self.hard_state, found.hard_state
@@ -106,7 +106,7 @@ class Durable:
             holds = found.holds(index, term) or self._replaced_in(found)
             require(holds, "what was acknowledged survives a crash", node, index, term)
 
-    def _replaced_in(self, found: "Durable") -> bool:
+    def _replaced_in(self, found: Durable) -> bool:
         """Return whether the recovered state ``found`` has a newer term than this durable state.
 
         If so, a write in flight at the crash may legitimately have overwritten entries.

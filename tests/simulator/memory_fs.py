@@ -54,7 +54,7 @@ class _Content:
         self._written = set(_sectors(0, len(data)))  # The others are only allocated.
         self.unreadable: set[int] = set()
 
-    def copy(self) -> "_Content":
+    def copy(self) -> _Content:
         copy = _Content(self.path)
         copy.data, copy.durable = self.data.copy(), self.durable.copy()
         copy._dirty, copy._written = self._dirty.copy(), self._written.copy()
@@ -111,7 +111,7 @@ class _Content:
                 self.unreadable.add(sector)
         self._dirty.clear()
 
-    def after_crash(self, keep: Keep) -> "_Content":
+    def after_crash(self, keep: Keep) -> _Content:
         size = max(len(self.data), len(self.durable)) if keep() else len(self.durable)
         survivor = _Content(self.path, bytes(self.durable.ljust(size, b"\0")))
         survivor.data[:] = self.data.ljust(size, b"\0")
@@ -138,7 +138,7 @@ def _sectors(offset: int, end: int) -> range:
 
 
 class MemoryFile:
-    def __init__(self, fs: "MemoryFileSystem", content: _Content) -> None:
+    def __init__(self, fs: MemoryFileSystem, content: _Content) -> None:
         self._fs = fs
         self._content = content
         self._locks = False
@@ -191,7 +191,7 @@ class MemoryFile:
 
 
 class MemoryReader:
-    def __init__(self, fs: "MemoryFileSystem", content: _Content) -> None:
+    def __init__(self, fs: MemoryFileSystem, content: _Content) -> None:
         self._fs = fs
         self._content = content
 
@@ -268,7 +268,7 @@ class MemoryFileSystem:
         """Return whether the file at ``path`` is this one, and not another of the same name."""
         return self._files.get(path) is content
 
-    def after_crash(self, keep: Keep) -> "MemoryFileSystem":
+    def after_crash(self, keep: Keep) -> MemoryFileSystem:
         """Return the file system as it is after a power loss. Do not use this one afterwards."""
         survivor = MemoryFileSystem()
         lost = {path for path in self._new_directories if not keep()}  # Including their contents.
@@ -283,7 +283,7 @@ class MemoryFileSystem:
         survivor._durable_files = dict(survivor._files)
         return survivor
 
-    def after_exit(self) -> "MemoryFileSystem":
+    def after_exit(self) -> MemoryFileSystem:
         """Return the file system as it is after a process exit. Do not use this one afterwards.
 
         No data is lost, and unsynced data stays unsynced.

@@ -45,7 +45,7 @@ class _State(Struct):
     permissions: dict[str, dict[KeyRange, Access]] = {}
     roles: dict[str, frozenset[str]] = {}
 
-    def copy(self) -> "_State":
+    def copy(self) -> _State:
         permissions = {role: dict(given) for role, given in self.permissions.items()}
         return _State(permissions, dict(self.roles))
 

@@ -46,7 +46,7 @@ class Saver(Actor):
         try:
             written = await self._call(lambda service: service.put(request_id, b"saver", b"1"))
             raw = await self._call(lambda service: asyncio.ensure_future(read_backup(service)))
-        except (Rejected, OutcomeUnknown, OSError, SnapshotDamaged):
+        except Rejected, OutcomeUnknown, OSError, SnapshotDamaged:
             return
         fs = MemoryFileSystem()
         fs.replace(_FILE, raw)

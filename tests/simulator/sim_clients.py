@@ -9,7 +9,7 @@ from asyncio import AbstractEventLoop, Future
 from collections.abc import Callable, Sequence
 from contextvars import copy_context
 from random import Random
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from msgspec import Struct
 
@@ -24,8 +24,7 @@ from tests.simulator.linearizability import Answer, Kind, Operation
 from tests.simulator.trace import Trace
 from tests.simulator.virtual_time import Gate
 
-T = TypeVar("T")
-Ask = Callable[[KvService], Future[T]]
+type Ask[T] = Callable[[KvService], Future[T]]
 
 
 class Unreachable(Rejected):
@@ -94,7 +93,7 @@ class Line:
         self._options = options
         self._context = copy_context()  # Belongs to no node's process.
 
-    async def call(self, machine: Machine, ask: Ask[T]) -> T:
+    async def call[T](self, machine: Machine, ask: Ask[T]) -> T:
         """Call ``ask`` with the service of the node on ``machine``, and return its result.
 
         Raises :class:`Rejected` if the request was definitely not applied, and
@@ -123,7 +122,7 @@ class Line:
             return timeout_s + self._random.random() * options.late_s
         return 0.0
 
-    def _serve(self, process: Process, ask: Ask[T], response: "Future[T]") -> None:
+    def _serve[T](self, process: Process, ask: Ask[T], response: Future[T]) -> None:
         """Handle a request inside the node's process."""
         try:
             result = ask(process.service)
@@ -131,7 +130,7 @@ class Line:
             self._later(_fail, response, error)
             return
 
-        def pass_on(done: "Future[T]") -> None:
+        def pass_on(done: Future[T]) -> None:
             if done.cancelled():
                 return
             if (error := done.exception()) is None:
@@ -152,12 +151,12 @@ def _lost() -> ConnectionLost:
     return ConnectionLost("no response", request_id="")
 
 
-def _succeed(response: "Future[T]", value: T) -> None:
+def _succeed[T](response: Future[T], value: T) -> None:
     if not response.done():
         response.set_result(value)
 
 
-def _fail(response: "Future[T]", error: BaseException) -> None:
+def _fail[T](response: Future[T], error: BaseException) -> None:
     if not response.done():
         response.set_exception(error)
 
@@ -177,15 +176,15 @@ class Actor:
     async def run(self) -> None:
         """Make calls until ``stopping`` is set."""
 
-    async def _call(self, ask: Ask[T]) -> T:
+    async def _call[T](self, ask: Ask[T]) -> T:
         """Send a request to a random machine with :meth:`Line.call`."""
         return await self._line.call(self._random.choice(self._machines), ask)
 
-    async def _try(self, ask: Ask[T]) -> T | None:
+    async def _try[T](self, ask: Ask[T]) -> T | None:
         """Send a request to a random machine. Return None on an error or an unknown outcome."""
         try:
             return await self._call(ask)
-        except (Rejected, OutcomeUnknown, InvalidRequest):
+        except Rejected, OutcomeUnknown, InvalidRequest:
             return None
 
     def _new_id(self) -> str:
@@ -265,14 +264,14 @@ class Client(Actor):
         request_id = self._request_id()
         machine = self._random.choice(self._machines)
 
-        def ask(service: KvService) -> "Future[ReadResult]":
+        def ask(service: KvService) -> Future[ReadResult]:
             done: Future[ReadResult] = self._loop.create_future()
             done.set_result(service.get_stale(request_id, key.encode()))
             return done
 
         try:
             result = await self._line.call(machine, ask)
-        except (Rejected, OutcomeUnknown):
+        except Rejected, OutcomeUnknown:
             return
         self._history.reads.append(Read(key, _value(result), result.revision))
 
@@ -350,7 +349,7 @@ class Client(Actor):
 
 
 def _asker(request_id: str, kind: Kind, key: bytes, args: tuple[bytes, ...]) -> Ask[Outcome]:
-    def ask(service: KvService) -> "Future[Outcome]":
+    def ask(service: KvService) -> Future[Outcome]:
         if kind is Kind.PUT:
             return service.put(request_id, key, *args)
         if kind is Kind.CAS:

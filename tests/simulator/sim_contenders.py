@@ -8,7 +8,7 @@ import asyncio
 from asyncio import Future
 from collections.abc import Awaitable, Callable, Sequence
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
 from kvorum.mvcc.types import Status
@@ -18,8 +18,6 @@ from tests.simulator.linearizability import Answer, Kind, Operation
 from tests.simulator.sim_clients import Actor, Line, Machine
 from tests.simulator.told import Claimed, Guarded, Told, Write
 from tests.simulator.trace import Trace
-
-T = TypeVar("T")
 
 TTLS_MS: Final = (1000, 2000)
 _ROUNDS_MAX: Final = 5
@@ -164,8 +162,8 @@ class Contender(Actor):
 
     # --- Helpers ---
 
-    async def _ask(self, ask: Callable[[LockService], Awaitable[T]]) -> T | None:
-        def begin(service: KvService) -> "Future[T]":
+    async def _ask[T](self, ask: Callable[[LockService], Awaitable[T]]) -> T | None:
+        def begin(service: KvService) -> Future[T]:
             return asyncio.ensure_future(ask(service.elections if self._leads else service.locks))
 
         return await self._try(begin)

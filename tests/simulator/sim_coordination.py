@@ -9,7 +9,7 @@ from asyncio import ensure_future
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation, WriteOp
@@ -20,8 +20,6 @@ from tests.simulator.linearizability import Answer, Kind, Operation
 from tests.simulator.sim_clients import Actor, Ask, ClientOptions, Line, Machine
 from tests.simulator.told import Claimed, Item, RangeRead, Told, Write
 from tests.simulator.trace import Trace
-
-T = TypeVar("T", bound=Outcome | TxnResult)
 
 PREFIX: Final = b"t/"
 EVERYTHING: Final = prefix_range(PREFIX)
@@ -204,7 +202,7 @@ class Coordinator(Actor):
 
         try:
             claimed = await self._line.call(machine, lambda kv: ensure_future(acquire(kv.locks)))
-        except (Rejected, OutcomeUnknown, InvalidRequest):
+        except Rejected, OutcomeUnknown, InvalidRequest:
             return
         self._responses.claimed.append(claimed)
         if claimed.position:
@@ -216,7 +214,7 @@ class Coordinator(Actor):
 
     # --- Helpers ---
 
-    async def _write(self, request_id: str, ask: Ask[T]) -> T | None:
+    async def _write[T: Outcome | TxnResult](self, request_id: str, ask: Ask[T]) -> T | None:
         """Send a write with retries and record its outcome. Return None if there is no result."""
         unsure, start = False, self._loop.time()
         for _ in range(self._options.attempts_max):

@@ -13,14 +13,12 @@ from collections import deque
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from kvorum.errors import KvorumError
 from tests.simulator.memory_fs import MemoryFileSystem, no_fault
 from tests.simulator.trace import Trace
 from tests.simulator.virtual_time import Gate
-
-T = TypeVar("T")
 
 USUAL_SYNC_S = (0.0002, 0.004)
 
@@ -56,7 +54,7 @@ class SimulatedDisk:
         self._workers: list[VirtualWorker] = []
         self._dead_workers: list[VirtualWorker] = []
 
-    def worker(self, gate: Gate) -> "VirtualWorker":
+    def worker(self, gate: Gate) -> VirtualWorker:
         """Create a storage worker for the process behind ``gate``."""
         worker = VirtualWorker(self, gate)
         self._workers.append(worker)
@@ -169,7 +167,7 @@ class VirtualWorker:
         self._idle: Future[None] | None = None
         self._is_dead = False
 
-    def submit(self, job: Callable[[], T]) -> "Future[T]":
+    def submit[T](self, job: Callable[[], T]) -> Future[T]:
         future: Future[T] = self._loop.create_future()
         self._jobs.append((job, future))
         if self._is_dead:

@@ -8,7 +8,7 @@ from asyncio import AbstractEventLoop
 from collections.abc import Callable, Collection, Sequence
 from contextvars import copy_context
 from random import Random
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from msgspec import Struct
 
@@ -42,10 +42,7 @@ class Place(Protocol):
     def close(self) -> None: ...
 
 
-P = TypeVar("P", bound=Place)
-
-
-class SimulatedNetwork(Generic[P]):
+class SimulatedNetwork[P: Place]:
     """The network between nodes. ``heard`` observes every batch sent, even if it is lost."""
 
     def __init__(

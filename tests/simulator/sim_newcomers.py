@@ -40,7 +40,7 @@ class Newcomer(Actor):
         request_id, is_repeatable = self._new_id(), self._random.random() < 0.5
         wait_s, queue = self._random.random() * 1.5, self._random.random() < 0.7
 
-        def ask(service: KvService) -> "Future[QueueEntry]":
+        def ask(service: KvService) -> Future[QueueEntry]:
             claiming = service.locks.acquire_with_new_lease(
                 _NAME,
                 _TTL_MS,

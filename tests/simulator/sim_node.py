@@ -52,15 +52,15 @@ class WatchedLog:
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
-    ) -> "Future[None]":
+    ) -> Future[None]:
         written = self._log.append(hard_state, entries, base)
         self._durable.writing(written, hard_state, entries, base)
         return written
 
-    def release(self, index: Index) -> "Future[None]":
+    def release(self, index: Index) -> Future[None]:
         return self._log.release(index)
 
-    def use_level(self, level: int) -> "Future[None]":
+    def use_level(self, level: int) -> Future[None]:
         return self._log.use_level(level)
 
 
@@ -116,7 +116,7 @@ class SimulatedMachine:
         invariants: Invariants,
         random: Random,
         trace: Trace,
-        restart: "Callable[[SimulatedMachine], None]",
+        restart: Callable[[SimulatedMachine], None],
     ) -> None:
         loop = asyncio.get_running_loop()
         assert isinstance(loop, VirtualTimeLoop), "a simulation requires a VirtualTimeLoop"

@@ -136,7 +136,7 @@ def _begin(ask: Callable[[], Awaitable[object]]) -> None:
     asyncio.ensure_future(ask()).add_done_callback(_ignore_expected_error)
 
 
-def _ignore_expected_error(task: "asyncio.Future[object]") -> None:
+def _ignore_expected_error(task: asyncio.Future[object]) -> None:
     error = None if task.cancelled() else task.exception()
     if error is not None and not isinstance(error, KvorumError):
         raise error

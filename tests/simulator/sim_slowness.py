@@ -151,7 +151,7 @@ async def _serves(node: RunningNode, request_id: str) -> bool:
     try:
         outcome = await node.service.put(request_id, key, value)
         result = await node.service.get(f"get-{request_id}", key)
-    except (Rejected, OutcomeUnknown):
+    except Rejected, OutcomeUnknown:
         return False
     require(outcome.status is Status.FULL or result.record is not None, "a write can be read")
     return True

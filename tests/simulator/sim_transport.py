@@ -28,7 +28,7 @@ _REJECTED_BACKOFF_S = 0.5
 class Connection:
     """A stream from ``caller`` to ``callee``. Either end may close it."""
 
-    def __init__(self, hello: Hello, caller: "SimulatedTransport", callee: "SimulatedTransport"):
+    def __init__(self, hello: Hello, caller: SimulatedTransport, callee: SimulatedTransport):
         self.hello = hello
         self.caller = caller
         self.callee = callee
@@ -84,7 +84,7 @@ class SimulatedTransport:
     def __init__(
         self,
         options: TransportOptions,
-        network: "SimulatedNetwork[SimulatedTransport]",
+        network: SimulatedNetwork[SimulatedTransport],
         gate: Gate,
         clock: Clock,
         assigned: Callable[[Assignment], None],
@@ -203,12 +203,12 @@ class SimulatedTransport:
         if listener is not None:
             self._network.dial(self.address, listener, connect)
 
-    def _call(self, hello: Hello, link: Link, attempt: int, callee: "SimulatedTransport") -> None:
+    def _call(self, hello: Hello, link: Link, attempt: int, callee: SimulatedTransport) -> None:
         if attempt == link.attempt:
             link.reached = callee
         callee.gate.call_soon(callee.answer, hello, self, link, attempt)
 
-    def answer(self, hello: Hello, caller: "SimulatedTransport", link: Link, attempt: int) -> None:
+    def answer(self, hello: Hello, caller: SimulatedTransport, link: Link, attempt: int) -> None:
         """Handle a handshake from another node."""
         there = self._callers.get(hello.sender_address)
         streaming_as = there.hello.node_id if there is not None and there.is_open else None
@@ -227,7 +227,7 @@ class SimulatedTransport:
             self.address, caller.address, lambda _: caller.gate.call_soon(done), lost
         )
 
-    def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
+    def _accept(self, hello: Hello, caller: SimulatedTransport) -> Connection:
         self._names.learn(hello.member, hello.node_id)
         self._handshake.accept(hello)
         former = self._callers.get(hello.sender_address)

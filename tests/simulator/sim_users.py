@@ -6,7 +6,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from random import Random
-from typing import Final, TypeVar
+from typing import Final
 
 from kvorum.errors import (
     Conflict,
@@ -43,8 +43,6 @@ from tests.simulator.told import Told, Write
 from tests.simulator.trace import Trace
 from tests.simulator.visits import Ban, Visit, Visits
 
-T = TypeVar("T")
-
 USER: Final = "guest"
 _ROLE: Final = "guests"
 _KEYS: Final = prefix_range(b"visited/")
@@ -58,10 +56,10 @@ _POLL_S: Final = 0.3
 class _Caller(Actor):
     """The base class of clients that call a node's authenticator."""
 
-    async def _ask(self, ask: Callable[[Authenticator], Coroutine[object, object, T]]) -> T:
+    async def _ask[T](self, ask: Callable[[Authenticator], Coroutine[object, object, T]]) -> T:
         machine = self._random.choice(self._machines)
 
-        def begin(_service: KvService) -> "Future[T]":
+        def begin(_service: KvService) -> Future[T]:
             assert machine.node is not None, "only a running node serves requests"
             return asyncio.ensure_future(ask(machine.node.guard))
 
@@ -144,7 +142,7 @@ class Warden(_Caller):
                 index = 1
             except Conflict:  # Users are not supported yet, or that ID's outcome is unknown.
                 request_id = self._new_id()
-            except (Rejected, OutcomeUnknown):
+            except Rejected, OutcomeUnknown:
                 pass
             else:
                 self._trace.tell("warden", "did", change)
@@ -185,7 +183,7 @@ class Guest(_Caller):
         kind = self._random.choice((_put, _put, _get, _watch))
         try:
             result = await self._ask(partial(kind, caller, request_id, key))
-        except (InvalidRequest, Rejected, OutcomeUnknown):
+        except InvalidRequest, Rejected, OutcomeUnknown:
             self._visits.refusals += 1
             return
         if isinstance(result, Outcome):

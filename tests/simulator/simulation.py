@@ -106,7 +106,7 @@ def run_seed(
             _end_all_tasks(loop, simulation)
 
 
-def _end_all_tasks(loop: VirtualTimeLoop, simulation: "_Simulation") -> None:
+def _end_all_tasks(loop: VirtualTimeLoop, simulation: _Simulation) -> None:
     """Cancel all remaining tasks and close the loop."""
     loop.set_exception_handler(lambda _loop, _context: None)
     simulation.close()
@@ -117,7 +117,7 @@ def _end_all_tasks(loop: VirtualTimeLoop, simulation: "_Simulation") -> None:
     loop.close()
 
 
-async def _all(tasks: list["asyncio.Task[object]"]) -> None:
+async def _all(tasks: list[asyncio.Task[object]]) -> None:
     await asyncio.gather(*tasks, return_exceptions=True)
 
 

@@ -14,10 +14,6 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import Executor
 from contextvars import Context, ContextVar, copy_context
-from typing import TypeVar, TypeVarTuple, Unpack
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 
 class _Call(asyncio.TimerHandle):
@@ -25,10 +21,10 @@ class _Call(asyncio.TimerHandle):
 
     __slots__ = ("args", "callback", "context", "gone", "when_s")
 
-    def __init__(
+    def __init__[*Ts](
         self,
         when_s: float,
-        callback: Callable[[Unpack[Ts]], object],
+        callback: Callable[[*Ts], object],
         args: tuple[*Ts],
         context: Context,
     ) -> None:
@@ -66,7 +62,7 @@ class Gate:
     ``after`` is called after each of those callbacks.
     """
 
-    def __init__(self, loop: "VirtualTimeLoop", name: str) -> None:
+    def __init__(self, loop: VirtualTimeLoop, name: str) -> None:
         self.name = name
         self.is_open = True
         self.after: Callable[[], None] = _nothing
@@ -77,12 +73,12 @@ class Gate:
         self._held: list[_Call] = []
         self._is_destroyed = False
 
-    def call_soon(self, callback: Callable[[Unpack[Ts]], object], *args: *Ts) -> None:
+    def call_soon[*Ts](self, callback: Callable[[*Ts], object], *args: *Ts) -> None:
         """Schedule a callback inside the process."""
         self._loop.call_soon(callback, *args, context=self.context)
 
-    def call_later(
-        self, delay_s: float, callback: Callable[[Unpack[Ts]], object], *args: *Ts
+    def call_later[*Ts](
+        self, delay_s: float, callback: Callable[[*Ts], object], *args: *Ts
     ) -> None:
         self._loop.call_later(delay_s, callback, *args, context=self.context)
 
@@ -139,8 +135,8 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
     def time(self) -> float:
         return self._now_s
 
-    def call_soon(
-        self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
+    def call_soon[*Ts](
+        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         call = _Call(self._now_s, callback, args, copy_context() if context is None else context)
         self._due.append(call)
@@ -149,19 +145,19 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
     call_soon_threadsafe = call_soon
     """There are no threads, but asyncio calls this to wake the loop on a signal."""
 
-    def call_later(
+    def call_later[*Ts](
         self,
         delay: float,
-        callback: Callable[[Unpack[Ts]], object],
+        callback: Callable[[*Ts], object],
         *args: *Ts,
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
         return self.call_at(self._now_s + delay, callback, *args, context=context)
 
-    def call_at(
+    def call_at[*Ts](
         self,
         when: float,
-        callback: Callable[[Unpack[Ts]], object],
+        callback: Callable[[*Ts], object],
         *args: *Ts,
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
@@ -170,9 +166,9 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         heapq.heappush(self._timers, (when, self._timer_count, call))
         return call
 
-    def run_in_executor(
-        self, _executor: Executor | None, func: Callable[[Unpack[Ts]], T], *args: *Ts
-    ) -> "asyncio.Future[T]":
+    def run_in_executor[T, *Ts](
+        self, _executor: Executor | None, func: Callable[[*Ts], T], *args: *Ts
+    ) -> asyncio.Future[T]:
         """Run ``func`` as a task instead of in a thread, so that it takes no virtual time."""
 
         async def work() -> T:
@@ -222,7 +218,7 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
     def _run(self, call: _Call) -> None:
         try:
             call.run()
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             raise
         except BaseException as error:  # noqa: BLE001 - as every event loop does
             context = {"message": f"exception in {call!r}", "exception": error, "handle": call}

@@ -37,9 +37,9 @@ class SigningKey:
         """Sign a token like a projected one. A claim that is set to None is left out."""
         claims = {"iss": ISSUER, "sub": SUBJECT, "aud": ["kvorum"], "exp": time.time() + lasts_s}
         claims = {name: value for name, value in (claims | changes).items() if value is not None}
-        return jwt.encode(
-            claims, self._key, algorithm or self._algorithm, {"kid": self._id} if self._id else {}
-        )
+        algorithm = algorithm or self._algorithm
+        header = {"kid": self._id} if self._id else {}
+        return jwt.encode(claims, jwt.Key.load(self._key, algorithm), algorithm, header)
 
 
 class IssuerServer(ThreadingHTTPServer):

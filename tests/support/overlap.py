@@ -4,15 +4,13 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from threading import Event
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 from unittest.mock import patch
 
 from kvorum.util import directory_lock
 
-T = TypeVar("T")
 
-
-def overlapping(
+def overlapping[T](
     first: Callable[[], T], second: Callable[[], T], *, at: tuple[object, str]
 ) -> tuple[T, T]:
     """Hold ``first`` at its first call of the attribute ``at``, and return both results.

@@ -3,16 +3,13 @@
 import asyncio
 import functools
 from collections.abc import Callable, Coroutine
-from typing import ParamSpec
 
 from tests.simulator.virtual_time import VirtualTimeLoop
 
 __all__ = ["VirtualTimeLoop", "in_virtual_time"]
 
-P = ParamSpec("P")
 
-
-def in_virtual_time(test: Callable[P, Coroutine[object, object, None]]) -> Callable[P, None]:
+def in_virtual_time[**P](test: Callable[P, Coroutine[object, object, None]]) -> Callable[P, None]:
     """Wrap an async test so that it runs on a :class:`VirtualTimeLoop`."""
 
     @functools.wraps(test)

@@ -4,12 +4,9 @@ import asyncio
 import threading
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def eventually(what: str, condition: Callable[[], T | None], *, within_s: float = 60.0) -> T:
+def eventually[T](what: str, condition: Callable[[], T | None], *, within_s: float = 60.0) -> T:
     """Poll ``condition`` and return its first true value. Fail after ``within_s``.
 
     The polls slow down, so that they do not take CPU time from the processes that are awaited.
@@ -26,7 +23,7 @@ def eventually(what: str, condition: Callable[[], T | None], *, within_s: float 
         pause_s = min(1.2 * pause_s, 0.2)
 
 
-async def eventually_async(
+async def eventually_async[T](
     what: str, condition: Callable[[], Awaitable[T | None]], *, within_s: float = 40.0
 ) -> T:
     """Like :func:`eventually`, but for a ``condition`` that must be awaited."""

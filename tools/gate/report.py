@@ -32,7 +32,8 @@ def table(results: Mapping[Step, Result]) -> str:
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
     rule = tuple("-" * width for width in widths)
     return "\n".join(
-        f"| {' | '.join(map(str.ljust, row, widths))} |" for row in (header, rule, *rows)
+        f"| {' | '.join(map(str.ljust, row, widths, strict=False))} |"
+        for row in (header, rule, *rows)
     )
 
 

@@ -1,10 +1,8 @@
 """The release checks, in the order in which they start."""
 
 from enum import Enum, auto
-from functools import partial
 from typing import NamedTuple
 
-from tools import pythons
 from tools.gate import samples
 from tools.gate.inputs import Reads
 from tools.gate.requirements import (
@@ -85,11 +83,6 @@ It is never recorded, so that no run can test a package of another commit.
 STEPS = (
     Step("check-workflows", Lane.PROCESSES),
     Step("ci", Lane.ALONE, requires=(root_user, programs("apt-get"))),
-    # `ci` runs `make test` on the newest Python, and these on all others.
-    *(
-        Step(f"test-python{version}", Lane.ALONE, requires=(partial(pythons.missing, version),))
-        for version in pythons.supported()[:-1]
-    ),
     COMPILE,
     Step("release", Lane.BUILDS, Build.COMPILED_IMAGE, (release_engine,)),
     Step(

@@ -233,7 +233,6 @@ class HttpProtocol(DetailedErrorProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._limiter.leave(self)
         self._cancel_timers()
-        self._unset_keepalive_if_required()  # After a reset, uvicorn's timer would keep this alive.
         if self._served is not None:  # uvicorn notifies only the newest request.
             self._served.disconnected = True
             self._served.message_event.set()
@@ -251,7 +250,7 @@ class HttpProtocol(DetailedErrorProtocol):
         self._served = None
         self.pipeline.clear()
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes) -> None:  # type: ignore[override]  # transports pass bytes
         if self._delayed:
             self._delayed += data
             self.flow.pause_reading()

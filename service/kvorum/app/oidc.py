@@ -16,7 +16,7 @@ import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import httpcore  # noqa: F401  # httpx would import it lazily and block the loop
 import httpx
@@ -55,9 +55,6 @@ class _Discovery(Struct):
 
 class _Jwks(Struct):
     keys: list[dict[str, Any]]
-
-
-_Document = TypeVar("_Document", _Discovery, _Jwks)
 
 
 class FetchFailed(Exception):
@@ -99,7 +96,7 @@ class Issuer(Struct, frozen=True):
     def _read_files(self) -> tuple[ssl.SSLContext, str]:
         if self.ca_file is None:
             context = httpx.create_ssl_context()
-        else:  # Python 3.13's default context rejects the CAs of many Kubernetes clusters.
+        else:  # Python's default context rejects the CAs of many Kubernetes clusters.
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.load_verify_locations(self.ca_file)
         if self.token_file is None:
@@ -125,7 +122,9 @@ async def _with_published_keys(found: KeySet, own_token: str) -> KeySet:
         return replace(found, published=None)
 
 
-async def _get(url: str, context: ssl.SSLContext, bearer: str, kind: type[_Document]) -> _Document:
+async def _get[Document: (_Discovery, _Jwks)](
+    url: str, context: ssl.SSLContext, bearer: str, kind: type[Document]
+) -> Document:
     """Download a JSON document over HTTPS, without following redirects."""
     if not url.startswith("https://"):
         raise FetchFailed(f"{url} is not an https:// URL")
@@ -163,6 +162,12 @@ class _Key(NamedTuple):
     id: str
     public: Any
     algorithms: tuple[str, ...]
+
+    def bound_to(self, algorithm: Any) -> jwt.Key:
+        """Return the key for the algorithm that a token names, if the issuer allows that one."""
+        if algorithm not in self.algorithms:
+            raise jwt.InvalidAlgorithmError("its key does not allow its alg value")
+        return jwt.Key.load(self.public, algorithm)
 
 
 class _Saved(Struct):
@@ -280,7 +285,7 @@ def _signing_key(member: dict[str, Any]) -> _Key | None:
         return None
     try:
         key = jwt.PyJWK(member)
-    except (jwt.PyJWTError, KeyError, TypeError, NotImplementedError):
+    except jwt.PyJWTError, KeyError, TypeError, NotImplementedError:
         return None
     is_any_rsa = key.key_type == "RSA" and not member.get("alg")  # It is optional (§4.4).
     algorithms = _RSA_ALGORITHMS if is_any_rsa else (key.algorithm_name,)
@@ -324,11 +329,12 @@ class OidcVerifier:
     async def verify(self, text: bytes) -> VerifiedToken:
         """Check a token's signature and claims. Raises as :meth:`IssuerKeys.find` does."""
         try:
-            key_id = jwt.get_unverified_header(text).get("kid", "")
+            header = jwt.get_unverified_header(text)
+            key_id = header.get("kid", "")
             key = await self.keys.find(key_id)
             claims = jwt.decode(
                 text,
-                key.public,
+                key.bound_to(header.get("alg")),
                 key.algorithms,
                 {"require": ["exp", "sub"], "enforce_minimum_key_length": True},
                 audience=self._audience,

@@ -212,7 +212,7 @@ def _resource(settings: Settings, version: str) -> dict[str, str]:
     return resource
 
 
-def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tracing | None":
+def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> Tracing | None:
     """Start tracing, and add trace ids to log lines. Return None if tracing is disabled.
 
     OpenTelemetry is imported only if it is enabled. Its variables, and its packages on PYTHONPATH,

@@ -657,7 +657,7 @@ def _sighup_handler(handler: Callable[[], None]) -> Iterator[None]:
         signal.signal(signal.SIGHUP, before)
 
 
-def _open_oidc(settings: Settings) -> "OidcVerifier | None":
+def _open_oidc(settings: Settings) -> OidcVerifier | None:
     if not settings.oidc_audience:
         return None
     from kvorum.app.oidc import open_verifier  # noqa: PLC0415 - slow to import

@@ -14,7 +14,6 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import TypeVar
 
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.node.integrity.quarantine import Quarantine
@@ -30,13 +29,12 @@ from kvorum.util.sizes import size_text
 
 _log = logging.getLogger("kvorum.node")
 
-T = TypeVar("T")
 
 ALONE_S = 3.0
 """How long a node without OTHER_NODES waits for a peer. Members redial at least once a second."""
 
 
-async def open_or_stand_in(
+async def open_or_stand_in[T](
     directory: DataDirectory,
     open_in: Callable[[DataDirectory], Awaitable[Storage[T]]],
     stand_in: Callable[[DataDirectory, CorruptLog], AbstractContextManager[DataDirectory]],

@@ -126,7 +126,7 @@ class _Pipe:
         self._output: Queue[bytes | BaseException | None] = Queue(16)
         self._is_closed = False
 
-    def through(self, copy: Callable[["_Pipe", "_Pipe"], None]) -> Generator[bytes]:
+    def through(self, copy: Callable[[_Pipe, _Pipe], None]) -> Generator[bytes]:
         def run() -> None:
             try:
                 copy(self, self)

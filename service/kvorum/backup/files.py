@@ -119,7 +119,7 @@ class File(Struct, frozen=True, gc=False):
         """Whether this is the first segment after changes that were never stored."""
         return f"_{Start.GAP.value}{self.after_index}_" in self.series
 
-    def covers(self, segment: "File") -> bool:
+    def covers(self, segment: File) -> bool:
         """Return whether this is a merged file whose range includes a segment of its series."""
         is_within = self.from_index <= segment.from_index and position(segment) <= position(self)
         return bool(self.merge_token) and self.series == segment.series and is_within

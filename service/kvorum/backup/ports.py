@@ -74,7 +74,7 @@ def read_marks(cluster: Cluster) -> Marks:
     for key, value, created in sorted(cluster.records(), key=lambda record: record[2]):
         try:
             record = msgspec.json.decode(value, type=_StoredMark)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             continue
         if key in (LAST_KEY, RESTORABLE_KEY):
             records.append((record.time * 1000, record.revision))

@@ -351,7 +351,7 @@ def _proxy_pools(proxy: str, options: dict[str, Any]) -> ProxyManager:
 
 def _client(access: Access, environ: Mapping[str, str]) -> Minio:
     context = create_urllib3_context()
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would reject common private CAs
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # It would reject common private CAs
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     http = _ProxyAwarePools(
         ssl_context=context,

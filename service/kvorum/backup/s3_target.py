@@ -54,7 +54,7 @@ class S3Target:
                 self._discard(name, reason)
             raise
 
-    def _put(self, name: str, upload: "_Upload") -> str:
+    def _put(self, name: str, upload: _Upload) -> str:
         try:
             with upload.deferring_signals():
                 return self._bucket.put(name, upload)

@@ -27,7 +27,7 @@ _LIBRARIES = ("minio", "urllib3", "certifi")
 """The libraries installed by the ``s3`` extra."""
 
 
-def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
+def open_bucket(location: S3Location, environ: Mapping[str, str]) -> Bucket:
     """Create an S3 client without connecting. Raise ToolError if it cannot be configured."""
     try:
         from kvorum.backup.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
@@ -68,7 +68,7 @@ def is_data_directory(where: Path | S3Location) -> TypeGuard[Path]:
         return False
     try:
         names = OsFileSystem().names(where)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     except OSError as error:
         raise ToolError(f"{where} cannot be read: {error.strerror}") from error

@@ -207,7 +207,7 @@ class Directory:
         with self._translate_errors("listed"):
             try:
                 found = self.fs.names(self.path)
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 text = f"{self.path} is not a directory: create it, or mount a volume there"
                 raise ToolError(text) from None
         with self._translate_errors("changed"):

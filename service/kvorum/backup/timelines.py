@@ -95,7 +95,7 @@ class Timeline:
             file.series == first.series and file.index < first.from_index for file in self.files
         )
 
-    def supersedes(self, other: "Timeline") -> bool:
+    def supersedes(self, other: Timeline) -> bool:
         """Return whether this timeline started with a restore after the end of ``other``."""
         if self.origin is None or other is self or other.end.prefix != self.end.prefix:
             return False

@@ -164,7 +164,7 @@ def _parser_for(words: Sequence[str]) -> ArgumentParser:
     return make_parser(kind)
 
 
-def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, "_SubParsersAction[Any]"]:
+def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, _SubParsersAction[Any]]:
     parser = kind(
         prog="kvorum",
         usage="%(prog)s [options] COMMAND ...",

@@ -246,7 +246,7 @@ def prompt_password(question: str) -> str:
     try:
         with Path(_TERMINAL).open(encoding="utf-8"):
             return getpass(question)
-    except (OSError, EOFError):
+    except OSError, EOFError:
         raise InvalidOption(
             "cannot prompt for a password without a terminal: set KVORUM_PASSWORD_FILE or "
             "KVORUM_TOKEN_FILE (if KVORUM_USER is set, the password file applies only to that "
@@ -296,7 +296,7 @@ class Logins:
         try:
             saved = self._file.read_bytes().strip() or b"{}"
             self._kept = msgspec.json.decode(saved, type=dict[str, str])
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             pass  # There has been no login.
         except OSError as error:
             self.problem = f"{self._file} cannot be read: {error.strerror}"

@@ -13,17 +13,15 @@ type. These are plain classes, because creating dataclasses would slow the start
 
 from argparse import Action, ArgumentParser, ArgumentTypeError, _ActionsContainer
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Never, TypedDict, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Never, TypedDict, Unpack, overload
 
 from kvorum.client.environment import endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
 
-T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
-Parse = Callable[[str], T]
+type Parse[T] = Callable[[str], T]
 
 
-class Argument(Generic[T_co]):
+class Argument[T]:
     """An argument as its help shows it: ``KEY``, ``--ttl TIME`` or ``-o --output``.
 
     ``options`` are those of :class:`_Options` and of ``add_argument``.
@@ -37,7 +35,7 @@ class Argument(Generic[T_co]):
 
     if TYPE_CHECKING:  # To mypy, it is a read-only attribute.
 
-        def __get__(self, instance: object, owner: type) -> T_co: ...
+        def __get__(self, instance: object, owner: type) -> T: ...
         def __set__(self, instance: object, value: Never) -> None: ...
 
 
@@ -51,7 +49,7 @@ class _Options(TypedDict, total=False):
 @overload
 def required(usage: str, summary: str | None = None) -> Argument[str]: ...
 @overload
-def required(usage: str, summary: str, *, type: Parse[T]) -> Argument[T]: ...
+def required[T](usage: str, summary: str, *, type: Parse[T]) -> Argument[T]: ...
 def required(usage: str, summary: str | None = None, **options: Any) -> Argument[Any]:
     if usage.startswith("-"):
         options["required"] = True
@@ -67,11 +65,11 @@ def optional(
     usage: str, summary: str, *, default: str, **options: Unpack[_Options]
 ) -> Argument[str]: ...
 @overload
-def optional(
+def optional[T](
     usage: str, summary: str, *, type: Parse[T], **options: Unpack[_Options]
 ) -> Argument[T | None]: ...
 @overload
-def optional(usage: str, summary: str, *, type: Parse[T], default: T) -> Argument[T]: ...
+def optional[T](usage: str, summary: str, *, type: Parse[T], default: T) -> Argument[T]: ...
 def optional(usage: str, summary: str = "", **options: Any) -> Argument[Any]:
     if not usage.startswith("-"):
         options["nargs"] = "?"
@@ -81,12 +79,11 @@ def optional(usage: str, summary: str = "", **options: Any) -> Argument[Any]:
 @overload
 def repeated(usage: str, summary: str | None = None) -> Argument[list[str]]: ...
 @overload
-def repeated(usage: str, summary: str, *, type: Parse[T]) -> Argument[list[T]]: ...
+def repeated[T](usage: str, summary: str, *, type: Parse[T]) -> Argument[list[T]]: ...
 def repeated(usage: str, summary: str | None = None, **options: Any) -> Argument[Any]:
     if usage.startswith("-"):
         return Argument(usage, summary, action="append", default=[], **options)
-    # Without a default, Python 3.11 marks the argument as required.
-    return Argument(usage, summary, nargs="*", default=None, **options)
+    return Argument(usage, summary, nargs="*", **options)
 
 
 def duration(usage: str, summary: str, **options: Unpack[_Options]) -> Argument[float | None]:

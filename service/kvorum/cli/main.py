@@ -51,7 +51,7 @@ def _reported(argv: Sequence[str] | None) -> int:
         console.settle()
 
 
-def _run(argv: Sequence[str] | None, console: "Console") -> int:
+def _run(argv: Sequence[str] | None, console: Console) -> int:
     """Parse and run the command, then flush its output so that a write error can be reported."""
     words = sys.argv[1:] if argv is None else argv
     if words and words[0] == "serve":  # first, because loading the parser takes 0.2 s
@@ -99,7 +99,7 @@ def _exempt_from_gc() -> Iterator[None]:
             gc.enable()
 
 
-def run_version(_arguments: "CommandArguments | None", console: "Console") -> int:
+def run_version(_arguments: CommandArguments | None, console: Console) -> int:
     from kvorum.cli.stdio import Exit
     from kvorum.version import full_version
 

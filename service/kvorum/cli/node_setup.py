@@ -100,7 +100,7 @@ def node_name(data_dir: Path) -> str:
     """
     try:
         return read_identity(OsFileSystem(), data_dir).node_id
-    except (OSError, DataDirectoryError):  # reported later, when the node opens the directory
+    except OSError, DataDirectoryError:  # reported later, when the node opens the directory
         return name_of_host(socket.gethostname())
 
 

@@ -4,14 +4,13 @@ import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import wraps
-from typing import TypeVar
 
 from msgspec.structs import replace
 
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
 from kvorum.cli.errors import MESSAGE_LOST, report
 from kvorum.cli.output import Result
-from kvorum.cli.parsers.common import ClientArguments, CommandArguments, Declared
+from kvorum.cli.parsers.common import ClientArguments, CommandArguments
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
@@ -26,9 +25,7 @@ TIMEOUT_S = 10.0
 UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
 
-T = TypeVar("T")
-Connected = TypeVar("Connected", bound=ClientArguments)
-Run = Callable[[Declared, Console], int]
+type Run[Declared: CommandArguments] = Callable[[Declared, Console], int]
 Outcome = Result | int | None
 """What a handler returns: a result to print, or else its exit code. None means success."""
 
@@ -64,7 +61,7 @@ def changeset_for(
         console.warn(MESSAGE_LOST)
 
 
-def send(
+def send[T](
     client: ToolClient, call: Call[T], arguments: CommandArguments, console: Console
 ) -> tuple[T, bool]:
     """Send a write, and return its result with that of :func:`note_replay`."""
@@ -79,7 +76,9 @@ def send(
     return result, note_replay(arguments, console, is_replay=responses[-1].is_replay)
 
 
-def with_client(work: Callable[[ToolClient, Connected, Console], Outcome]) -> Run[Connected]:
+def with_client[Connected: ClientArguments](
+    work: Callable[[ToolClient, Connected, Console], Outcome],
+) -> Run[Connected]:
     """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)
@@ -90,7 +89,9 @@ def with_client(work: Callable[[ToolClient, Connected, Console], Outcome]) -> Ru
     return reports_errors(run)
 
 
-def reports_errors(work: Callable[[Declared, Console], Outcome]) -> Run[Declared]:
+def reports_errors[Declared: CommandArguments](
+    work: Callable[[Declared, Console], Outcome],
+) -> Run[Declared]:
     """Decorate a command so that its result and the errors of kvorum are printed."""
 
     @wraps(work)

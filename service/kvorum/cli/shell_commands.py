@@ -53,13 +53,13 @@ class Invocation(NamedTuple):
     def revert(self, changeset: int) -> str:
         return shell_line(["kvorum", "revert", str(changeset), *self.connection_words])
 
-    def pinned(self, cluster_uid: str) -> "Invocation":
+    def pinned(self, cluster_uid: str) -> Invocation:
         """Keep the offered commands from running against another shell's cluster."""
         is_given = any(word.partition("=")[0] == "--cluster-uid" for word in self.connection_words)
         pinning = option("--cluster-uid", cluster_uid) if cluster_uid and not is_given else []
         return self._replace(connection_words=[*self.connection_words, *pinning])
 
-    def with_message(self, message: str) -> "Invocation":
+    def with_message(self, message: str) -> Invocation:
         """Give the offered commands a changeset's message."""
         words = option("--message", message) if message else []
         return self._replace(connection_words=[*self.connection_words, *words])
@@ -69,11 +69,11 @@ class Invocation(NamedTuple):
         options, rest = self._split()
         return shell_line(["kvorum", *options, *added, *rest])
 
-    def without_flag(self, name: str) -> "Invocation":
+    def without_flag(self, name: str) -> Invocation:
         options, rest = self._split()
         return self._replace(argv=[*(word for word in options if word != name), *rest])
 
-    def without_option(self, name: str) -> "Invocation":
+    def without_option(self, name: str) -> Invocation:
         """Remove an option and its value."""
         options, rest = self._split()
         kept = []

@@ -141,7 +141,7 @@ def waiting() -> Iterator[Wait]:
     def note(_number: int, _frame: FrameType | None) -> None:
         """Do nothing: the signal is read from the wakeup socket."""
 
-    def wait(child: "subprocess.Popen[bytes]", forward: Callable[[int], None]) -> int:
+    def wait(child: subprocess.Popen[bytes], forward: Callable[[int], None]) -> int:
         while child.poll() is None:
             for number in reader.recv(64):
                 if number in FORWARDED:
@@ -165,12 +165,12 @@ def waiting() -> Iterator[Wait]:
             signal.signal(signal.SIGCHLD, of_children)
 
 
-def send(child: "subprocess.Popen[bytes]", number: int) -> None:
+def send(child: subprocess.Popen[bytes], number: int) -> None:
     with suppress(PermissionError):  # it now runs as another user (sudo), so wait for it to exit
         child.send_signal(number)
 
 
-def stop(child: "subprocess.Popen[bytes]") -> None:
+def stop(child: subprocess.Popen[bytes]) -> None:
     """Send SIGTERM to a child, and SIGKILL if it is still running after :data:`GRACE_S`.
 
     Windows has no such signals, so the child and its descendants are killed at once.

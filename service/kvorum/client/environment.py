@@ -30,7 +30,7 @@ class ClientOptions(TypedDict, total=False):
     timeout_s: Duration
     connect_timeout_s: Duration
     attempt_timeout_s: Duration
-    tracer_provider: "TracerProvider | None"
+    tracer_provider: TracerProvider | None
     transport: Any
     ca_file: str | Path | None
     cert_file: str | Path | None
@@ -38,7 +38,7 @@ class ClientOptions(TypedDict, total=False):
     user: str
     password: str
     token: str
-    renew_token: "RenewToken | None"
+    renew_token: RenewToken | None
     socket_file: str | Path | None
     cluster_uid: str
 

@@ -63,7 +63,7 @@ class Problem(Struct, frozen=True):
     fields: Mapping[str, object] = _NOTHING
     is_replay: bool = False
 
-    def __reduce__(self) -> tuple[type["Problem"], tuple[object, ...]]:
+    def __reduce__(self) -> tuple[type[Problem], tuple[object, ...]]:
         """Pickle ``fields`` as a dict, because its default, a mapping proxy, cannot be pickled."""
         head = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
         return type(self), (*head, dict(self.fields), self.is_replay)

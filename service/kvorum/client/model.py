@@ -3,12 +3,10 @@
 import json
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import Any, ClassVar, Generic, Literal, Protocol, TypeVar
+from typing import Any, ClassVar, Literal, Protocol
 
 from msgspec import Struct, field
 from msgspec.json import Decoder
-
-T = TypeVar("T")
 
 JSON_TYPE = "application/json"
 
@@ -80,7 +78,7 @@ class KeyValue(Struct, frozen=True):
             raise ValueError(f"the value of {self.key!r} was not fetched (keys_only=True)")
         try:
             return _decode(self.raw)
-        except (ValueError, RecursionError):  # msgspec rejects 1e999 and lone surrogates.
+        except ValueError, RecursionError:  # msgspec rejects 1e999 and lone surrogates.
             return json.loads(self.raw)
 
 
@@ -130,7 +128,7 @@ class RangeDeleted(Struct, frozen=True):
     replayed: bool = False
 
 
-class Page(Struct, Generic[T], frozen=True):
+class Page[T](Struct, frozen=True):
     """One page of a listing. ``cursor`` is empty on the last page.
 
     Key ranges also set ``revision``, at which the keys were read, and ``size_bytes``, the size of

@@ -12,7 +12,7 @@ import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from datetime import timedelta
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, overload
 from urllib.parse import quote, urlencode
 
 import msgspec
@@ -24,7 +24,6 @@ from kvorum.client.values import to_builtins
 
 # --- Calls and responses ---------------------------------------------------------------------
 
-T = TypeVar("T")
 
 _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need quoting.
 
@@ -45,7 +44,7 @@ class Response(Struct, frozen=True):
         return self.headers.get("idempotent-replayed") == "true"
 
 
-class Call(Struct, Generic[T], frozen=True):
+class Call[T](Struct, frozen=True):
     """A request, with the function that parses its response and its retry properties.
 
     Attributes:
@@ -143,7 +142,7 @@ def to_text(given: object, what: str) -> str:
         raise InvalidRequest(f"the {what} is not UTF-8: {error}") from error
 
 
-def without_bytes(given: T, what: str) -> T | str:
+def without_bytes[T](given: T, what: str) -> T | str:
     """Convert bytes to str, so that JSON does not encode them as Base64. Keep other values."""
     return to_text(given, what) if isinstance(given, bytes | bytearray) else given
 
@@ -201,7 +200,7 @@ _decoders: dict[object, msgspec.json.Decoder[Any]] = {}
 _decoder_lock = fork_lock()
 
 
-def from_json(text: bytes | str, shape: type[T]) -> T:
+def from_json[T](text: bytes | str, shape: type[T]) -> T:
     """Decode JSON as ``shape`` with a cached decoder. Thread-safe.
 
     Raises ``msgspec.DecodeError``, or ``UnicodeDecodeError`` for invalid UTF-8.
@@ -258,7 +257,7 @@ class WireKeyValue(Struct, rename="camel", kw_only=True):
         )
 
 
-def decoded(response: Response, shape: type[T]) -> T:
+def decoded[T](response: Response, shape: type[T]) -> T:
     """Decode the response body as ``shape``, or raise ``UnexpectedAnswer``."""
     try:
         return from_json(response.body, shape)

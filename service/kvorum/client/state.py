@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from random import SystemRandom
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from kvorum.client.coordination.leasing import RecentOutage, lease_clock
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
 
     from kvorum.client.wire.tls import FileContext
 
-T = TypeVar("T")
 
 _log = logging.getLogger("kvorum.client")
 _RECOVERED = "the cluster is available again"
@@ -56,11 +55,8 @@ worker_lock = fork_lock()
 """Held while a recipe's worker is replaced."""
 
 
-class imported_property(cached_property[T]):  # noqa: N801  # a decorator, named like its base
-    """A cached property whose function imports a module.
-
-    It holds :data:`import_lock` also around the lock that the base class has in Python 3.11.
-    """
+class imported_property[T](cached_property[T]):  # noqa: N801  # a decorator, named like its base
+    """A cached property whose function imports a module, and therefore holds ``import_lock``."""
 
     def __get__(self, instance: object, owner: type[Any] | None = None) -> T:  # type: ignore[override]  # only instances are typed
         with import_lock:
@@ -69,7 +65,7 @@ class imported_property(cached_property[T]):  # noqa: N801  # a decorator, named
 
 def tls_context(
     endpoints: Sequence[str], ca_file: FileName, cert_file: FileName, key_file: FileName
-) -> "FileContext | None":
+) -> FileContext | None:
     """Return the TLS context, or None if no endpoint uses https, since loading CAs is slow.
 
     Servers are verified against ``ca_file``, else ``SSL_CERT_FILE`` and ``SSL_CERT_DIR``, else
@@ -88,10 +84,10 @@ class Config(NamedTuple):
     endpoints: tuple[str, ...]
     limits: Limits
     identity: Identity
-    tls: "FileContext | None"
+    tls: FileContext | None
     transport: Any
     socket_file: FileName
-    tracer_provider: "TracerProvider | None"
+    tracer_provider: TracerProvider | None
     cluster_uid: str = ""
 
     @property
@@ -112,7 +108,7 @@ class ClientState:
     outage: RecentOutage
     address_book: AddressBook
 
-    def __init__(self, config: Config, predecessor: "ClientState | None" = None) -> None:
+    def __init__(self, config: Config, predecessor: ClientState | None = None) -> None:
         """With ``predecessor``, continue with what that closed executor knew of the cluster."""
         self._config = config
         self.limits = config.limits
@@ -173,7 +169,7 @@ class ClientState:
                     names.append(parse_origin(endpoint).dns_name)
         return names
 
-    def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
+    def _attempts[T](self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
         limit_s = to_seconds(timeout_s)
         return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=limit_s)
 

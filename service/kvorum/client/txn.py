@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from datetime import date, timedelta
 from decimal import Context, Decimal
 from math import isfinite
-from typing import NoReturn, TypeVar, cast
+from typing import NoReturn, cast
 
 from msgspec import Raw
 
@@ -200,8 +200,6 @@ class Get(Operation):
     __slots__ = ()
 
 
-P = TypeVar("P", bound=Comparison | Operation)
-
 _HOW = {
     Comparison: 'compare a property of a key, as in key("stock").value > 0, or use exists and '
     "is_missing as they are",
@@ -267,14 +265,14 @@ def wire_operation(operation: Operation) -> Mapping[str, object]:
     return {"delete" if isinstance(operation, Delete) else "get": operation.fields}
 
 
-def many(given: P | Iterable[P]) -> tuple[P, ...]:
+def many[P: Comparison | Operation](given: P | Iterable[P]) -> tuple[P, ...]:
     """Return one item or an iterable of items as a tuple."""
     if isinstance(given, Iterable):
         return tuple(given)
     return (given,)
 
 
-def many_of(kind: type[P], given: P | Iterable[P]) -> tuple[P, ...]:
+def many_of[P: Comparison | Operation](kind: type[P], given: P | Iterable[P]) -> tuple[P, ...]:
     """Like :func:`many`, but raise ``InvalidRequest`` for an item that is not a ``kind``."""
     found = many(given)
     for item in found:

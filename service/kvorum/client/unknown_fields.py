@@ -61,11 +61,10 @@ class Floats:
     def _restored(self, value: object, parsed: Any) -> Any:
         """Return ``parsed``, the JSON form of ``value``, with the stored text of its floats."""
         if isinstance(value, dict) and len(value) == len(parsed):  # 1 and "1" are one JSON key.
-            return dict(
-                zip(parsed, map(self._restored, value.values(), parsed.values()), strict=True)
-            )
+            restored = map(self._restored, value.values(), parsed.values(), strict=False)
+            return dict(zip(parsed, restored, strict=True))
         if isinstance(value, list | tuple):
-            return list(map(self._restored, value, parsed))
+            return list(map(self._restored, value, parsed, strict=False))
         return Raw(self._texts[id(value)][1]) if id(value) in self._texts else parsed
 
 

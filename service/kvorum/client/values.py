@@ -228,7 +228,7 @@ def _explain(error: Exception, text: bytes, kind: Any) -> tuple[str, str, str]:
     """Return the path of an invalid field, that path as a message may show it, and the reason."""
     try:
         value = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return "", "", "is not text" if kind is str else "is not valid JSON"
     private = private_strings(value, kind)
     [rejection] = without_quotations(rejections_in(error, value)[:1], [value, *private])

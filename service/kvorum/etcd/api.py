@@ -17,7 +17,7 @@ from asyncio import CancelledError, Future
 from collections.abc import Callable, Coroutine, Mapping
 from hashlib import sha256
 from types import MappingProxyType
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError, Message
 
@@ -46,10 +46,6 @@ from kvorum.util.futures import drop_traceback
 
 _log = logging.getLogger("kvorum.etcd")
 
-_Request = TypeVar("_Request", bound=Message)
-_Result = TypeVar("_Result")
-_Call = TypeVar("_Call", bound=Call)
-
 
 def service(
     name: str,
@@ -63,12 +59,12 @@ def service(
     )
 
 
-class CallWrapper(Generic[_Call]):
+class CallWrapper[Wrapped: Call]:
     """The base class of objects that wrap a call. It forwards the call's attributes."""
 
     __slots__ = ("_call",)
 
-    _call: _Call
+    _call: Wrapped
 
     @property
     def path(self) -> str:
@@ -94,7 +90,7 @@ class CallWrapper(Generic[_Call]):
         self._call.on_end(ended)
 
 
-class CallWaiter(ABC, Generic[_Result]):
+class CallWaiter[Result](ABC):
     """A future-like object that completes a unary gRPC call with the node's result."""
 
     __slots__ = ("_call", "_is_done")
@@ -114,19 +110,19 @@ class CallWaiter(ABC, Generic[_Result]):
             self._call.fail(Status.CANCELLED, "the call was cancelled")
 
     @abstractmethod
-    def set_result(self, result: _Result) -> None: ...
+    def set_result(self, result: Result) -> None: ...
 
     def set_exception(self, error: Exception) -> None:
         self._is_done = True
         failed = failure(error)
         self._call.fail(failed.status, failed.text)
 
-    def wait_for(self, future: "Future[_Result]") -> None:
+    def wait_for(self, future: Future[Result]) -> None:
         """Complete this gRPC call from ``future``, which is cancelled if the client leaves."""
         future.add_done_callback(self._on_done)
         self._call.on_end(future.cancel)
 
-    def _on_done(self, future: "Future[_Result]") -> None:
+    def _on_done(self, future: Future[Result]) -> None:
         error = None if future.cancelled() else future.exception()
         if future.cancelled() or isinstance(error, CancelledError):  # as gather() reports it
             self.cancel()
@@ -137,16 +133,16 @@ class CallWaiter(ABC, Generic[_Result]):
             self.set_exception(error)
 
 
-class Reply(CallWaiter[_Result]):
+class Reply[Result](CallWaiter[Result]):
     """A future-like object that responds to a unary call with ``encode(result)``."""
 
     __slots__ = ("_encode",)
 
-    def __init__(self, call: UnaryCall, encode: Callable[[_Result], bytes]) -> None:
+    def __init__(self, call: UnaryCall, encode: Callable[[Result], bytes]) -> None:
         super().__init__(call)
         self._encode = encode
 
-    def set_result(self, result: _Result) -> None:
+    def set_result(self, result: Result) -> None:
         self._is_done = True
         try:
             response = self._encode(result)
@@ -156,8 +152,8 @@ class Reply(CallWaiter[_Result]):
             self._call.respond(response)
 
 
-def unary(
-    request_type: type[_Request], handle: Callable[[UnaryCall, _Request], None]
+def unary[Request: Message](
+    request_type: type[Request], handle: Callable[[UnaryCall, Request], None]
 ) -> UnaryHandler:
     """Decode the request and pass it to ``handle``, which must complete the call, now or later."""
 
@@ -170,32 +166,32 @@ def unary(
     return handler
 
 
-def async_unary(
-    request_type: type[_Request], handle: Callable[[_Request], Coroutine[Any, Any, Message]]
+def async_unary[Request: Message](
+    request_type: type[Request], handle: Callable[[Request], Coroutine[Any, Any, Message]]
 ) -> StreamHandler:
     """Wrap a coroutine that returns one response as a gRPC handler: a one-message stream."""
 
-    async def run(messages: "Messages[_Request]") -> None:
+    async def run(messages: Messages[Request]) -> None:
         await messages.send(await handle(await messages.receive_only()))
 
     return stream(request_type, run)
 
 
-class Messages(Generic[_Request]):
+class Messages[Request: Message]:
     """A streaming call that receives and sends protobuf messages."""
 
     __slots__ = ("_request_type", "call")
 
-    def __init__(self, call: StreamCall, request_type: type[_Request]) -> None:
+    def __init__(self, call: StreamCall, request_type: type[Request]) -> None:
         self.call = call
         self._request_type = request_type
 
-    async def receive(self) -> _Request | None:
+    async def receive(self) -> Request | None:
         """Return the next request, or None after the client's last one."""
         data = await self.call.receive()
         return None if data is None else _parsed(self._request_type, data)
 
-    async def receive_only(self) -> _Request:
+    async def receive_only(self) -> Request:
         """Return the request of a call that must have one."""
         request = await self.receive()
         if request is None:
@@ -207,8 +203,8 @@ class Messages(Generic[_Request]):
         await self.call.send(message.SerializeToString())
 
 
-def stream(
-    request_type: type[_Request], run: Callable[[Messages[_Request]], Coroutine[Any, Any, None]]
+def stream[Request: Message](
+    request_type: type[Request], run: Callable[[Messages[Request]], Coroutine[Any, Any, None]]
 ) -> StreamHandler:
     """Wrap ``run`` as a streaming gRPC handler. The call ends when ``run`` returns."""
 
@@ -221,7 +217,7 @@ def stream(
     return handler
 
 
-def _parsed(request_type: type[_Request], data: bytes) -> _Request:
+def _parsed[Request: Message](request_type: type[Request], data: bytes) -> Request:
     try:
         return request_type.FromString(data)
     except DecodeError as error:

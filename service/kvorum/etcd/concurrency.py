@@ -191,7 +191,7 @@ class Candidates:
             await self._leases.find(lease)
         return PutOp(key, value, self._leases.id_of(lease), 0, content_type_of(value))
 
-    def _withdraw(self, prefix: KeyRange, enqueuing: "Future[Candidate]") -> None:
+    def _withdraw(self, prefix: KeyRange, enqueuing: Future[Candidate]) -> None:
         """Delete in the background the key of a lock or campaign request that was abandoned.
 
         A key that another request has written since stays. Every request writes the key before it

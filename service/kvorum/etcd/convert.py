@@ -107,7 +107,7 @@ def content_type_of(value: bytes) -> str:
         if len(bytes(_decode(value))) != len(value):
             return BYTES_TYPE
         check_nesting(value)
-    except (ValueError, RecursionError):  # includes msgspec and UTF-8 decoding errors
+    except ValueError, RecursionError:  # includes msgspec and UTF-8 decoding errors
         return BYTES_TYPE
     return ""
 

@@ -93,7 +93,7 @@ class SharedState(NamedTuple):
     @classmethod
     def of_node(
         cls, own: KvService, headers: Headers, leases: LeaseIndex, limits: RequestLimits
-    ) -> "SharedState":
+    ) -> SharedState:
         """Create the shared state. ``own`` is the node's unrestricted service."""
         state, responses = LocalState(own, leases), CachedResponses(headers)
         scheduler = Scheduler(min(TIME_SLICE_S, own.options.long_slice_s))
@@ -363,7 +363,7 @@ class KeyValues:
             return pb.RangeResponse(header=self._headers.at(result.revision)).SerializeToString()
         return self._shared.responses.found(result.revision, key, record)
 
-    def _after(self, future: "Future[None]", call: UnaryCall, read: Callable[[], Steps]) -> None:
+    def _after(self, future: Future[None], call: UnaryCall, read: Callable[[], Steps]) -> None:
         then: Then[None] = Then(call, self._scheduler.start_later, lambda _: read())
         then.wait_for(future)
 

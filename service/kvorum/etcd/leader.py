@@ -18,7 +18,7 @@ from collections import Counter, deque
 from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import islice
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.etcd.api import STREAMS, CallWrapper, failure
@@ -52,7 +52,6 @@ _NO_LEADER: Final = EtcdError.NO_LEADER.text
 
 _log = logging.getLogger("kvorum.etcd")
 
-_Result = TypeVar("_Result")
 Prepare = Callable[[], Awaitable[None]]
 
 
@@ -113,12 +112,12 @@ class LeaderGate:
         """
         return not (self._node.has_leader or _requires_leader(call))
 
-    async def retry(
+    async def retry[Result](
         self,
         call: Call,
-        attempt: Callable[[], Awaitable[_Result]],
+        attempt: Callable[[], Awaitable[Result]],
         size: Callable[[], int] = lambda: 0,
-    ) -> _Result:
+    ) -> Result:
         """Run ``attempt``, again after each election if it fails for lack of a leader.
 
         ``size`` returns the request bytes that are held meanwhile.

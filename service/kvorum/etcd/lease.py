@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from heapq import merge
 from itertools import islice
-from typing import Final, TypeVar
+from typing import Final
 
 from kvorum.errors import LeaseNotFound
 from kvorum.etcd.api import Headers, Messages, Reply, async_unary, service, stream, unary
@@ -22,10 +22,8 @@ CACHE_MAX: Final = 10_000
 _CACHED_LOOKUPS_MAX: Final = 16
 """Confirming a cached miss can take a millisecond, so more numbers than this share a scan."""
 
-_T = TypeVar("_T")
 
-
-def _drain(items: list[_T]) -> Iterator[_T]:
+def _drain[T](items: list[T]) -> Iterator[T]:
     """Yield the items and remove them. Freeing a million at once would block the event loop."""
     items.reverse()
     while items:
@@ -171,7 +169,7 @@ class LeaseIndex:
         search.is_over = True
 
 
-def _cache_put(memory: dict[int, _T], number: int, what: _T) -> None:
+def _cache_put[T](memory: dict[int, T], number: int, what: T) -> None:
     """Add an entry to a cache, evicting the oldest one if the cache is full."""
     if len(memory) >= CACHE_MAX:
         del memory[next(iter(memory))]

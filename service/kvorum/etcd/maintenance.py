@@ -226,7 +226,7 @@ class Maintenance:
                 await self._node.transfer_leadership(NodeId(target.member))
         except (CallFailed, Conflict) as error:
             raise EtcdError.BAD_TRANSFEREE.error() from error
-        except (NoLeader, Stopped):
+        except NoLeader, Stopped:
             raise
         except Rejected as error:
             raise EtcdError.TRANSFER_TIMED_OUT.error() from error
@@ -241,7 +241,7 @@ class Maintenance:
         await messages.receive()
         try:
             backup = await self._open_backup()
-        except (NoLeader, Overloaded, Stopped):
+        except NoLeader, Overloaded, Stopped:
             raise
         except Rejected as error:  # For example a full disk. etcdctl retries UNAVAILABLE forever.
             raise CallFailed(Status.FAILED_PRECONDITION, f"etcdserver: {error}") from error

@@ -15,15 +15,13 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Generator
 from contextvars import copy_context
-from typing import Final, TypeAlias, TypeVar, cast
+from typing import Final, cast
 
 from kvorum.etcd.api import CallWaiter, failure
 from kvorum.net.http2.calls import ResponseMemory, Status, UnaryCall
 from kvorum.net.http2.server_calls import TOO_MUCH_UNREAD
 
-_Result = TypeVar("_Result")
-
-Building: TypeAlias = Generator[int | None, None, _Result]
+type Building[_Result] = Generator[int | None, None, _Result]
 """Yields None after a slice of work, or a number of bytes to reserve."""
 Steps = Building[bytes | None]
 
@@ -64,13 +62,13 @@ class Reservation:
             yield size_bytes
 
 
-async def finish(steps: Generator[object, None, _Result]) -> _Result:
+async def finish[Result](steps: Generator[object, None, Result]) -> Result:
     """Run one step per loop iteration, and return the result."""
     while True:
         try:
             next(steps)
         except StopIteration as end:
-            return cast("_Result", end.value)
+            return cast("Result", end.value)
         await asyncio.sleep(0)
 
 
@@ -232,7 +230,7 @@ class Scheduler:
             del self._budgets[work.call.memory]
 
 
-class Then(CallWaiter[_Result]):
+class Then[Result](CallWaiter[Result]):
     """A future-like object that passes its result to ``build``, and that generator to ``submit``.
 
     ``submit`` is a start method of :class:`Scheduler`. Both run in the ``contextvars`` context in
@@ -245,18 +243,18 @@ class Then(CallWaiter[_Result]):
         self,
         call: UnaryCall,
         submit: Callable[[UnaryCall, Steps], None],
-        build: Callable[[_Result], Steps],
+        build: Callable[[Result], Steps],
     ) -> None:
         super().__init__(call)
         self._submit = submit
         self._build = build
         self._context = copy_context()
 
-    def set_result(self, result: _Result) -> None:
+    def set_result(self, result: Result) -> None:
         self._is_done = True
         self._context.run(self._continue, result)
 
-    def _continue(self, result: _Result) -> None:
+    def _continue(self, result: Result) -> None:
         try:
             steps = self._build(result)
         except Exception as error:  # noqa: BLE001 - must not propagate into the node

@@ -57,7 +57,7 @@ class ClientWatch:
         node: KvService,
         number: int,
         create: pb.WatchCreateRequest,
-        on_ready: Callable[["ClientWatch"], None],
+        on_ready: Callable[[ClientWatch], None],
     ) -> None:
         """Open one etcd watch for a create request. Raises the errors of ``KvService.watch``.
 
@@ -134,7 +134,7 @@ class ClientWatch:
         """Arrange for the ``on_ready`` callback to run when the watch has pending events."""
         self._watch.ready().add_done_callback(self._woken)
 
-    def _woken(self, _ready: "Future[None]") -> None:
+    def _woken(self, _ready: Future[None]) -> None:
         self._on_ready(self)
 
     def take(self) -> Changes:
@@ -280,7 +280,7 @@ _TRANSIENT: Final = (Status.UNAVAILABLE, Status.RESOURCE_EXHAUSTED)
 class WatchStream:
     """One ``Watch`` call."""
 
-    def __init__(self, owner: "Watches", messages: Messages[pb.WatchRequest]) -> None:
+    def __init__(self, owner: Watches, messages: Messages[pb.WatchRequest]) -> None:
         self._owner = owner
         self._headers = owner.headers
         self._messages = messages

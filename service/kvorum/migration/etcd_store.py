@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
 from functools import partial
 from itertools import groupby
-from typing import Final, NamedTuple, Protocol, TypeVar
+from typing import Final, NamedTuple, Protocol
 
 from google.protobuf.message import Message
 
@@ -114,7 +114,7 @@ class Store(Protocol):
         :class:`WriteRejected` or :class:`LeaseExpired`.
         """
 
-    def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
+    def changes(self, revision: int) -> AsyncGenerator[Sequence[Change]]:
         """Yield changes from ``revision`` on indefinitely, reconnecting as needed.
 
         Raises :class:`RevisionCompacted`.
@@ -140,7 +140,6 @@ _AUTHENTICATE: Final = "/etcdserverpb.Auth/Authenticate"
 _BUSY: Final = "too many requests"
 _STALE_TOKEN: Final = ("invalid auth token", "revision of auth store is old", "user name is empty")
 """etcd's errors for a token that has expired, predates a permission change, or is missing."""
-M = TypeVar("M", bound=Message)
 
 
 class FailoverClient:
@@ -219,7 +218,7 @@ class FailoverClient:
     async def close(self) -> None:
         await self._open.aclose()
 
-    async def unary(
+    async def unary[M: Message](
         self, path: str, request: Message, response: type[M], *, smaller: Message | None = None
     ) -> M:
         """Make a call, retrying transient errors. Use it only for reads and conditional writes.
@@ -354,7 +353,7 @@ class EtcdStore:
             raise _failure(error.text) from error
         return response.header.revision if response.succeeded else None
 
-    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
+    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change]]:
         """Yield changes, resuming after the last one on the next endpoint if the watch fails."""
         is_lost = False
         while True:
@@ -378,7 +377,7 @@ class EtcdStore:
             await self._calls.fail_over(client)
             await asyncio.sleep(PAUSE_S)
 
-    async def _watch(self, client: Client, revision: int) -> AsyncGenerator[Sequence[Change], None]:
+    async def _watch(self, client: Client, revision: int) -> AsyncGenerator[Sequence[Change]]:
         """Yield the changes of one watch stream. The first batch is empty and confirms it."""
         create = pb.WatchCreateRequest(
             key=self._start, range_end=self._end, start_revision=revision
@@ -423,7 +422,7 @@ class EtcdStore:
                 raise
         return True
 
-    async def _lease(self, method: str, request: Message, response: type[M]) -> M:
+    async def _lease[M: Message](self, method: str, request: Message, response: type[M]) -> M:
         try:
             return await self._calls.unary(f"/etcdserverpb.Lease/{method}", request, response)
         except CallFailed as error:

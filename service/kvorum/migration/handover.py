@@ -7,7 +7,7 @@ changed, and authentication is never enabled, because either could lock out that
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from secrets import token_urlsafe
-from typing import Final, Literal, NamedTuple, TypeVar
+from typing import Final, Literal, NamedTuple
 
 from google.protobuf.message import Message
 
@@ -21,10 +21,8 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.net.http2.calls import CallFailed
 from kvorum.util.text import counted
 
-M = TypeVar("M", bound=Message)
-
 Access = Literal["read", "write", "both"]
-_TYPES: Final[dict[Access, "pb.Permission.Type.ValueType"]] = {
+_TYPES: Final[dict[Access, pb.Permission.Type.ValueType]] = {
     "read": pb.Permission.READ,
     "write": pb.Permission.WRITE,
     "both": pb.Permission.READWRITE,
@@ -99,7 +97,7 @@ class EtcdAuth:
             if "already exists" not in str(error):  # an earlier attempt added it
                 raise
 
-    async def _call(self, method: str, request: Message, response: type[M]) -> M:
+    async def _call[M: Message](self, method: str, request: Message, response: type[M]) -> M:
         try:
             return await self._calls.unary(f"/etcdserverpb.Auth/{method}", request, response)
         except CallFailed as error:

@@ -118,7 +118,7 @@ class KvorumStore:
             )
         return result.revision if result.succeeded else None
 
-    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
+    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change]]:
         """Yield the changes from a revision on. The client reconnects automatically."""
         watch = self._client.watch(start=self._prefix, end=self._end, from_revision=revision)
         with _translated():
@@ -157,7 +157,7 @@ class KvorumStore:
             with suppress(errors.DeadlineExceeded):
                 try:
                     return await self._client.get(name, revision=revision)
-                except (errors.NotFound, errors.TooLarge):  # Escapes make a name longer.
+                except errors.NotFound, errors.TooLarge:  # Escapes make a name longer.
                     return None
 
     async def ttl_s(self, lease: str) -> float:

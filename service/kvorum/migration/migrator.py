@@ -12,7 +12,7 @@ import json
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, aclosing, suppress
 from functools import partial
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 from uuid import uuid4
 
 from msgspec import Struct
@@ -104,8 +104,6 @@ def is_left_out(entry: Entry) -> bool:
 
 # --- Leases ----------------------------------------------------------------------------------
 
-T = TypeVar("T")
-R = TypeVar("R")
 
 POLL_S: Final = 0.5
 """The interval between checks for leases that are due for renewal."""
@@ -201,7 +199,7 @@ class Leases:
         self._held[lease] = _Held(now_s + ttl_s / RENEWALS_PER_TTL, now_s + ttl_s)
 
 
-async def _at_once(ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> AsyncIterator[R]:
+async def _at_once[T, R](ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> AsyncIterator[R]:
     """Call ``ask`` on each item of ``about``, AT_ONCE at a time, and yield the results in order.
 
     An exception is raised only after the calls that run alongside it have finished.
@@ -229,7 +227,7 @@ class Writer:
     """A buffered writer for the target. ``failures`` maps rejected keys to the reason."""
 
     def __init__(
-        self, target: Store, mark: bytes, leases: Leases, callbacks: "Callbacks", journal: Journal
+        self, target: Store, mark: bytes, leases: Leases, callbacks: Callbacks, journal: Journal
     ) -> None:
         self.failures: dict[bytes, str] = {}
         self.marked_revision = 0
@@ -524,7 +522,7 @@ class Migrator:
                 await asyncio.sleep(PAUSE_S)
 
 
-async def _first_of(*tasks: "asyncio.Task[object]") -> None:
+async def _first_of(*tasks: asyncio.Task[object]) -> None:
     """Wait for the first task to finish, cancel the others, and raise its error if it failed."""
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

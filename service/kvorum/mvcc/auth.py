@@ -140,7 +140,7 @@ class Counters(Row, frozen=True):
     revoked_index: int = 0
     last_number: int = 0  # the last User.number assigned
 
-    def has_same_permissions(self, other: "Counters") -> bool:
+    def has_same_permissions(self, other: Counters) -> bool:
         """Return whether nothing but tokens has changed since ``other``."""
         return self.revision == other.revision and self.mode is other.mode
 

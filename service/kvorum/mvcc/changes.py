@@ -11,7 +11,7 @@ all records after it, which proves that a backup and the replayed batches give t
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from struct import Struct as Layout
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from zlib import crc32
 
 import msgspec
@@ -32,7 +32,6 @@ END: Final = _LENGTH.pack(0)
 """The frame that ends a batch."""
 _ROLES_PER_STEP: Final = 10
 """Each role can have a thousand permissions."""
-_Row = TypeVar("_Row", bound=Row)
 
 
 class BatchHead(Row, frozen=True, tag=16):
@@ -150,7 +149,7 @@ def _users_frame(view: UsersView) -> Iterator[bytes]:
         yield content[start : start + BLOCK_BYTES]
 
 
-def _encoded_rows(rows: Iterable[_Row], per_step: int) -> Generator[bytes, None, Sequence[_Row]]:
+def _encoded_rows[T: Row](rows: Iterable[T], per_step: int) -> Generator[bytes, None, Sequence[T]]:
     """Return stand-ins for rows, which an encoder only has to copy."""
     encoded: list[Any] = []
     for row in rows:

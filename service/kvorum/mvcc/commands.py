@@ -566,8 +566,8 @@ class NestedOp(Row, frozen=True, tag=5):
     """A transaction inside an :class:`EtcdTxn`."""
 
     compares: tuple[Compare, ...]
-    then: "tuple[EtcdOp, ...]"
-    orelse: "tuple[EtcdOp, ...]"
+    then: tuple[EtcdOp, ...]
+    orelse: tuple[EtcdOp, ...]
 
 
 EtcdOp = PutOp | DeleteOp | UpdateOp | ReadOp | NestedOp

@@ -355,7 +355,7 @@ class EventHistory:
             self._start_revision(revision, [], time_ms)
         ordinal = self._segments[-1].add_deletions(events)
         factors = revision_factors(revision, ordinal + len(events), time_ms)[ordinal:]
-        self._digest -= sum(map(mul, digests, factors))
+        self._digest -= sum(map(mul, digests, factors, strict=False))
         self._size += EVENT_BYTES * len(events) + sum(map(len, keys))
         self._size += sum(map(len, map(_value_of, records)))
         self.tombstones.add_all(keys, revision)

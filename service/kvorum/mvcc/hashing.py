@@ -212,7 +212,7 @@ def success_digests(
     This is a faster form of :func:`outcome_digest` for consecutive revisions.
     """
     counters = (index * _INDEX + time_ms * _TIME + _CHANGED + first_revision) % _SMALL_PRIME
-    contents = map(crc32, map(str.encode, request_ids), fingerprints)
+    contents = map(crc32, map(str.encode, request_ids), fingerprints, strict=False)
     return [(crc + 1) * (count % _SMALL_PRIME + 1) for count, crc in enumerate(contents, counters)]
 
 

@@ -10,7 +10,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, filterfalse, islice
 from operator import lt
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 CHUNK_KEYS: Final = 64
 """A chunk that grows beyond this length is split in half."""
@@ -31,10 +31,7 @@ class Sortable(Protocol):
     def __ge__(self, other: Any, /) -> bool: ...
 
 
-K = TypeVar("K", bound=Sortable)
-
-
-class OrderedKeys(Generic[K]):
+class OrderedKeys[K: Sortable]:
     """A sorted set. Lookup, insertion and removal take O(log n) comparisons.
 
     It must not be modified during iteration.
@@ -154,7 +151,7 @@ class OrderedKeys(Generic[K]):
                 self.discard(keys[start])
             start = end
 
-    def copy(self) -> "OrderedKeys[K]":
+    def copy(self) -> OrderedKeys[K]:
         """Return a copy that shares the immutable chunks, in time linear in their number."""
         copy: OrderedKeys[K] = OrderedKeys()
         copy._chunks, copy._firsts, copy._len = self._chunks[:], self._firsts[:], self._len
@@ -165,7 +162,7 @@ class OrderedKeys(Generic[K]):
         if not keys:
             return
         last = self._chunks[-1] if self._chunks else ()
-        if not all(map(lt, keys, keys[1:])) or (last and last[-1] >= keys[0]):
+        if not all(map(lt, keys, keys[1:], strict=False)) or (last and last[-1] >= keys[0]):
             raise ValueError("keys are not in order")
         start = 0
         if last:
@@ -302,7 +299,9 @@ class OrderedKeys(Generic[K]):
         _replace(chunks, firsts, left, both)
 
 
-def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Sequence[K]) -> None:
+def _replace[K: Sortable](
+    chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Sequence[K]
+) -> None:
     """Replace ``chunks[number]`` with the sorted ``keys``, split into chunks if too many.
 
     ``firsts``, the first key of each chunk, is updated to match.
@@ -314,7 +313,7 @@ def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Se
     firsts[number : number + 1] = [piece[0] for piece in pieces]
 
 
-def _merged(chunk: tuple[K, ...], keys: list[K]) -> list[K]:
+def _merged[K: Sortable](chunk: tuple[K, ...], keys: list[K]) -> list[K]:
     """Merge sorted keys with a chunk. If they fit into one gap, that takes few comparisons."""
     gap = bisect_left(chunk, keys[0])
     if gap == len(chunk) or keys[-1] < chunk[gap]:
@@ -322,7 +321,7 @@ def _merged(chunk: tuple[K, ...], keys: list[K]) -> list[K]:
     return sorted((*chunk, *keys))
 
 
-def _whole_chunks(
+def _whole_chunks[K: Sortable](
     chunks: list[tuple[K, ...]], number: int, keys: Sequence[K], start: int
 ) -> tuple[int, int]:
     """Skip the chunks from ``number`` that consist of the next of ``keys``, from ``start``.
@@ -338,7 +337,7 @@ def _whole_chunks(
     return number, start
 
 
-def _part(chunk: tuple[K, ...], start: K, end: K | None) -> tuple[int, int]:
+def _part[K: Sortable](chunk: tuple[K, ...], start: K, end: K | None) -> tuple[int, int]:
     """Return the slice bounds of the keys in [``start``, ``end``) within a chunk."""
     low = 0 if chunk[0] >= start else bisect_left(chunk, start)
     high = len(chunk) if end is None or chunk[-1] < end else bisect_left(chunk, end)
@@ -347,10 +346,8 @@ def _part(chunk: tuple[K, ...], start: K, end: K | None) -> tuple[int, int]:
 
 READ_ITEMS: Final = 256
 
-V = TypeVar("V")
 
-
-class FrozenMap(Generic[K, V]):
+class FrozenMap[K: Sortable, V]:
     """A copy-on-write view of a map at one moment, read once in key order.
 
     The map is given by its ordered keys and a getter, and its values must be immutable. Its owner

@@ -30,7 +30,7 @@ class Position(Row, frozen=True):
     term: int
     last_index: int
 
-    def covers(self, other: "Position") -> bool:
+    def covers(self, other: Position) -> bool:
         return self.term >= other.term and self.last_index >= other.last_index
 
 

@@ -134,7 +134,7 @@ class OutcomeTable:
             count(first_revision),
         )
         rest = repeat(now_ms), repeat(1), repeat(None), fingerprints
-        outcomes = list(map(Outcome, request_ids, status, message, revisions, *rest))
+        outcomes = list(map(Outcome, request_ids, status, message, revisions, *rest, strict=False))
         digests = success_digests(request_ids, fingerprints, first_revision, index, now_ms)
         self._by_id.update(zip(request_ids, outcomes, strict=True))
         segment = self._segment()

@@ -52,7 +52,7 @@ storage layer must preserve the boundaries and detect corruption.
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from itertools import chain, islice
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -99,7 +99,6 @@ BLOCK_ITEMS: Final = 512
 """The most items in a block, so that a block of small items takes no longer to process."""
 
 _Count = Annotated[int, Meta(ge=0)]
-_T = TypeVar("_T")
 OutcomeRow = tuple[str, Status, str, _Count, _Count, _Count, _Count]
 """An outcome's fields up to ``changed``, and the index of the log entry that produced it."""
 
@@ -380,7 +379,7 @@ def _member_blocks(members: Introductions) -> list[Block]:
     return blocks
 
 
-def _batched(items: Iterator[_T]) -> Iterator[list[_T]]:
+def _batched[T](items: Iterator[T]) -> Iterator[list[T]]:
     while batch := list(islice(items, BLOCK_ITEMS)):
         yield batch
 
@@ -470,9 +469,9 @@ def _sized_rows(table: TableView) -> Iterator[tuple[RetainedRow, int]]:
         yield (row.revision, row.ordinal, row.time_ms, row.attribution, key, previous), size_bytes
 
 
-def _packed(items: Iterator[tuple[_T, int]]) -> Iterator[list[_T]]:
+def _packed[T](items: Iterator[tuple[T, int]]) -> Iterator[list[T]]:
     """Group (item, size) pairs into lists of items that each fill one snapshot block."""
-    block: list[_T] = []
+    block: list[T] = []
     remaining_bytes = BLOCK_BYTES
     for item, size_bytes in items:
         block.append(item)

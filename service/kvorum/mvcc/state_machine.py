@@ -714,18 +714,18 @@ class StateMachine(StateReads):
             runs.view(oldest), runs.digest(oldest), self.retention.views(), runs.labels.view(oldest)
         )
 
-    def adopt(self, other: "StateMachine") -> None:
+    def adopt(self, other: StateMachine) -> None:
         """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
 
         A state that was frozen earlier is unaffected. A partly applied entry is abandoned.
         """
-        other._store.thresholds = self._store.thresholds  # noqa: SLF001 - same class
+        other._store.thresholds = self._store.thresholds
         for name in _CONTENTS:
             mine = getattr(self, name)
             setattr(self, name, getattr(other, name))
             setattr(other, name, mine)
         self._connect()
-        other._connect()  # noqa: SLF001 - same class
+        other._connect()
 
     def drain(self) -> Iterator[None]:
         """Discard the keys, history, leases and outcomes in small steps, yielding after each.

@@ -270,7 +270,7 @@ class Repeated(Outcome, frozen=True, gc=False):
     """The result of a duplicate command. It equals the original outcome and is never stored."""
 
     @classmethod
-    def of(cls, first: Outcome) -> "Repeated":
+    def of(cls, first: Outcome) -> Repeated:
         return cls(*astuple(first))
 
     def __eq__(self, other: object) -> bool:

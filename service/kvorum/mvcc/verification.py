@@ -9,7 +9,7 @@ then subtracted from a sum that contains the hash of the intact one.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 from zlib import crc32
 
 from msgspec import Struct
@@ -54,7 +54,6 @@ class _SomeUsers(Protocol):
     def tokens(self) -> Sequence[Token]: ...
 
 
-_Users = TypeVar("_Users", bound=_SomeUsers)
 Records = tuple[list[bytes], list[Record]]
 """Consecutive keys, and their records."""
 
@@ -153,7 +152,7 @@ def verified_outcomes(
     _require(found % PRIME == digest, "request outcomes")
 
 
-def verified_users(batches: Iterable[_Users], digest: int) -> Iterator[_Users]:
+def verified_users[Users: _SomeUsers](batches: Iterable[Users], digest: int) -> Iterator[Users]:
     """Yield batches of users, roles and tokens, which must make up a table with this hash."""
     table, part = UsersTable(), "users, roles and tokens"
     for batch in batches:

@@ -102,7 +102,7 @@ def metrics_response(registry: CollectorRegistry, accept: bytes) -> EncodedRespo
     """Return all metrics in the Prometheus format, or as OpenMetrics if ``accept`` asks for it."""
     try:
         encoder, content_type = choose_encoder(accept.decode("latin-1"))
-    except (TypeError, ValueError):  # The requested version cannot be parsed.
+    except TypeError, ValueError:  # The requested version cannot be parsed.
         encoder, content_type = choose_encoder("")
     body = _WHOLE_ETCD_VALUE.sub(rb"\1", encoder(registry))
     return EncodedResponse(200, body, content_type.encode("latin-1"))
@@ -314,7 +314,7 @@ class UnreadResponses:
                 "node, or retry later"
             )
 
-    async def wait_for_capacity(self, heartbeat_s: float) -> AsyncGenerator[None, None]:
+    async def wait_for_capacity(self, heartbeat_s: float) -> AsyncGenerator[None]:
         """Wait until the write buffers have room for a large chunk of a streaming response.
 
         Yields every ``heartbeat_s`` meanwhile. Streams are served in order of arrival. The caller
@@ -328,7 +328,7 @@ class UnreadResponses:
         finally:
             holder.cancel()  # Takes effect after the caller has sent its chunk.
 
-    async def _hold_lock(self, granted: "Future[None]") -> None:
+    async def _hold_lock(self, granted: Future[None]) -> None:
         """Wait for this stream's turn and for room in the write buffers, then resolve ``granted``.
 
         Later streams keep waiting until this task is cancelled.

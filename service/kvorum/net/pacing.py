@@ -22,10 +22,7 @@ from collections.abc import Callable, Coroutine, Generator
 from contextvars import copy_context
 from functools import partial
 from types import coroutine
-from typing import Any, Final, ParamSpec, TypeVar, cast
-
-_Arguments = ParamSpec("_Arguments")
-_Result = TypeVar("_Result")
+from typing import Any, Final, cast
 
 SLICE_S: Final = 0.01
 """The time for the handlers in one loop iteration. The last step can exceed it."""
@@ -44,18 +41,18 @@ class Pacer:
         self._delayed = 0  # handlers that are asleep, or woken and waiting for time
         self._asleep: deque[Future[None]] = deque()
 
-    def paced(
-        self, handle: Callable[_Arguments, Coroutine[Any, Any, None]]
-    ) -> Callable[_Arguments, Coroutine[Any, Any, None]]:
+    def paced[**Arguments](
+        self, handle: Callable[Arguments, Coroutine[Any, Any, None]]
+    ) -> Callable[Arguments, Coroutine[Any, Any, None]]:
         """Wrap a coroutine function, so that this pacer runs each call of it."""
 
-        async def run(*arguments: _Arguments.args, **options: _Arguments.kwargs) -> None:
+        async def run(*arguments: Arguments.args, **options: Arguments.kwargs) -> None:
             await self.run(handle(*arguments, **options))
 
         return run
 
     @coroutine
-    def run(self, handler: Coroutine[Any, Any, _Result]) -> Generator[Any, None, _Result]:
+    def run[Result](self, handler: Coroutine[Any, Any, Result]) -> Generator[Any, None, Result]:
         """Await ``handler``, and delay its steps while the time slice is used up.
 
         To the handler, a delay looks like a busy loop. As there, a cancellation takes precedence
@@ -70,7 +67,7 @@ class Pacer:
             try:
                 awaited = handler.send(None) if error is None else handler.throw(error)
             except StopIteration as end:
-                return cast("_Result", end.value)
+                return cast("Result", end.value)
             finally:
                 error = None  # Its traceback refers to this frame.
                 self._left_s -= loop.time() - start_s
@@ -105,7 +102,7 @@ class Pacer:
             self._delayed -= 1
         return cancelled
 
-    def _sleep(self, loop: AbstractEventLoop) -> "Future[None]":
+    def _sleep(self, loop: AbstractEventLoop) -> Future[None]:
         woken: Future[None] = loop.create_future()
         self._asleep.append(woken)
         return woken
@@ -123,7 +120,7 @@ class Pacer:
         loop.call_soon(self._start_slice, loop)
 
 
-def _next_iteration() -> Generator[None, None, None]:
+def _next_iteration() -> Generator[None]:
     yield
 
 

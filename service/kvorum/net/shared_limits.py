@@ -43,7 +43,7 @@ class Holder(NamedTuple):
     connection: str = ""
     prefix: bytes | None = None
 
-    def groups(self) -> list[tuple["Holder", float]]:
+    def groups(self) -> list[tuple[Holder, float]]:
         """Return the groups that this holder counts in, each with the share reserved from it."""
         user, address = self.user, self.address
         found = [(Holder(user, address), _CLIENT_RESERVE)]

@@ -8,10 +8,8 @@ microseconds. Weights limit batches and driver steps, so that expensive requests
 event loop.
 """
 
-import asyncio
-from asyncio import AbstractEventLoop, Future
 from collections.abc import Iterator, Sequence
-from typing import Any, Final
+from typing import Final
 
 from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import (
@@ -115,7 +113,7 @@ class Permissions:
         """Whether the caller's access is restricted, so that its requests need authorization."""
         return False
 
-    def for_request(self, _needs: Sequence[Need]) -> "Permissions":
+    def for_request(self, _needs: Sequence[Need]) -> Permissions:
         """Check all key accesses that a request needs, and return the permissions to run it with.
 
         This base class allows everything and returns itself.
@@ -181,24 +179,6 @@ def _keys(one: Compare | WriteOp) -> KeyRange:
     if isinstance(one, Compare | DeleteOp) and one.end is not None:
         return KeyRange(one.key, one.end or None)
     return single_key(one.key)
-
-
-# --- Futures --------------------------------------------------------------------------
-
-
-class Futures:
-    """Creates futures. It caches the running loop, whose lookup is a system call in Python 3.11."""
-
-    __slots__ = ("_loop",)
-
-    def __init__(self) -> None:
-        self._loop: AbstractEventLoop | None = None
-
-    def new(self) -> "Future[Any]":
-        """Return a new future. Always call this from the same event loop."""
-        if self._loop is None:
-            self._loop = asyncio.get_running_loop()
-        return self._loop.create_future()
 
 
 # --- Request weights ------------------------------------------------------------------

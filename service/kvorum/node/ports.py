@@ -21,7 +21,7 @@ class LogStore(Protocol):
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
-    ) -> "Future[None]":
+    ) -> Future[None]:
         """Write log entries and the hard state to disk. The future completes when they are durable.
 
         ``base`` means that a snapshot ending there was installed: everything stored earlier is
@@ -32,10 +32,10 @@ class LogStore(Protocol):
         must exit, because the page cache may have dropped the unwritten data.
         """
 
-    def release(self, index: Index) -> "Future[None]":
+    def release(self, index: Index) -> Future[None]:
         """Delete the log storage that holds only entries up to ``index``."""
 
-    def use_level(self, level: int) -> "Future[None]":
+    def use_level(self, level: int) -> Future[None]:
         """Declare that later writes may use format level ``level``.
 
         The data directory records this before any further write, so that older releases reject it.
@@ -45,13 +45,13 @@ class LogStore(Protocol):
 class SnapshotSink(Protocol):
     """A snapshot that is being written. It is invisible until ``finish`` completes."""
 
-    def write(self, block: bytes) -> "Future[None]":
+    def write(self, block: bytes) -> Future[None]:
         """Append one block to the snapshot. Await it before the next. Fails with ``OSError``."""
 
-    def finish(self) -> "Future[Snapshot]":
+    def finish(self) -> Future[Snapshot]:
         """Make the snapshot durable, and delete all but the two newest snapshots."""
 
-    def abort(self) -> "Future[None]":
+    def abort(self) -> Future[None]:
         """Delete the partly written snapshot. This does nothing after ``finish`` has completed."""
 
 
@@ -82,21 +82,21 @@ class SnapshotStore(Protocol):
     def create_in_memory(self, last: EntryId, membership: Membership) -> SnapshotSink:
         """Start a temporary snapshot that needs no disk. It fails if memory is short."""
 
-    def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
+    def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes]:
         """Yield the blocks of a retained or completely received snapshot, in order.
 
         The data is verified only once the iteration has ended. A snapshot that raises
         ``SnapshotDamaged`` is dropped from the store.
         """
 
-    def check(self, snapshot: Snapshot) -> "Future[None]":
+    def check(self, snapshot: Snapshot) -> Future[None]:
         """Verify a snapshot before sending it, and keep it readable until ``release_snapshot``.
 
         Each successful check needs its own release. Fails with ``SnapshotDamaged`` if the file
         is corrupt, or with ``OSError``, which is ENOSPC if the log urgently needs the space.
         """
 
-    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> Future[bytes]:
         """Read a byte range of a snapshot file that ``check`` opened, even if it was superseded.
 
         Fails if the file had to be removed to make space for the log.
@@ -105,54 +105,54 @@ class SnapshotStore(Protocol):
     def release_snapshot(self, snapshot: Snapshot) -> None:
         """Release a snapshot file that ``check`` kept readable, so that it can be deleted."""
 
-    def received(self, snapshot: Snapshot) -> "Future[int]":
+    def received(self, snapshot: Snapshot) -> Future[int]:
         """Return the bytes stored of an incoming snapshot; after a restart, the valid ones."""
 
-    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
+    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> Future[int]:
         """Store a chunk of an incoming snapshot, and return the total bytes received so far.
 
         The chunk is ignored unless ``offset`` continues those bytes. Only one snapshot is received
         at a time; the first bytes of another one discard it.
         """
 
-    def complete(self, snapshot: Snapshot) -> "Future[None]":
+    def complete(self, snapshot: Snapshot) -> Future[None]:
         """Sync and verify a fully received snapshot, so that it can be loaded.
 
         On ``SnapshotDamaged`` or ``OSError``, the received bytes are discarded.
         """
 
-    def adopt(self, snapshot: Snapshot) -> "Future[bool]":
+    def adopt(self, snapshot: Snapshot) -> Future[bool]:
         """Durably retain a received snapshot that was loaded, and delete all but the two newest.
 
         Return False if it is gone, because this node took a newer one or the log needed the space.
         """
 
-    def discard(self, snapshot: Snapshot) -> "Future[None]":
+    def discard(self, snapshot: Snapshot) -> Future[None]:
         """Delete the received bytes of a snapshot that is no longer needed."""
 
-    def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
+    def mark_corrupt(self, snapshot: Snapshot) -> Future[None]:
         """Drop a snapshot that turned out to be corrupt."""
 
 
 class DataFiles(Protocol):
     """The verification and repair of the files in the data directory."""
 
-    def is_in_place(self) -> "Future[bool]":
+    def is_in_place(self) -> Future[bool]:
         """Check that the directory has not been deleted, replaced or unmounted.
 
         Raises ``OSError`` if that is unknown, or ``KvorumError`` if the log has failed.
         """
 
-    def is_replaced(self) -> "Future[bool]":
+    def is_replaced(self) -> Future[bool]:
         """Check whether another data directory is at the path. Raises ``OSError``."""
 
-    def end_of_copy(self) -> "Future[EntryId | None]":
+    def end_of_copy(self) -> Future[EntryId | None]:
         """Read the last entry at the path, if it has a copy of this data. Raises ``OSError``."""
 
-    def is_snapshot_missing(self) -> "Future[bool]":
+    def is_snapshot_missing(self) -> Future[bool]:
         """Check whether the newest snapshot has been deleted, or cannot be reached."""
 
-    def scrub(self) -> AsyncGenerator[Sequence[Entry], None]:
+    def scrub(self) -> AsyncGenerator[Sequence[Entry]]:
         """Reread and verify the snapshots and the log, yielding the entries of each short step.
 
         Raises ``SnapshotDamaged`` after dropping that snapshot from the store, ``CorruptLog``, or
@@ -201,10 +201,10 @@ class RepairStore(Protocol):
 
     def last_repair(self) -> Repair | None: ...
 
-    def mark_outdated(self, mark: OutdatedMark | None) -> "Future[None]":
+    def mark_outdated(self, mark: OutdatedMark | None) -> Future[None]:
         """Durably record a mark, or remove it with None."""
 
-    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+    def mark_diverged(self, wrong_at: Index | None) -> Future[None]:
         """Durably record a divergence, or clear that record with None."""
 
     def why_blocked(self) -> str:

@@ -132,7 +132,7 @@ class KvService(ReadWriteService):
         """
         return self._read_auditor is not None or self._permissions.is_bounded
 
-    def checked(self, *needs: Need, leases: Iterable[str] = ()) -> "KvService":
+    def checked(self, *needs: Need, leases: Iterable[str] = ()) -> KvService:
         """Authorize all key accesses of one request at once, and return a service to run it with.
 
         That service may read whatever it takes to build the response. ``leases`` are those to which
@@ -149,7 +149,7 @@ class KvService(ReadWriteService):
             return self
         return self._with_permissions(permissions)
 
-    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
+    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> Future[Outcome]:
         """Grant a lease, and account it to the caller. The outcome is CONFLICT if it exists."""
         granting = super().grant_lease(request_id, lease, ttl_ms)
         self.accounts.track_lease(lease, holder_of(self._permissions), granting)
@@ -337,7 +337,7 @@ class KvService(ReadWriteService):
             self._auditor.record_read("clusterLog", (EVERYTHING,))
         return log_page(self._raft.log, first_index, limit, self._machine.applied_index)
 
-    def _audited(self, action: Action) -> "AbstractContextManager[None]":
+    def _audited(self, action: Action) -> AbstractContextManager[None]:
         return nullcontext() if self._auditor is None else self._auditor.administration(action)
 
     async def _check_operator(self, action: Action) -> None:

@@ -5,7 +5,7 @@ They are separate from the modules that use them because mypyc cannot compile ms
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextvars import ContextVar
-from typing import Final, Generic, NamedTuple, Protocol, TypeVar
+from typing import Final, NamedTuple, Protocol
 
 from msgspec import Struct
 
@@ -221,10 +221,8 @@ class LeaseView(Struct, frozen=True, gc=False):
 
 # --- Queries --------------------------------------------------------------------------
 
-_Result = TypeVar("_Result")
 
-
-class Query(Struct, Generic[_Result], frozen=True, kw_only=True):
+class Query[Result](Struct, frozen=True, kw_only=True):
     """A read of the store, typed by its result.
 
     ``revision`` selects a past revision; 0 means the current one. A ``stale`` query is served from

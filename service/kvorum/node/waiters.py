@@ -3,14 +3,12 @@
 from asyncio import CancelledError, Future
 from collections.abc import Callable
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
-T_contra = TypeVar("T_contra", contravariant=True)
-_Result = TypeVar("_Result")
-_Callback = Callable[[_Result | None, BaseException | None], None]
+type _Callback[_Result] = Callable[[_Result | None, BaseException | None], None]
 
 
-class Waiter(Protocol[T_contra]):
+class Waiter[T](Protocol):
     """Receives the result or the error of one request. An ``asyncio.Future`` is a waiter.
 
     The fast paths implement it directly, which saves a scheduled callback per request. The methods
@@ -20,12 +18,12 @@ class Waiter(Protocol[T_contra]):
     def done(self) -> bool:
         """Return whether the request has a result, or its client has gone away."""
 
-    def set_result(self, result: T_contra, /) -> None: ...
+    def set_result(self, result: T, /) -> None: ...
 
     def set_exception(self, error: Exception, /) -> None: ...
 
 
-def complete(future: "Future[None]", error: Exception | None = None) -> None:
+def complete(future: Future[None], error: Exception | None = None) -> None:
     """Complete ``future``, or fail it with ``error``, unless it is already done."""
     if future.done():
         return
@@ -38,7 +36,7 @@ def complete(future: "Future[None]", error: Exception | None = None) -> None:
 _CLIENT_LEFT = "the client disconnected or cancelled the request"
 
 
-def observe(waiter: Waiter[_Result], callback: _Callback[_Result]) -> Waiter[_Result]:
+def observe[Result](waiter: Waiter[Result], callback: _Callback[Result]) -> Waiter[Result]:
     """Return a waiter that also passes its result or error to ``callback``.
 
     A future gets a done callback instead of a wrapper, so that tracing still recognizes it.
@@ -49,7 +47,7 @@ def observe(waiter: Waiter[_Result], callback: _Callback[_Result]) -> Waiter[_Re
     return _ObservedWaiter(waiter, callback)
 
 
-def _future_done(callback: _Callback[_Result], future: "Future[_Result]") -> None:
+def _future_done[Result](callback: _Callback[Result], future: Future[Result]) -> None:
     if future.cancelled():
         callback(None, CancelledError(_CLIENT_LEFT))
     else:
@@ -57,7 +55,7 @@ def _future_done(callback: _Callback[_Result], future: "Future[_Result]") -> Non
         callback(None if error else future.result(), error)
 
 
-class _ObservedWaiter(Generic[_Result]):
+class _ObservedWaiter[Result]:
     """A waiter that calls ``callback`` before it passes the result on.
 
     The node delivers nothing to a waiter that has been cancelled, although its write may still be
@@ -66,7 +64,7 @@ class _ObservedWaiter(Generic[_Result]):
 
     __slots__ = ("_callback", "_is_reported", "_waiter")
 
-    def __init__(self, waiter: Waiter[_Result], callback: _Callback[_Result]) -> None:
+    def __init__(self, waiter: Waiter[Result], callback: _Callback[Result]) -> None:
         self._waiter = waiter
         self._callback = callback
         self._is_reported = False
@@ -77,7 +75,7 @@ class _ObservedWaiter(Generic[_Result]):
             self._report(None, CancelledError(_CLIENT_LEFT))
         return is_done
 
-    def set_result(self, result: _Result, /) -> None:
+    def set_result(self, result: Result, /) -> None:
         self._report(result, None)
         self._waiter.set_result(result)
 
@@ -85,6 +83,6 @@ class _ObservedWaiter(Generic[_Result]):
         self._report(None, error)
         self._waiter.set_exception(error)
 
-    def _report(self, result: _Result | None, error: BaseException | None) -> None:
+    def _report(self, result: Result | None, error: BaseException | None) -> None:
         self._is_reported = True
         self._callback(result, error)

@@ -78,7 +78,7 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
     def moves(self) -> dict[str, str]:
         return {} if self.moved is UNSET else dict(self.moved)
 
-    def with_moves(self, moves: Mapping[str, str]) -> "Membership":
+    def with_moves(self, moves: Mapping[str, str]) -> Membership:
         """Return a copy with those of ``moves`` that change the address of a member."""
         known = set(map(address_of, self.members))
         kept = sorted((old, new) for old, new in moves.items() if old in known and old != new)

@@ -80,7 +80,7 @@ def create_app(
     registry: CollectorRegistry,
     observer: RestObserver | None = None,
     spans: RequestSpans | None = None,
-) -> "RestApp":
+) -> RestApp:
     """Create the REST API of one node. It needs neither lifespan events nor WebSockets.
 
     ``registry`` is exported at ``/metrics``. ``observer`` records requests, and ``spans`` traces

@@ -156,7 +156,7 @@ class Connection(Protocol):
 
     caller: Caller
     """The sender of the last request that the fast path accepted."""
-    fast_request: "FastRequest | None"
+    fast_request: FastRequest | None
     """The request in progress. If the client disconnects, pass it to :meth:`FastPath.cancel`."""
     unread: UnreadResponses
 
@@ -449,7 +449,7 @@ class FastRequest(ABC):
         self._is_cancelled = False
 
     def start(
-        self, kv: KvService, connection: Connection, on_done: Callable[["FastRequest"], None]
+        self, kv: KvService, connection: Connection, on_done: Callable[[FastRequest], None]
     ) -> None:
         """Submit this request to the node's service ``kv``.
 
@@ -488,11 +488,11 @@ class FastRequest(ABC):
         self.error = error
         self._on_done(self)
 
-    def _wait_for(self, future: "Future[Any]") -> None:
+    def _wait_for(self, future: Future[Any]) -> None:
         self._future = future
         future.add_done_callback(self._follow)
 
-    def _follow(self, future: "Future[Any]") -> None:
+    def _follow(self, future: Future[Any]) -> None:
         """Complete this request with the result or exception of a finished future."""
         if self._is_cancelled:
             return

@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import aclosing
 from functools import cache, cached_property
 from types import NoneType, UnionType
-from typing import Annotated, Any, Literal, TypeVar, Union, cast, get_args, get_origin
+from typing import Annotated, Any, Literal, Union, cast, get_args, get_origin
 from urllib.parse import quote_from_bytes
 
 import litestar
@@ -57,8 +57,6 @@ from kvorum.rest.ranges import PREVIEW_MAX
 from kvorum.rest.schemas import RequestBody
 from kvorum.rest.types import RestOptions, Selection
 from kvorum.rest.urls import Query, check_length, excerpt, percent_decode, select
-
-T = TypeVar("T")
 
 ANY_QUERY: Mapping[str, Any] = {"ignores_unknown_parameters": True}
 """The ``opt`` of routes to which probes, scrapers and browsers add their own parameters."""
@@ -251,7 +249,7 @@ def _values(query: Query, name: str, field: FieldDefinition, kind: Any) -> list[
 # --- Responses -------------------------------------------------------------------------
 
 
-class Response(litestar.Response[T]):
+class Response[T](litestar.Response[T]):
     """A response that is encoded as on the fast path, within the port's memory limit.
 
     ``content`` is a struct, or an :class:`EncodedResponse` of the struct that ``T`` names.
@@ -273,7 +271,7 @@ class Response(litestar.Response[T]):
         return cast("ASGIResponse", response)  # Litestar only calls it as an ASGI application.
 
 
-class Stream(litestar.Response[T]):
+class Stream[T](litestar.Response[T]):
     """A 200 response that is sent chunk by chunk, until it ends or the client disconnects.
 
     Unlike Litestar's ``Stream``, it calls ``close`` even if ``chunks`` was never started, and holds
@@ -282,7 +280,7 @@ class Stream(litestar.Response[T]):
     """
 
     def __init__(
-        self, chunks: AsyncGenerator[bytes, None], close: Callable[[], None], headers: Headers
+        self, chunks: AsyncGenerator[bytes], close: Callable[[], None], headers: Headers
     ) -> None:
         super().__init__(cast("T", None))
         self._chunks, self._close, self._headers = chunks, close, headers

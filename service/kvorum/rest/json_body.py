@@ -8,7 +8,7 @@ checks, and rejects duplicate fields.
 import re
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from json import JSONDecoder
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import msgspec
 from msgspec import Raw
@@ -40,18 +40,17 @@ _BYTE_ORDER_MARKS: Final = {
 _OPAQUE_FIELDS: Final = ("value", "oldValue", "newValue")
 """Their JSON is stored or compared as sent, so duplicates inside them are allowed."""
 
-_Body = TypeVar("_Body", bound=RequestBody)
 _decoders: Final[dict[type, Any]] = {}
 _decode_object: Final = msgspec.json.Decoder(dict[str, Raw]).decode
 _decode_pairs: Final = JSONDecoder(object_pairs_hook=tuple, parse_int=str, parse_float=str).decode
 
 
-def decode_body(body: bytes, body_type: type[_Body]) -> _Body:
+def decode_body[Body: RequestBody](body: bytes, body_type: type[Body]) -> Body:
     """Decode a request body. Raises ``MalformedJson`` or ``InvalidRequest``."""
     try:
         if not body.isascii():
             body.decode()
-        return cast("_Body", _decode(body, body_type))
+        return cast("Body", _decode(body, body_type))
     except UnicodeDecodeError as error:
         reason, start = "not UTF-8", error.start
         if body.startswith(tuple(_BYTE_ORDER_MARKS)):

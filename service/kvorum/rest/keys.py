@@ -125,7 +125,7 @@ def parse_put(body: bytes, value_bytes_max: int) -> NewValue:
         if not body.isascii():
             body.decode()
         value = json_value(_decode_value_only(body).value, "value", value_bytes_max)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         value = b""
     if value and len(body) - len(value) < _DUPLICATE_BYTES_MIN:
         return NewValue(value)
@@ -267,7 +267,7 @@ def as_json(content: bytes) -> Raw | None:
     try:
         content.decode()
         return msgspec.json.decode(content, type=Raw)
-    except (UnicodeDecodeError, msgspec.DecodeError, RecursionError):
+    except UnicodeDecodeError, msgspec.DecodeError, RecursionError:
         return None
 
 

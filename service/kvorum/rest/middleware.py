@@ -228,7 +228,7 @@ async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
         return auth.anonymous
     try:
         return await auth.service_for(caller)
-    except (InvalidRequest, Rejected):
+    except InvalidRequest, Rejected:
         return auth.anonymous
 
 

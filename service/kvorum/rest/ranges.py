@@ -56,7 +56,7 @@ def parse_cursor(text: bytes) -> Cursor | LevelCursor:
         packed = b64decode(padded, validate=True)
         is_level = packed[1:2] == bytes((_LEVEL_FORMAT,))
         cursor = _decode_level(packed) if is_level else _decode(packed)
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         cursor = None
     if cursor is None or not _is_consistent(cursor) or _format_cursor(cursor).encode() != text:
         raise InvalidRequest(

@@ -4,7 +4,7 @@
 """
 
 from collections.abc import Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from msgspec import UNSET, UnsetType
@@ -50,7 +50,6 @@ BRANCH_RAN: Final = (Status.SUCCESS, Status.OTHERWISE)
 _FAILURES: Final = (Status.LEASE_NOT_FOUND, Status.FULL, Status.TOO_MANY)
 _PUT_RESULT: Final = schemas.TxnOpResult(put=schemas.TxnPut())
 
-_Operand = TypeVar("_Operand", bool, str, int)
 _decode_bool: Final = msgspec.json.Decoder(bool).decode
 _decode_str: Final = msgspec.json.Decoder(str).decode
 _decode_int: Final = msgspec.json.Decoder(int).decode
@@ -244,7 +243,9 @@ def _compare_exists(
     return Compare(selection.range.start, Field.VERSION, relation, 0, selection.end)
 
 
-def _operand(fields: schemas.Compare, decode: Callable[[bytes], _Operand], error: str) -> _Operand:
+def _operand[Operand: (bool, str, int)](
+    fields: schemas.Compare, decode: Callable[[bytes], Operand], error: str
+) -> Operand:
     """Decode the ``value`` of a transaction's comparison, or raise ``InvalidRequest(error)``."""
     if fields.value is UNSET or fields.value_base64 is not UNSET:
         raise InvalidRequest(error)

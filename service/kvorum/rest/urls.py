@@ -133,7 +133,7 @@ class Query:
             self.unread.setdefault(unquote_to_bytes(name), []).append(value)
 
     @staticmethod
-    def only(raw: bytes, names: Container[bytes]) -> "Query":
+    def only(raw: bytes, names: Container[bytes]) -> Query:
         """Parse the parameters with these names, and ignore all others."""
         pairs = [pair for pair in raw.split(b"&") if pair.partition(b"=")[0] in names]
         return Query(b"&".join(pairs))

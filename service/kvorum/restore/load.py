@@ -90,7 +90,7 @@ class RestoreId(Struct, frozen=True):
         point: tuple[int, int] | None,
         replaced_revision: int = 0,
         users_ms: int | None = None,
-    ) -> "RestoreId":
+    ) -> RestoreId:
         """Add a pin. ``point`` is the revision and the highest revision of a continuous backup."""
         if point is None:
             revisions = f"-h{replaced_revision}" if replaced_revision else ""
@@ -100,7 +100,7 @@ class RestoreId(Struct, frozen=True):
         return parse_restore_id(f"{self.text}-{fingerprint}{revisions}{users}")
 
 
-def fingerprint_of(backup: "Backup", *, bump_revision: int, with_users: bool) -> str:
+def fingerprint_of(backup: Backup, *, bump_revision: int, with_users: bool) -> str:
     """Return a short hash of a backup and the options that change what is restored from it."""
     inputs = f"{backup.head.cluster_id} {backup.digest} {bump_revision} {with_users}"
     return hashlib.sha256(inputs.encode()).hexdigest()[:8]
@@ -200,7 +200,7 @@ class Download:
         self._offset = 0  # offset of the first byte in _held
         self._taken_bytes = 0
 
-    def open_to_read(self, _path: Path) -> "Download":
+    def open_to_read(self, _path: Path) -> Download:
         return self
 
     def size_bytes(self) -> int:

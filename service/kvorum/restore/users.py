@@ -57,7 +57,7 @@ class KnownUsers(Struct, frozen=True):
         table.load(self.block.users, self.block.roles, self.block.tokens)
         return lasting_users(table)
 
-    def has_changed_since(self, earlier: "KnownUsers | None") -> bool:
+    def has_changed_since(self, earlier: KnownUsers | None) -> bool:
         """Return whether these users differ from ``earlier``, unless they are a lagging node's."""
         if earlier is None:
             return True

@@ -8,7 +8,7 @@ handling, because the next read shows the result.
 from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass
 from time import monotonic
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from msgspec import Struct
 
@@ -37,8 +37,6 @@ from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ClusterUnavailable, ToolError
 from kvorum.util.text import shortened
 
-T = TypeVar("T")
-
 REJECTED = "refused"
 _PAUSE_S = 0.3
 _QUIET_S = 1.0
@@ -66,7 +64,7 @@ class Leader(Protocol):
     def read_status(self) -> Reported:
         """Return what the members report about themselves."""
 
-    def change(self, call: Call[T]) -> T: ...
+    def change[T](self, call: Call[T]) -> T: ...
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         """Make the node at ``address`` report that it is not ready, so that clients move away."""

@@ -30,7 +30,7 @@ class Ordinals(Struct, frozen=True):
     pattern: str
 
     @classmethod
-    def of(cls, pattern: str) -> "Ordinals":
+    def of(cls, pattern: str) -> Ordinals:
         """Parse a peer address pattern with ``{}`` for the ordinal. Raise ValueError if invalid."""
         if PLACEHOLDER not in pattern:
             raise ValueError(f"{pattern!r} has no {PLACEHOLDER} placeholder for the node's number")

@@ -33,7 +33,7 @@ class Remark(Struct, frozen=True):
     key: str
     text: str
 
-    def for_display(self) -> "Remark":
+    def for_display(self) -> Remark:
         """Escape control characters, and cut a long text in the middle, to keep the reason."""
         text = printable(self.text)
         if len(text) > _TEXT_CHARACTERS_MAX:

@@ -446,7 +446,7 @@ class Settings(BaseSettings):
         uneven = f"OTHER_NODES makes an even cluster, unless this node joins one: {even}"
         return (*self._notes, uneven)
 
-    def with_warnings(self, notes: Sequence[str]) -> "Settings":
+    def with_warnings(self, notes: Sequence[str]) -> Settings:
         """Return a copy that carries these warnings."""
         noted = self.model_copy()
         noted._notes = tuple(notes)  # noqa: SLF001  # same class

@@ -14,7 +14,6 @@ from contextlib import aclosing, closing, contextmanager, suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -162,7 +161,7 @@ class DataDirectory:
         members: Sequence[str],
         uid: str,
         segment_bytes: int = SEGMENT_BYTES,
-    ) -> "DataDirectory":
+    ) -> DataDirectory:
         """Create or open the directory, lock it, and check that it belongs to this node.
 
         ``cluster_id``, ``members`` and ``uid`` apply only to a new directory; afterwards the
@@ -441,9 +440,8 @@ def check_empty(fs: FileSystem, path: Path) -> None:
 
 # --- Loading the snapshot and the log -----------------------------------------------------
 
-T = TypeVar("T")
 
-Load = Callable[[Snapshot, AsyncIterator[bytes]], Awaitable[T]]
+type Load[T] = Callable[[Snapshot, AsyncIterator[bytes]], Awaitable[T]]
 """A function that builds a state from a snapshot's blocks.
 
 It must read all of them, or the result is unverified. It may raise SnapshotDamaged for content that
@@ -451,7 +449,7 @@ it cannot decode.
 """
 
 
-class Storage(Struct, Generic[T], frozen=True):
+class Storage[T](Struct, frozen=True):
     """A node's recovered log and snapshots, ready for use.
 
     ``state`` was loaded from ``snapshot``; both are None if there is no snapshot.
@@ -472,7 +470,7 @@ class Storage(Struct, Generic[T], frozen=True):
         await self.snapshots.close()
 
 
-async def open_storage(
+async def open_storage[T](
     fs: FileSystem,
     directory: DataDirectory,
     load: Load[T],
@@ -545,7 +543,7 @@ async def open_storage(
     return Storage(log, snapshots, files, snapshot, state, recovered, warnings)
 
 
-async def _load_newest(
+async def _load_newest[T](
     snapshots: Snapshots, load: Load[T]
 ) -> tuple[Snapshot | None, T | None, list[str]]:
     """Load the newest usable snapshot. Return it, its state, and warnings about damaged ones."""

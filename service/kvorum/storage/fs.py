@@ -165,7 +165,7 @@ class OsReader:
         skip = offset - window.start
         return window.memory[skip : min(skip + size_bytes, window.end - window.start)]
 
-    def _read_window(self, offset: int, size_bytes: int) -> "_Window":
+    def _read_window(self, offset: int, size_bytes: int) -> _Window:
         """Read the file into a read-ahead buffer, from ``offset`` rounded down to the alignment."""
         before = offset % _ALIGNMENT
         window = next((cached for cached in self._windows if cached.end == offset), None)
@@ -179,7 +179,7 @@ class OsReader:
             raise OSError(errno.EIO, f"read returned no data at byte {offset}")
         return window
 
-    def _unused_window(self) -> "_Window":
+    def _unused_window(self) -> _Window:
         """Return a free read-ahead buffer, or the least recently used one if all are taken."""
         first = self._windows[0]
         if not first.end or len(self._windows) >= WINDOWS_MAX:
@@ -479,7 +479,7 @@ class OsFile:
         try:
             with _naming(path):
                 return os.path.samestat(os.fstat(self._descriptor), os.stat(path))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
 
     def close(self) -> None:
@@ -528,8 +528,8 @@ class OsFileSystem:
 
     def exists(self, path: Path) -> bool:
         try:
-            os.stat(path)  # From Python 3.14 on, ``Path.exists`` takes any error for absence.
-        except (FileNotFoundError, NotADirectoryError):
+            os.stat(path)  # ``Path.exists`` takes any error for absence.
+        except FileNotFoundError, NotADirectoryError:
             return False
         return True
 

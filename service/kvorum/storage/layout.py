@@ -4,7 +4,6 @@ import hashlib
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -172,9 +171,6 @@ def remove_leftover(fs: FileSystem, path: Path) -> None:
 # --- mismatch.json ------------------------------------------------------------------------
 
 
-_Record = TypeVar("_Record", bound=Struct)
-
-
 class _Mismatch(Struct, frozen=True, gc=False, omit_defaults=True):
     member_id: str
     index: Index
@@ -196,13 +192,13 @@ def read_diverged_index(fs: FileSystem, path: Path, member_id: str) -> Index | N
     return mark.index if mark and mark.member_id == member_id and not mark.damage else None
 
 
-def read_record(fs: FileSystem, file: Path, if_damaged: _Record) -> _Record | None:
+def read_record[Record: Struct](fs: FileSystem, file: Path, if_damaged: Record) -> Record | None:
     """Read a small JSON file of the type of ``if_damaged``, or return None if there is none."""
     try:
         return msgspec.json.decode(fs.read(file), type=type(if_damaged))
     except FileNotFoundError:  # A running node may remove it at any time.
         return None
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return if_damaged
 
 

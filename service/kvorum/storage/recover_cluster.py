@@ -145,5 +145,5 @@ class OwnCopy:
     def _read_end(self) -> EntryId:
         try:
             return surviving_data(self._fs, self._path, is_last_copy=False).last
-        except (DataDirectoryError, SnapshotDamaged):  # No node could start from it.
+        except DataDirectoryError, SnapshotDamaged:  # No node could start from it.
             return ORIGIN

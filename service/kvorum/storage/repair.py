@@ -106,10 +106,10 @@ class RepairFiles:
         last = self._last
         return replace(last, age_s=max(0.0, self._now_s() - last.time_s)) if last.count else None
 
-    def mark_outdated(self, mark: OutdatedMark | None) -> "Future[None]":
+    def mark_outdated(self, mark: OutdatedMark | None) -> Future[None]:
         return self._worker.submit(partial(write_outdated, self._fs, self._path, mark))
 
-    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+    def mark_diverged(self, wrong_at: Index | None) -> Future[None]:
         write = partial(write_diverged_index, self._fs, self._path, self._member_id, wrong_at)
         return self._worker.submit(write)
 

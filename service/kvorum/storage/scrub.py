@@ -27,7 +27,7 @@ STEP_BYTES: Final = 1 << 20
 STEP_ENTRIES: Final = 256
 """A step ends after about this many bytes or entries."""
 
-Steps = Generator[Sequence[Entry], None, None]
+Steps = Generator[Sequence[Entry]]
 """Blocking steps, each of which yields the log entries that it read."""
 
 
@@ -53,16 +53,16 @@ class StoredFiles:
         self._is_replaced = is_replaced
         self._end_of_copy = end_of_copy
 
-    def is_in_place(self) -> "Future[bool]":
+    def is_in_place(self) -> Future[bool]:
         return self._log.is_in_place(self._path / IDENTITY)
 
-    def is_replaced(self) -> "Future[bool]":
+    def is_replaced(self) -> Future[bool]:
         return self._worker.submit(self._is_replaced)
 
-    def end_of_copy(self) -> "Future[EntryId | None]":
+    def end_of_copy(self) -> Future[EntryId | None]:
         return self._worker.submit(self._end_of_copy)
 
-    def is_snapshot_missing(self) -> "Future[bool]":
+    def is_snapshot_missing(self) -> Future[bool]:
         return self._worker.submit(self._is_snapshot_missing)
 
     def _is_snapshot_missing(self) -> bool:
@@ -81,7 +81,7 @@ class StoredFiles:
     async def retire_segment(self, damage: CorruptLog) -> Index | None:
         return await self._log.retire(Path(damage.file))
 
-    async def scrub(self) -> AsyncGenerator[Sequence[Entry], None]:
+    async def scrub(self) -> AsyncGenerator[Sequence[Entry]]:
         for snapshot in self._snapshots.kept:
             try:
                 async with aclosing(self._run(self._read_snapshot(snapshot))) as steps:
@@ -99,7 +99,7 @@ class StoredFiles:
                 if path in await self._log.segments():  # Otherwise, it was released meanwhile.
                     raise
 
-    async def _run(self, steps: Steps) -> AsyncGenerator[Sequence[Entry], None]:
+    async def _run(self, steps: Steps) -> AsyncGenerator[Sequence[Entry]]:
         try:
             while (entries := await self._worker.submit(partial(next, steps, None))) is not None:
                 yield entries

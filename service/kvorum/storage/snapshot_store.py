@@ -211,7 +211,7 @@ def open_snapshots(
     *,
     reclaimer: SpaceReclaimer | None = None,
     on_install: OnInstall = lambda _last: None,
-) -> "Snapshots":
+) -> Snapshots:
     """Open the snapshot directory. Call ``remove_stale_files`` once the node is sure to start.
 
     This blocks. Raises ForeignFile for a snapshot of another cluster or format, or OSError.
@@ -258,7 +258,7 @@ class Snapshots:
         """Messages for the operator about damaged snapshot files."""
         return self._files.warnings
 
-    def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> "_Sink":
+    def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> _Sink:
         return _Sink(
             Head(self._files.cluster_id, last, membership),
             is_kept=keep,
@@ -269,11 +269,11 @@ class Snapshots:
             readers=self._readers,
         )
 
-    def create_in_memory(self, last: EntryId, membership: Membership) -> "_MemorySink":
+    def create_in_memory(self, last: EntryId, membership: Membership) -> _MemorySink:
         head = Head(self._files.cluster_id, last, membership)
         return _MemorySink(self._worker, self._readers, head)
 
-    async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
+    async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes]:
         """Yield a snapshot's blocks, reading ahead and letting other tasks run between blocks."""
         loading: _Loading | None = None
         upcoming: Future[list[bytes]] | None = None
@@ -295,10 +295,10 @@ class Snapshots:
             if loading is not None:
                 await self._worker.submit(loading.close)
 
-    def check(self, snapshot: Snapshot) -> "Future[None]":
+    def check(self, snapshot: Snapshot) -> Future[None]:
         return self._worker.submit(partial(self._check, snapshot))
 
-    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> Future[bytes]:
         return self._worker.submit(partial(self._readers.read, snapshot, offset, size_bytes))
 
     def release_snapshot(self, snapshot: Snapshot) -> None:
@@ -311,31 +311,31 @@ class Snapshots:
         a job writes, so the next snapshot or backup needs no additional space.
         """
 
-        def on_done(done: "Future[bool]") -> None:
+        def on_done(done: Future[bool]) -> None:
             if not done.cancelled() and done.result():
                 self._submit_and_free(self._readers.free_step)
 
         self._worker.submit(job).add_done_callback(on_done)
 
-    def received(self, snapshot: Snapshot) -> "Future[int]":
+    def received(self, snapshot: Snapshot) -> Future[int]:
         return self._worker.submit(partial(self._inbound.size_bytes, snapshot))
 
-    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
+    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> Future[int]:
         return self._worker.submit(partial(self._inbound.add, snapshot, offset, data))
 
-    def complete(self, snapshot: Snapshot) -> "Future[None]":
+    def complete(self, snapshot: Snapshot) -> Future[None]:
         return self._worker.submit(partial(self._inbound.complete, snapshot))
 
-    def adopt(self, snapshot: Snapshot) -> "Future[bool]":
+    def adopt(self, snapshot: Snapshot) -> Future[bool]:
         return self._worker.submit(partial(self._inbound.adopt, snapshot))
 
-    def discard(self, snapshot: Snapshot) -> "Future[None]":
+    def discard(self, snapshot: Snapshot) -> Future[None]:
         return self._worker.submit(partial(self._inbound.discard, snapshot))
 
-    def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
+    def mark_corrupt(self, snapshot: Snapshot) -> Future[None]:
         return self._worker.submit(partial(self._mark_corrupt, snapshot))
 
-    def remove_stale_files(self) -> "Future[None]":
+    def remove_stale_files(self) -> Future[None]:
         """Remove the temporary and surplus snapshot files that a crash left behind."""
         return self._worker.submit(self._files.remove_stale_files)
 
@@ -408,8 +408,8 @@ class _Sink:
         files: SnapshotFiles,
         worker: Worker,
         reclaimer: SpaceReclaimer,
-        inbound: "_Inbound",
-        readers: "_Readers",
+        inbound: _Inbound,
+        readers: _Readers,
     ) -> None:
         self._head = head
         self._is_kept = is_kept
@@ -421,13 +421,13 @@ class _Sink:
         self._path = files.temporary_path(head.last)
         self._writer: SnapshotWriter | None = None
 
-    def write(self, block: bytes) -> "Future[None]":
+    def write(self, block: bytes) -> Future[None]:
         return self._worker.submit(lambda: self._open().write(block))
 
-    def finish(self) -> "Future[Snapshot]":
+    def finish(self) -> Future[Snapshot]:
         return self._worker.submit(self._finish_kept if self._is_kept else self._finish_temporary)
 
-    def abort(self) -> "Future[None]":
+    def abort(self) -> Future[None]:
         return self._worker.submit(self._abort)
 
     def _open(self) -> SnapshotWriter:
@@ -485,19 +485,19 @@ class _Sink:
 class _MemorySink:
     """The ``SnapshotSink`` of a temporary snapshot that does not touch the disk."""
 
-    def __init__(self, worker: Worker, readers: "_Readers", head: Head) -> None:
+    def __init__(self, worker: Worker, readers: _Readers, head: Head) -> None:
         self._worker = worker
         self._readers = readers
         self._file = MemoryFile(available_bytes)
         self._encoder = SnapshotEncoder(self._file, head)
 
-    def write(self, block: bytes) -> "Future[None]":
+    def write(self, block: bytes) -> Future[None]:
         return self._worker.submit(partial(self._encoder.write, block))
 
-    def finish(self) -> "Future[Snapshot]":
+    def finish(self) -> Future[Snapshot]:
         return self._worker.submit(self._finish)
 
-    def abort(self) -> "Future[None]":
+    def abort(self) -> Future[None]:
         return self._worker.submit(self._encoder.close)
 
     def _finish(self) -> Snapshot:
@@ -671,7 +671,7 @@ class _Inbound:
             file.sync()
             files = self._files
             verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
-        except (SnapshotDamaged, OSError):
+        except SnapshotDamaged, OSError:
             self.forget()  # A later sync would not write what a failed one lost.
             raise
         self._complete = snapshot

@@ -60,7 +60,7 @@ def cluster_of(fs: FileSystem, path: Path) -> str:
     """Return the cluster ID of a data directory, or "" if it has no readable identity."""
     try:
         return read_identity(fs, path).cluster_id
-    except (OSError, DataDirectoryError):
+    except OSError, DataDirectoryError:
         return ""
 
 

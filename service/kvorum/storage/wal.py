@@ -13,7 +13,6 @@ from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import TypeVar
 
 from kvorum.errors import KvorumError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
@@ -34,8 +33,6 @@ from kvorum.storage.segment import (
     segment_path,
 )
 from kvorum.storage.worker import Worker
-
-T = TypeVar("T")
 
 _DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 _NO_SUCH_PATH = (errno.ENOENT, errno.ENOTDIR, errno.ESTALE)
@@ -81,7 +78,7 @@ def open_log(
     observe: Observe = ignore,
     use_level: UseLevel = ignore,
     free_space: FreeSpace = ignore,
-) -> tuple["Wal", Recovered]:
+) -> tuple[Wal, Recovered]:
     """Recover the log after the snapshot that ends at ``base``, and open it for appending.
 
     This blocks. ``segment_bytes`` applies to new segments. Raises CorruptLog or OSError.
@@ -97,7 +94,7 @@ def continue_log(
     *,
     segment_bytes: int = SEGMENT_BYTES,
     free_space: FreeSpace = ignore,
-) -> "LogWriter":
+) -> LogWriter:
     """Open a recovered WAL for appending. This blocks.
 
     If the log does not continue the snapshot, first record the snapshot as its new base.
@@ -241,7 +238,7 @@ class LogWriter:
         self._fs.sync_directory(self._directory)
         self.usage.released()
 
-    def retry_if_full(self, create: Callable[[], T]) -> T:
+    def retry_if_full[T](self, create: Callable[[], T]) -> T:
         """Call ``create``; if the disk is full, free space and call it once more.
 
         The retry is safe because ``create`` writes a new file from scratch.
@@ -296,7 +293,7 @@ class Wal:
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
-    ) -> "Future[None]":
+    ) -> Future[None]:
         """Append to the WAL, and return a future that completes when the write is durable.
 
         Raises ValueError if the batch cannot be encoded. The future fails with LogWriteError.
@@ -311,7 +308,7 @@ class Wal:
         self._writer.write(frame)
         self._observe(perf_counter() - start_s, frame.size_bytes, len(frame.batch.entries))
 
-    def release(self, index: Index) -> "Future[None]":
+    def release(self, index: Index) -> Future[None]:
         """Remove the segments that have no entry after ``index``.
 
         Each segment is a separate job, so that an append waits for at most one removal. The future
@@ -321,8 +318,8 @@ class Wal:
         self._release_next(index, released)
         return released
 
-    def _release_next(self, index: Index, released: "Future[None]") -> None:
-        def on_done(removed: "Future[bool]") -> None:
+    def _release_next(self, index: Index, released: Future[None]) -> None:
+        def on_done(removed: Future[bool]) -> None:
             if released.cancelled() or removed.cancelled():
                 released.cancel()
             elif (failure := removed.exception()) is not None:
@@ -334,18 +331,18 @@ class Wal:
 
         self._submit(partial(self._writer.release_one, index)).add_done_callback(on_done)
 
-    def use_level(self, level: int) -> "Future[None]":
+    def use_level(self, level: int) -> Future[None]:
         """Record a format level in the data directory. The future fails with LogWriteError."""
         return self._submit(partial(self._writer.retry_if_full, partial(self._use_level, level)))
 
-    def is_in_place(self, *others: Path) -> "Future[bool]":
+    def is_in_place(self, *others: Path) -> Future[bool]:
         """Check that the segment being written is still at its path, and the ``others`` exist.
 
         The future fails with OSError if that is unknown, or with an earlier LogWriteError.
         """
         return self._submit(partial(self._writer.check_in_place, *others))
 
-    def segments(self) -> "Future[dict[Path, int]]":
+    def segments(self) -> Future[dict[Path, int]]:
         """List each segment's path, and the sequence number after its last durable record."""
         return self._submit(self._writer.segments)
 
@@ -360,14 +357,14 @@ class Wal:
             await self.append(self._writer.hard_state, ())
         return highest
 
-    def _submit(self, job: Callable[[], T]) -> "Future[T]":
+    def _submit[T](self, job: Callable[[], T]) -> Future[T]:
         if self._closing is not None:
             failed: Future[T] = asyncio.get_running_loop().create_future()
             failed.set_exception(LogWriteError("the log is closed"))
             return failed
         return self._worker.submit(partial(self._do, job))
 
-    def _do(self, job: Callable[[], T]) -> T:
+    def _do[T](self, job: Callable[[], T]) -> T:
         """Run a WAL operation on the worker thread. After one fails, all later ones fail too."""
         if self._failure is not None:
             raise self._failure
@@ -390,7 +387,7 @@ class Wal:
         self._closing.result()
 
 
-def _done() -> "Future[None]":
+def _done() -> Future[None]:
     future: Future[None] = asyncio.get_running_loop().create_future()
     future.set_result(None)
     return future

@@ -10,15 +10,13 @@ from asyncio import Future
 from collections.abc import Callable
 from queue import SimpleQueue
 from threading import Condition, Thread
-from typing import Any, Final, Protocol, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Final, Protocol
 
 
 class Worker(Protocol):
     """An executor that runs jobs in submission order, for a single event loop."""
 
-    def submit(self, job: Callable[[], T]) -> "Future[T]":
+    def submit[T](self, job: Callable[[], T]) -> Future[T]:
         """Queue a job and return a future of its result. Cancelling it does not stop the job."""
         ...
 
@@ -42,7 +40,7 @@ class ThreadWorker:
         self._thread = Thread(target=self._run, name=name, daemon=True)
         self._thread.start()
 
-    def submit(self, job: Callable[[], T]) -> "Future[T]":
+    def submit[T](self, job: Callable[[], T]) -> Future[T]:
         future: Future[T] = self._loop.create_future()
         if self._closed:
             future.set_exception(RuntimeError(f"the worker {self._thread.name} is closed"))
@@ -71,12 +69,12 @@ class ThreadWorker:
         report(self._stopped.set_result, None)
 
 
-def _succeed(future: "Future[Any]", result: object) -> None:
+def _succeed(future: Future[Any], result: object) -> None:
     if not future.cancelled():
         future.set_result(result)
 
 
-def _fail(future: "Future[Any]", error: Exception) -> None:
+def _fail(future: Future[Any], error: Exception) -> None:
     if not future.cancelled():
         future.set_exception(error)
 

@@ -73,7 +73,7 @@ class Event(Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=Tru
     request_id: str = ""
     trace_id: str = ""
 
-    def shortened(self) -> "Event":
+    def shortened(self) -> Event:
         """Truncate all long texts except keys, since a rejected client can send anything."""
         return replace(
             self,

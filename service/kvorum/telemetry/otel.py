@@ -38,7 +38,7 @@ class SpanRecord(Struct, eq=False):
     ``parent_id`` is 0 for the root of a trace, and ``end_ns`` is None until the span has ended.
     """
 
-    on_end: Callable[["SpanRecord"], None]
+    on_end: Callable[[SpanRecord], None]
     name: str
     context: SpanContext
     parent_id: int
@@ -304,7 +304,7 @@ _current: Final[ContextVar[SpanRecord | None]] = ContextVar("span", default=None
 class _Admission(NamedTuple):
     """A sampled request. The span ID of ``parent`` is 0 if the request starts a new trace."""
 
-    tracing: "Tracing"
+    tracing: Tracing
     parent: SpanContext
     trace_state: str = ""
 

@@ -258,7 +258,7 @@ def _retry_after_s(header: str) -> float:
     try:
         date = parsedate_tz(header)
         return max(0.0, float(header) if date is None else mktime_tz(date) - time())
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0
 
 

@@ -203,7 +203,7 @@ class _Nodes:
         self._move_clients(target)
 
     @contextmanager
-    def use(self, size: int, request: pytest.FixtureRequest) -> Iterator["LocalCluster"]:
+    def use(self, size: int, request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
         """Provide an empty cluster, and point the environment and the clients at it."""
         from kvorum.testing.redirect import paused, reset_mirrors
 
@@ -248,7 +248,7 @@ class _Nodes:
         marked, applications = _user_of(request)
         return self._cluster(1, applications).token(user or marked) if applications else ""
 
-    def _cluster(self, size: int, applications: Path | None = None) -> "LocalCluster":
+    def _cluster(self, size: int, applications: Path | None = None) -> LocalCluster:
         from kvorum.testing.cluster import LocalCluster
 
         if self._start_error is not None:
@@ -414,7 +414,7 @@ def kvorum_url(request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 @pytest.fixture
-def kvorum_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator["Client"]:
+def kvorum_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator[Client]:
     """Provide a ``Client`` for ``kvorum_url``, as the user of the marker ``kvorum_user``."""
     from kvorum.client import Client
 
@@ -423,7 +423,7 @@ def kvorum_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator["
 
 
 @pytest.fixture
-def kvorum_async_client(kvorum_url: str, request: pytest.FixtureRequest) -> "AsyncClient":
+def kvorum_async_client(kvorum_url: str, request: pytest.FixtureRequest) -> AsyncClient:
     """Return an ``AsyncClient`` like ``kvorum_client``, for use with any asyncio test plugin.
 
     Its connections close when the test's event loop shuts down.
@@ -434,7 +434,7 @@ def kvorum_async_client(kvorum_url: str, request: pytest.FixtureRequest) -> "Asy
 
 
 @pytest.fixture
-def kvorum_root_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator["Client"]:
+def kvorum_root_client(kvorum_url: str, request: pytest.FixtureRequest) -> Iterator[Client]:
     """Provide a ``Client`` for ``kvorum_url`` that has all permissions."""
     from kvorum.client import Client
 
@@ -443,7 +443,7 @@ def kvorum_root_client(kvorum_url: str, request: pytest.FixtureRequest) -> Itera
 
 
 @pytest.fixture
-def kvorum_cluster(request: pytest.FixtureRequest) -> Iterator["LocalCluster"]:
+def kvorum_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     """Provide three running nodes with an empty store, and point ``Client.from_env()`` at them."""
     with _nodes(request.config).use(3, request) as cluster:
         yield cluster
@@ -457,7 +457,7 @@ def kvorum_session_url(request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 @pytest.fixture(scope="session")
-def kvorum_session_client(kvorum_session_url: str) -> Iterator["Client"]:
+def kvorum_session_client(kvorum_session_url: str) -> Iterator[Client]:
     """Provide a ``Client`` for ``kvorum_session_url``."""
     from kvorum.client import Client
 
@@ -466,7 +466,7 @@ def kvorum_session_client(kvorum_session_url: str) -> Iterator["Client"]:
 
 
 @pytest.fixture(scope="session")
-def kvorum_session_cluster(request: pytest.FixtureRequest) -> Iterator["LocalCluster"]:
+def kvorum_session_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     """Provide the nodes of ``kvorum_cluster`` for the whole session."""
     with _nodes(request.config).use(3, request) as cluster:
         yield cluster

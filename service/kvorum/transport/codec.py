@@ -14,7 +14,7 @@ import re
 from asyncio import Future
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn
 
 from google.protobuf.message import DecodeError
 from google.protobuf.message import Message as ProtobufMessage
@@ -54,8 +54,6 @@ NUMBER_MAX: Final = (1 << 63) - 1
 _ENTRY_NUMBER = re.compile("[1-9a-f][0-9a-f]{0,14}")  # hexadecimal, below NUMBER_MAX
 _SHOWN_CHARACTERS = 100
 
-_Wire = TypeVar("_Wire", bound=ProtobufMessage)
-
 
 def shown(text: str, characters_max: int = SHOWN_CHARACTERS_MAX) -> str:
     """Truncate text from the network and replace unprintable characters, so it is safe to log."""
@@ -73,7 +71,7 @@ def malformed(what: str) -> NoReturn:
     raise MalformedMessage(what)
 
 
-def parse(kind: type[_Wire], raw: bytes) -> _Wire:
+def parse[Wire: ProtobufMessage](kind: type[Wire], raw: bytes) -> Wire:
     """Parse a protobuf message. Raises MalformedMessage."""
     try:
         return kind.FromString(raw)

@@ -33,7 +33,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from threading import Thread
-from typing import Final, NamedTuple, TypeVar, cast
+from typing import Final, NamedTuple, cast
 
 from kvorum.net.listen import listen
 from kvorum.net.tls.certificates import Certificates
@@ -42,8 +42,6 @@ from kvorum.transport.hello import Hello
 from kvorum.util.addresses import is_ip_address, is_wildcard, join_address, split_address
 
 SCHEME: Final = "http"
-
-ProtocolT = TypeVar("ProtocolT", bound=BaseProtocol)
 
 
 class PeerTls(NamedTuple):
@@ -68,7 +66,7 @@ class PeerConnector:
         """Whether TLS is configured but optional, so that a dial can fall back to plaintext."""
         return self._tls is not None and not self._tls.is_required
 
-    async def connect(
+    async def connect[ProtocolT: BaseProtocol](
         self, make: Callable[[], ProtocolT], host: str, port: int, *, name: str, plain: bool = False
     ) -> ProtocolT:
         """Connect to the IP address ``host``, and verify its certificate against ``name``.
@@ -160,7 +158,9 @@ class Dialler:
         if attempt is not None and not attempt.expired() and self._hint not in ("", self._dialled):
             attempt.reschedule(0)
 
-    async def dial(self, make: Callable[[], ProtocolT], *, within_s: float) -> ProtocolT:
+    async def dial[ProtocolT: BaseProtocol](
+        self, make: Callable[[], ProtocolT], *, within_s: float
+    ) -> ProtocolT:
         """Connect to the peer's known IP address, or else to those from DNS. Raises OSError."""
         if not self._is_plain:
             self.certificate_error = ""
@@ -175,7 +175,9 @@ class Dialler:
         finally:
             self._attempt = None
 
-    async def _dial(self, make: Callable[[], ProtocolT], within_s: float) -> ProtocolT:
+    async def _dial[ProtocolT: BaseProtocol](
+        self, make: Callable[[], ProtocolT], within_s: float
+    ) -> ProtocolT:
         hosts = [self._hint] if self._hint else await self._resolve_name()
         failure: OSError = ConnectionRefusedError(f"{self._host} has no address")
         for host in hosts:
@@ -278,7 +280,7 @@ def _is_unreachable(error: OSError) -> bool:
     return not was_there or isinstance(error, ConnectionRefusedError)
 
 
-def _resolve_name(host: str, port: int, alias: str) -> "Future[list[str]]":
+def _resolve_name(host: str, port: int, alias: str) -> Future[list[str]]:
     """Resolve ``alias``, or else ``host``, in a daemon thread that cannot delay shutdown."""
     loop = asyncio.get_running_loop()
     found: Future[list[str]] = loop.create_future()

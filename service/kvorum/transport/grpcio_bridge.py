@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 import grpc
 from grpc import aio
@@ -81,7 +81,7 @@ class Relays:
         relay = self.by_peer.get(peer)
         return None if relay is None else certificate_of(relay.transport)
 
-    def forget(self, relay: "Relay") -> None:
+    def forget(self, relay: Relay) -> None:
         self.open.discard(relay)
         self.by_peer.pop(relay.peer, None)
         if not self.open:
@@ -222,7 +222,7 @@ def metadata_of(context: Context) -> dict[str, str]:
 
 # --- Metrics --------------------------------------------------------------------------------------
 
-Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # not generic at run time
+type Handler = "grpc.RpcMethodHandler[Any, Any]"  # not generic at run time
 Continuation = Callable[[grpc.HandlerCallDetails], Awaitable["Handler | None"]]
 Behaviour = Callable[[Any, Any], Any]
 
@@ -235,7 +235,7 @@ class CallCounter(aio.ServerInterceptor):
 
     async def intercept_service(
         self, continuation: Continuation, details: grpc.HandlerCallDetails
-    ) -> "Handler | None":
+    ) -> Handler | None:
         handler = await continuation(details)
         if handler is None:
             self._observer.unknown()

@@ -7,7 +7,7 @@ documents each field. ``handshake`` explains how they are used.
 from collections.abc import Mapping, MutableSequence
 from enum import StrEnum
 from hmac import compare_digest
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec import Struct, convert
 from msgspec.structs import astuple
@@ -126,8 +126,6 @@ STREAM_METHOD = "/raft_protocol.RaftService/Stream"
 
 HELLO_BYTES_MAX = 64 << 10
 
-_Handshake = TypeVar("_Handshake", Hello, HelloReply)
-
 
 def encode_hello(hello: Hello) -> bytes:
     return pb.PeerFrame(hello=pb.Hello(**_to_protobuf(hello))).SerializeToString()
@@ -176,7 +174,9 @@ def _encoded(value: Any) -> Any:
     return list(map(_encoded, value)) if isinstance(value, tuple) else value
 
 
-def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _Handshake:
+def _from_protobuf[Handshake: (Hello, HelloReply)](
+    kind: type[Handshake], wire: pb.Hello | pb.HelloReply
+) -> Handshake:
     log_index(wire.membershipIndex)
     found = {name: _decoded(getattr(wire, name)) for name in kind.__struct_encode_fields__}
     found["lastEntry"] = _entry_id(wire.lastEntry) if wire.HasField("lastEntry") else None

@@ -311,7 +311,7 @@ class UnaryCalls:
         self._calls_max = calls_max
         self.waiting: dict[asyncio.Future[Response], _Key] = {}
 
-    def expect(self, request: Request) -> "asyncio.Future[Response] | None":
+    def expect(self, request: Request) -> asyncio.Future[Response] | None:
         """Register a unary Raft RPC, and return a future of its response, or None if too many wait.
 
         The caller must pass the future to :meth:`forget` afterwards.
@@ -325,7 +325,7 @@ class UnaryCalls:
             self.waiting[response] = request.sender, AppendResponse, False
         return response
 
-    def forget(self, response: "asyncio.Future[Response]") -> None:
+    def forget(self, response: asyncio.Future[Response]) -> None:
         """Unregister a call that has completed or was abandoned."""
         del self.waiting[response]
 
@@ -563,7 +563,7 @@ class PeerServer:
         }
         watch: dict[str, Handler] = {"Watch": grpc.unary_stream_rpc_method_handler(watches.watch)}
         self._server.add_generic_rpc_handlers(
-            tuple(map(grpc.method_handlers_generic_handler, _SERVICES, (raft, watch)))
+            tuple(map(grpc.method_handlers_generic_handler, _SERVICES, (raft, watch), strict=False))
         )
         calls.expect(f"{RAFT_SERVICE}/{method}" for method in raft)
         calls.expect(f"{WATCH_SERVICE}/{method}" for method in watch)

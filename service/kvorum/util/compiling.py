@@ -2,14 +2,13 @@
 
 from collections.abc import Callable
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from mypy_extensions import mypyc_attr
 else:
-    _Class = TypeVar("_Class", bound=type)
 
-    def mypyc_attr(**_: bool) -> Callable[[_Class], _Class]:
+    def mypyc_attr[Class: type](**_: bool) -> Callable[[Class], Class]:
         """Return a class decorator that does nothing, as a run-time stand-in for mypyc's."""
         return lambda cls: cls
 

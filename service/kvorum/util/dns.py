@@ -25,6 +25,7 @@ extra lookup or log line. This module imports no asyncio, which would slow the s
 see :mod:`kvorum.util.dns_async`.
 """
 
+import _thread
 import encodings.idna  # noqa: F401  # a lazy import could be interrupted by a fork
 import socket
 import threading
@@ -36,9 +37,7 @@ from itertools import zip_longest
 from logging import Logger
 from math import inf
 from time import monotonic
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
-
-from kvorum.util.threads import start_thread
+from typing import Any, NamedTuple, Protocol
 
 SLOW_S = 0.25
 """How long a caller waits for a lookup before it tries the remembered addresses."""
@@ -149,10 +148,7 @@ class _Event(Protocol):
     def set(self) -> None: ...
 
 
-E = TypeVar("E", bound=_Event)
-
-
-class _Lookup(Generic[E]):
+class _Lookup[E: _Event]:
     """One lookup of a name. If it is repeated, the first thread to finish decides its outcome."""
 
     def __init__(self, done: E, wake: Callable[[], object]) -> None:
@@ -170,14 +166,14 @@ class _Lookup(Generic[E]):
         self._wake()
 
 
-class Wait(NamedTuple, Generic[E]):
+class Wait[E: _Event](NamedTuple):
     """A step: wait for ``event``, for at most ``seconds``."""
 
     event: E
     seconds: float
 
 
-class BaseResolver(ABC, Generic[E]):
+class BaseResolver[E: _Event](ABC):
     """The lookups of one process and, with asyncio or gevent, of one event loop.
 
     ``names`` are all that the owner may connect to. They are also looked up while they are not in
@@ -195,9 +191,12 @@ class BaseResolver(ABC, Generic[E]):
         """Return an event for callers to wait on, and a function that sets it from any thread."""
 
     def _start_thread(self, work: Callable[[Callable[..., Any]], None]) -> None:
-        """Call ``work`` with the blocking ``getaddrinfo``, on a thread that does not delay exit."""
+        """Call ``work`` with the blocking ``getaddrinfo``, on a thread that does not delay exit.
+
+        ``threading`` does not track the thread, so forks and gevent cannot confuse it.
+        """
         try:
-            start_thread(partial(work, socket.getaddrinfo))
+            _thread.start_new_thread(work, (socket.getaddrinfo,))
         except RuntimeError:  # The interpreter is exiting, or the process is at its thread limit.
             work(socket.getaddrinfo)
 

@@ -29,7 +29,7 @@ class AsyncResolver(BaseResolver[asyncio.Event]):
         *,
         can_verify: bool,
         needs_lookup: Callable[[], bool] = lambda: False,
-    ) -> AsyncGenerator[Addresses, None]:
+    ) -> AsyncGenerator[Addresses]:
         """Yield addresses until the caller has connected and stops. Raise ``LookupFailed``."""
         for step in self._steps(name, within_s, can_verify=can_verify, needs_lookup=needs_lookup):
             if isinstance(step, Addresses):

@@ -1,17 +1,14 @@
 """Helpers for futures: shielding them, and freeing the exceptions that they store."""
 
 from asyncio import Future
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def shielded(work: "Future[T]", *expected: type[Exception]) -> "Future[T]":
+def shielded[T](work: Future[T], *expected: type[Exception]) -> Future[T]:
     """Return a future of the outcome of ``work``, which can be cancelled without cancelling it.
 
     After a cancellation, an ``expected`` exception is dropped, because it was a response to the
     caller. Any other reaches the loop's exception handler. ``asyncio.shield`` cannot tell them
-    apart, and reports them all since Python 3.14.
+    apart, and reports them all.
     """
     outcome: Future[T] = work.get_loop().create_future()
 

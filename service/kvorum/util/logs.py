@@ -71,10 +71,10 @@ class RecurrenceTracker:
             self._times[key] = self._clock_s(), self._clock_s()
 
 
-def log_failure(logger: Logger, level: int, message: str) -> "Callable[[Future[Any]], None]":
+def log_failure(logger: Logger, level: int, message: str) -> Callable[[Future[Any]], None]:
     """Return a done callback that logs ``message`` and the error, if its future has failed."""
 
-    def log(done: "Future[Any]") -> None:
+    def log(done: Future[Any]) -> None:
         if not done.cancelled() and (error := done.exception()) is not None:
             logger.log(level, message, extra={"why": str(error)})
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from random import Random
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import grpc
 from google.protobuf.message import Message
@@ -40,8 +40,6 @@ _IMPOSSIBLE = (
 )
 _DUPLICATE = "duplicate key"
 _FILTERS = ("min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision")
-
-_T = TypeVar("_T")
 
 
 class _Dice:
@@ -96,7 +94,7 @@ class _Dice:
     def _is(self, probability: float) -> bool:
         return self._random.random() < probability
 
-    def _one(self, *choices: _T) -> _T:
+    def _one[T](self, *choices: T) -> T:
         return self._random.choice(choices)
 
     def _revision(self) -> int:

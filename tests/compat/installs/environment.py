@@ -36,7 +36,7 @@ class Environment:
         self.python = root / "bin" / "python"
 
     @classmethod
-    def new(cls, directory: Path, python: str = sys.executable) -> "Environment":
+    def new(cls, directory: Path, python: str = sys.executable) -> Environment:
         run(python, "-m", "venv", directory / "venv", cwd=directory)
         return cls(directory, directory / "venv")
 
@@ -63,7 +63,7 @@ class Environment:
         assert done.returncode == 1, done
         return done.stderr
 
-    def pytest(self, *paths: str, checkout: Path, node: "Environment | None" = None) -> None:
+    def pytest(self, *paths: str, checkout: Path, node: Environment | None = None) -> None:
         """Run tests of ``checkout`` in this environment, with nodes from ``node`` if given."""
         self.uv("install", "pytest", "pytest-asyncio", "pytest-timeout", "hypothesis", "pyyaml")
         environ = {} if node is None else {"KVORUM_NODE_PYTHON": str(node.python)}

@@ -5,7 +5,6 @@ it out of `make test`.
 """
 
 import json
-import os
 import shutil
 import sys
 import tomllib
@@ -20,7 +19,6 @@ from tests.compat.installs import application
 from tests.compat.installs.environment import BIN, DevCluster, Environment, run
 
 ROOT = Path(__file__).resolve().parents[3]
-PYTHONS = os.environ.get("PYTHONS", "").split() or [sys.executable]
 
 SYNC = """
 from kvorum.client import Client
@@ -167,9 +165,9 @@ def try_all(environment: Environment) -> None:
         assert "Node-5" in environment.kvorum("member", "list", endpoint=endpoint)
 
 
-@pytest.mark.parametrize("python", PYTHONS)
-def test_a_fresh_clone_with_an_empty_cache(python: str, checkout: Path, tmp_path: Path) -> None:
-    clone, cache = tmp_path / "clone", {"PIP_CACHE_DIR": str(tmp_path / "cache"), "PYTHON": python}
+def test_a_fresh_clone_with_an_empty_cache(checkout: Path, tmp_path: Path) -> None:
+    clone = tmp_path / "clone"
+    cache = {"PIP_CACHE_DIR": str(tmp_path / "cache"), "PYTHON": sys.executable}
     run("git", "clone", "--quiet", checkout, clone, cwd=tmp_path)
     run("make", "runtime", cwd=clone, environ=cache)
     installed = Environment(tmp_path, clone / ".venv")
@@ -182,7 +180,7 @@ def test_a_fresh_clone_with_an_empty_cache(python: str, checkout: Path, tmp_path
 def test_pip_installs_it_with_packages_of_today(
     source: str, checkout: Path, dist: Path, tmp_path: Path
 ) -> None:
-    environment = Environment.new(tmp_path, PYTHONS[-1])
+    environment = Environment.new(tmp_path, sys.executable)
     places: dict[str, str | Path] = {
         "wheel": one(dist, "kvorum-*.whl"),
         "sdist": one(dist, "kvorum-*.tar.gz"),

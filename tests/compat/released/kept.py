@@ -29,8 +29,6 @@ class Released(NamedTuple):
 def unpack(archive: Path, directory: Path) -> Path:
     """Extract the archive, and return ``directory``."""
     with tarfile.open(archive, "r:xz") as files:
-        if hasattr(tarfile, "data_filter"):  # older patch releases of Python 3.11 have none
-            files.extraction_filter = tarfile.data_filter
         files.extractall(directory)
     return directory
 

@@ -5,9 +5,6 @@ from pathlib import Path
 
 from tools.build_console import PROGRAMS, SOURCE, main
 
-WEB_CRYPTO = 'globalThis.crypto ??= (await import("node:crypto")).webcrypto;'
-"""Browsers have this global, but Debian 12's Node.js 18 does not."""
-
 
 def test_the_console_type_checks_and_the_committed_build_is_current() -> None:
     assert main(["--check"]) == 0
@@ -19,7 +16,6 @@ def test_typescript_unit_tests_pass(tmp_path: Path) -> None:
     assert PROGRAMS.is_dir(), "the console's packages are missing; run: make programs"
     options = ["--bundle", "--platform=node", "--format=esm", "--out-extension:.js=.mjs"]
     options += ["--jsx=automatic", "--jsx-import-source=preact", "--log-level=warning"]
-    options += [f"--banner:js={WEB_CRYPTO}"]
     subprocess.run([PROGRAMS / "esbuild", *tests, *options, f"--outdir={tmp_path}"], check=True)
     ran = subprocess.run(
         ["node", "--test", *sorted(tmp_path.glob("*.mjs"))],

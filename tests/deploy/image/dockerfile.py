@@ -1,7 +1,5 @@
 """A minimal parser for this project's Dockerfile and .dockerignore."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from fnmatch import translate

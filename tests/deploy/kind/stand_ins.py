@@ -1,7 +1,5 @@
 """Stub programs that record their arguments, on a separate PATH."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

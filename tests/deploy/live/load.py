@@ -55,7 +55,7 @@ class Load:
                 clients.create_task(self._repeat(self._watches(client, node)))
                 clients.create_task(self._repeat(self._health_checks(node)))
 
-    async def _repeat(self, turns: "Turns") -> None:
+    async def _repeat(self, turns: Turns) -> None:
         for turn in turns:
             with suppress(httpx.TransportError, grpc.aio.AioRpcError):
                 await turn
@@ -63,7 +63,7 @@ class Load:
             if self._is_stopping:
                 return
 
-    def _keys(self, client: httpx.AsyncClient, node: int) -> "Turns":
+    def _keys(self, client: httpx.AsyncClient, node: int) -> Turns:
         for number in itertools.count():
             key = f"http://{self._rest[node]}/key/load/{node}/{number % 50}"
             yield client.put(key, json={"value": {"number": number}})
@@ -71,7 +71,7 @@ class Load:
             if number % 10 == 0:
                 yield client.post(f"http://{self._rest[node]}/txn", json=_transaction(node))
 
-    def _watches(self, client: httpx.AsyncClient, node: int) -> "Turns":
+    def _watches(self, client: httpx.AsyncClient, node: int) -> Turns:
         while True:
             yield self._watch(client, node)
 
@@ -85,7 +85,7 @@ class Load:
                 async for _ in events.aiter_lines():
                     pass
 
-    def _health_checks(self, node: int) -> "Turns":
+    def _health_checks(self, node: int) -> Turns:
         while True:
             yield self._health_check(node)
 

@@ -109,7 +109,7 @@ class ApiServer:
             ]
             writer.write("\r\n".join([*lines, "", ""]).encode() + body)
             await writer.drain()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             pass  # the client is gone
         finally:
             writer.close()

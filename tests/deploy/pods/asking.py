@@ -40,7 +40,7 @@ class Nodes:
         with RestClient({0: (pod.ip, REST_PORT)}, self._cluster.access) as client:
             try:
                 response = await client.ask(0, "GET", path, timeout_s=2.0)
-            except (NotSent, Broken):
+            except NotSent, Broken:
                 return None
         return dict(response.body)
 

@@ -24,7 +24,7 @@ class Container:
         self.pid = 0
 
     @classmethod
-    async def start(cls, box: Box, workplace: Path, log: Path) -> "Container":
+    async def start(cls, box: Box, workplace: Path, log: Path) -> Container:
         """Start a container whose output is appended to ``log``."""
         shutil.rmtree(workplace, ignore_errors=True)  # Left by the previous run.
         command = start_command(box, workplace)

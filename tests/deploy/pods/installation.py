@@ -99,7 +99,7 @@ class Installation:
             with RestClient(place, self.cluster.access) as client:
                 try:
                     response = await client.ask(0, "PUT", "/key/again", {"value": 1}, timeout_s=1.0)
-                except (NotSent, Broken):
+                except NotSent, Broken:
                     return False
                 return response.status in (200, 201)
 
@@ -107,7 +107,7 @@ class Installation:
         return time.monotonic() - max(pod.started_s for pod in self.pods())
 
     @asynccontextmanager
-    async def step(self, name: str) -> AsyncIterator["RunningStep"]:
+    async def step(self, name: str) -> AsyncIterator[RunningStep]:
         """Record the block's duration, elections and errors. Writes must succeed after it."""
         await self.progress(20)
         self.traffic.take()

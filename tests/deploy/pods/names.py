@@ -64,7 +64,7 @@ class Names(asyncio.DatagramProtocol):
                 (length,) = struct.unpack("!H", await reader.readexactly(2))
                 response = self.answer(await reader.readexactly(length))
                 writer.write(struct.pack("!H", len(response)) + response)
-        except (EOFError, OSError):
+        except EOFError, OSError:
             writer.close()
 
     # --- queries -----------------------------------------------------------------------

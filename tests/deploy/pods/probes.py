@@ -32,7 +32,7 @@ class Probe(Struct, frozen=True):
                 if self.command:
                     return await execute(self.command) == 0
                 return 200 <= await self._status(ip) < 400
-        except (OSError, TimeoutError, EOFError, ValueError):
+        except OSError, TimeoutError, EOFError, ValueError:
             return False
 
     async def _status(self, ip: str) -> int:

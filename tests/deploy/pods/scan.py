@@ -115,7 +115,7 @@ async def _ask(client: httpx.AsyncClient, method: str, path: str) -> tuple[int, 
             return response.status_code, begun
     except httpx.TimeoutException:
         raise
-    except (httpx.TransportError, ssl.SSLError):
+    except httpx.TransportError, ssl.SSLError:
         return 0, ""
 
 

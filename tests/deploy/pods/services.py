@@ -42,7 +42,7 @@ class Forwarder:
         self._open.add(task)
         try:
             await self._forward(reader, writer)
-        except (OSError, asyncio.CancelledError):
+        except OSError, asyncio.CancelledError:
             pass  # The client sees its connection close, as in Kubernetes.
         finally:
             writer.transport.abort()

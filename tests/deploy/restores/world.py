@@ -124,7 +124,7 @@ def _arguments(args: tuple[str, ...]) -> Namespace:
 class Job:
     """A running restore command. It is also its coordinator's connection to the nodes."""
 
-    world: "World"
+    world: World
     options: RestoreOptions
     coordinator: Coordinator = field(init=False)
     loaded: str = ""

@@ -58,7 +58,7 @@ class Page:
 class Shell:
     """A working directory in which the manual's commands run."""
 
-    def __init__(self, directory: Path, site: "Site") -> None:
+    def __init__(self, directory: Path, site: Site) -> None:
         self.directory = directory
         self._site = site
 
@@ -118,7 +118,7 @@ class Shell:
 class Machine(Shell):
     """A machine with a node, whose shell is set up as the runbooks say."""
 
-    def __init__(self, number: int, node: NodeProcess, site: "Site") -> None:
+    def __init__(self, number: int, node: NodeProcess, site: Site) -> None:
         super().__init__(node.directory, site)
         self.name = f"node{number}"
         self.node = node

@@ -11,7 +11,6 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -31,10 +30,8 @@ UNHEALTHY = (0, 4, 5)
 INDEX = Page("runbooks/README")
 FOLLOWED: set[str] = set()
 
-Test = TypeVar("Test", bound=Callable[..., None])
 
-
-def follows(*names: str) -> Callable[[Test], Test]:
+def follows[Test: Callable[..., None]](*names: str) -> Callable[[Test], Test]:
     FOLLOWED.update(names)
     return lambda test: test
 

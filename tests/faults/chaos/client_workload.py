@@ -124,7 +124,7 @@ class Application:
         except OutcomeUnknown:
             writes.append(Write(key, number, "unknown"))
             raise
-        except (DeadlineExceeded, Conflict):
+        except DeadlineExceeded, Conflict:
             writes.append(Write(key, number, "rejected"))
             raise
 

@@ -64,7 +64,7 @@ class EtcdNodes(Processes):
     async def _body(self, node: int, *request: Any) -> Mapping[str, Any] | None:
         try:
             response = await self.rest.ask(node, *request, timeout_s=1.0)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             return None
         return response.body if response.status == 200 else None
 

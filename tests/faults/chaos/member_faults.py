@@ -23,7 +23,7 @@ async def members(arena: Arena, node: int) -> Members:
     """Return the members that ``node`` lists, by address, or {} if it does not respond."""
     try:
         response = await arena.processes.rest.ask(node, "GET", "/cluster/members")
-    except (NotSent, Broken):
+    except NotSent, Broken:
         return {}
     return {member["address"]: member for member in response.body.get("members", ())}
 
@@ -49,7 +49,7 @@ async def change(
         node = next(nodes)
         try:
             response: RestResponse | None = await arena.processes.rest.ask(node, method, path, body)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             response = None
         assert response is None or response.status < 500 or response.status in {503, 504}, response
         return done(await members(arena, await arena.processes.leader(staying)))

@@ -230,7 +230,7 @@ class Processes:
         """Return a metric summed over its labels, or 0 if it is missing or the request fails."""
         try:
             response = await self.rest.ask(node, "GET", "/metrics", timeout_s=2.0)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             return 0.0
         lines = re.findall(rf"^{name}(?:{{[^}}]*}})? (\S+)$", response.text, re.MULTILINE)
         return sum(map(float, lines))
@@ -241,7 +241,7 @@ class Processes:
         """Return the body of ``/cluster/info``, or None if the request fails."""
         try:
             response = await self.rest.ask(node, "GET", "/cluster/info", timeout_s=1.0)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             return None
         return response.body if response.status == 200 else None
 
@@ -271,6 +271,6 @@ class Processes:
         assert not self.surprises(), self.surprises()
         try:
             response = await self.rest.ask(node, "GET", "/readyz", timeout_s=1.0)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             return False
         return response.status == 200

@@ -87,7 +87,7 @@ class Storm:
         ask = self._processes.rest.ask
         try:
             await ask(self._random.choice(NODES), "POST", "/cluster/transfer", {}, timeout_s=0.5)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             return
 
     def _count(self, fault: str, times: int = 1) -> None:

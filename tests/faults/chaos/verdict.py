@@ -35,7 +35,7 @@ async def request_with_retries(
     async def responded() -> RestResponse | None:
         try:
             response = await rest.ask(node, method, path, body, request_id=request_id)
-        except (NotSent, Broken):
+        except NotSent, Broken:
             return None
         return response if response.status in {200, 404, 409} else None
 

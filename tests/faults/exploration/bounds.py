@@ -47,7 +47,7 @@ class PathHistory(Struct, frozen=True):
     transfers: int = 0
     floors: tuple[int, ...] = ()  # For each read, the number of entries applied before it began.
 
-    def after(self, given: int, *, again: bool, applied: int) -> "PathHistory":
+    def after(self, given: int, *, again: bool, applied: int) -> PathHistory:
         """Return the history with one more input counted. ``applied`` is the length of the log."""
         return replace(
             self,
@@ -60,11 +60,11 @@ class PathHistory(Struct, frozen=True):
             floors=(*self.floors, applied) if READ <= given < DELIVER else self.floors,
         )
 
-    def won(self, term: int, node: int) -> "PathHistory":
+    def won(self, term: int, node: int) -> PathHistory:
         leaders = (*self.leaders[:term], node, *self.leaders[term + 1 :])
         return replace(self, leaders=leaders)
 
-    def renamed(self, way: Sequence[int]) -> "PathHistory":
+    def renamed(self, way: Sequence[int]) -> PathHistory:
         """Return a copy with the leaders renamed. The caller must rename ``decided``."""
         return replace(self, leaders=tuple(way[at] if at >= 0 else -1 for at in self.leaders))
 

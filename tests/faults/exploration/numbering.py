@@ -1,12 +1,9 @@
 """Assign numbers to values in order of first appearance."""
 
 from collections.abc import Hashable
-from typing import Generic, TypeVar
-
-T = TypeVar("T", bound=Hashable)
 
 
-class Numbers(Generic[T]):
+class Numbers[T: Hashable]:
     def __init__(self) -> None:
         self.values: list[T] = []
         self._numbers: dict[T, int] = {}

@@ -46,7 +46,7 @@ def disk_lies(monkeypatch: pytest.MonkeyPatch) -> None:
 def reads_locally(monkeypatch: pytest.MonkeyPatch) -> None:
     """Patch reads to use local state without confirming leadership."""
 
-    def get(service: ReadService, request_id: str, key: bytes) -> "Future[ReadResult]":
+    def get(service: ReadService, request_id: str, key: bytes) -> Future[ReadResult]:
         future: Future[ReadResult] = Future()
         future.set_result(service._get(KeyQuery(request_id, key), None))
         return future

@@ -14,7 +14,7 @@ def new_gate(name: str = "n1") -> Gate:
     return Gate(loop, name)
 
 
-def ticking(gate: Gate) -> tuple[list[float], "asyncio.Task[None]"]:
+def ticking(gate: Gate) -> tuple[list[float], asyncio.Task[None]]:
     """Start a task behind the gate that records the time every second."""
     times: list[float] = []
     loop = asyncio.get_running_loop()

@@ -17,7 +17,7 @@ from tests.support.transport.parties import ONE, options_of
 
 
 class InstantLog(ManualLog):
-    def append(self, *_batch: object) -> "asyncio.Future[None]":
+    def append(self, *_batch: object) -> asyncio.Future[None]:
         return done(None)
 
 

@@ -127,13 +127,13 @@ async def test_top_names_the_offender_while_other_clients_succeed(
         named: list[tuple[str, str]] = []
         async with asyncio.timeout(NAMED_WITHIN_S):
             while named != [(address, prefix)] * 2:
-                await asyncio.gather(*map(work_normally, clients, range(ORDINARY)))
+                await asyncio.gather(*map(work_normally, clients, range(ORDINARY), strict=False))
                 load = (await asyncio.to_thread(kvorum, "top", "-o", "json")).json
                 firsts = load["clients"][:1] + load["prefixes"][:1]
                 named = [(row["address"], row["prefix"]) for row in firsts]
                 print(firsts)  # shown if the test fails
                 await asyncio.sleep(4 * PACE_S)
-        await asyncio.gather(*map(work_normally, clients, range(ORDINARY)))
+        await asyncio.gather(*map(work_normally, clients, range(ORDINARY), strict=False))
         offending.cancel()
 
 

@@ -9,7 +9,6 @@ import shlex
 import signal
 import subprocess
 import sys
-import sysconfig
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -18,7 +17,6 @@ import httpx
 import pytest
 from celery import Celery
 
-import kvorum
 from kvorum.client import Client
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import NodeProcess
@@ -40,7 +38,6 @@ COMMANDS = {
     for line in block.splitlines()
 }
 
-PACKAGE = Path(kvorum.__file__).parents[1]
 
 DJANGO_PROJECT = """
 import shop
@@ -94,10 +91,8 @@ class Server:
             "DJANGO_SETTINGS_MODULE": "project",
             "CELERY_CONFIG_MODULE": "broker",
         }
+        program = "pyuwsgi" if program == "uwsgi" else program  # Only that build has a wheel.
         program = str(Path(sys.executable).with_name(program))
-        if name == "uwsgi":  # Debian's, since PyPI has no wheel. It embeds the system's Python.
-            program = "uwsgi_python3"
-            environ["PYTHONPATH"] = f"{PACKAGE}:{sysconfig.get_path('purelib')}"
         with self._log.open("w") as log:
             self.process = subprocess.Popen(
                 [program, *arguments],

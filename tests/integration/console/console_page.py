@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import quote, urlencode
 
 from selenium.common.exceptions import StaleElementReferenceException, TimeoutException
@@ -13,8 +12,6 @@ from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.ui import WebDriverWait
 
 from tools.build_console import SOURCE
-
-T = TypeVar("T")
 
 DEADLINE_S = 30
 AXE = SOURCE / "node_modules" / "axe-core" / "axe.min.js"
@@ -54,7 +51,7 @@ class ConsolePage:
         self.browser.get("about:blank")
         self.browser.get(f"{self.origin}/console/{address}")
 
-    def wait(self, what: str, condition: Callable[[], T | None]) -> T:
+    def wait[T](self, what: str, condition: Callable[[], T | None]) -> T:
         """Wait until ``condition`` returns a true value, and return that value."""
         waiting = WebDriverWait(
             self.browser,

@@ -60,7 +60,7 @@ class SecuredNode:
         await own.grant_lease(own.new_request_id(), number, 60_000)
         await own.put(own.new_request_id(), b"jobs/1", b"1", lease=number)
 
-    def stream(self, name: str, user: str) -> tuple[FakeStreamCall, "asyncio.Task[None]"]:
+    def stream(self, name: str, user: str) -> tuple[FakeStreamCall, asyncio.Task[None]]:
         """Start a streaming call as ``user``, and return it with the task that serves it."""
         path = METHODS[name].path
         call = FakeStreamCall(path, {"token": self.tokens[user]})

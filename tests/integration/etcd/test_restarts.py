@@ -59,7 +59,7 @@ async def read(handlers: Handlers) -> bytes:
 
 def start_stream(
     handlers: Handlers, method: str, request: Message
-) -> "tuple[FakeStreamCall, asyncio.Task[None]]":
+) -> tuple[FakeStreamCall, asyncio.Task[None]]:
     call = FakeStreamCall(f"/etcdserverpb.{method}")
     call.request(request)
     return call, asyncio.ensure_future(handlers.stream[f"/etcdserverpb.{method}"](call))

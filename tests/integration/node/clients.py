@@ -31,7 +31,7 @@ async def write(
         while True:
             try:
                 return await cluster[node].service.put(request_id, key, new)
-            except (Rejected, OutcomeUnknown):
+            except Rejected, OutcomeUnknown:
                 await asyncio.sleep(0.01)
 
 

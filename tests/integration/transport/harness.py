@@ -177,7 +177,7 @@ class Peer:
         self.own_node.commit = index if commit is None else commit
         self.transport.set_members(Index(index), members)
 
-    async def start(self) -> "Peer":
+    async def start(self) -> Peer:
         await self.transport.start()
         self._running = asyncio.create_task(self.transport.run())
         return self
@@ -187,7 +187,7 @@ class Peer:
         if self._running is not None:
             await self._running
 
-    async def linked_to(self, *others: "Peer") -> None:
+    async def linked_to(self, *others: Peer) -> None:
         await soon(lambda: all(other.member in self.recorder.up for other in others))
 
 

@@ -151,7 +151,7 @@ class Clients:
         put = self._service.put(f"request-{self._begun}", key, b'"value"')
         put.add_done_callback(self._next)
 
-    def _next(self, done: "Future[Outcome]") -> None:
+    def _next(self, done: Future[Outcome]) -> None:
         assert done.result().success
         self._answered += 1
         if self._answered == PUTS:
@@ -191,9 +191,7 @@ class Counts:
 
         return counted
 
-    def _counted_task(
-        self, loop: asyncio.AbstractEventLoop, work: Any, **named: Any
-    ) -> "Task[Any]":
+    def _counted_task(self, loop: asyncio.AbstractEventLoop, work: Any, **named: Any) -> Task[Any]:
         self.tasks.append(repr(work))
         return Task(work, loop=loop, **named)
 

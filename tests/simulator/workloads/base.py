@@ -4,7 +4,6 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from random import Random
-from typing import TypeVar
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
@@ -18,7 +17,6 @@ from tests.simulator.sim_faults import Action, Faults
 from tests.simulator.sim_operator import Operator
 from tests.simulator.told import Write
 
-T = TypeVar("T")
 Act = Callable[[], Awaitable[object]]
 
 
@@ -93,7 +91,7 @@ class Workload:
         is_informed = running and self.random.random() < 0.9
         return self.random.choice(running if is_informed else self.cluster.machines)
 
-    async def call(
+    async def call[T](
         self, ask: Callable[[KvService], Awaitable[T]], machine: Machine | None = None
     ) -> T:
         """Send a request to a machine, by default a random one. See :meth:`Line.call`."""
@@ -101,11 +99,11 @@ class Workload:
             machine or self.machine(), lambda service: asyncio.ensure_future(ask(service))
         )
 
-    async def attempt(self, ask: Callable[[KvService], Awaitable[T]]) -> T | None:
+    async def attempt[T](self, ask: Callable[[KvService], Awaitable[T]]) -> T | None:
         """Send a request to a random machine. Return None on an error or an unknown outcome."""
         try:
             return await self.call(ask)
-        except (Rejected, OutcomeUnknown, InvalidRequest):
+        except Rejected, OutcomeUnknown, InvalidRequest:
             return None
 
     async def write(

@@ -102,7 +102,7 @@ class Changesets(Workload):
         except Conflict:
             self._expect("refused continuations", partial(_check_refused, request_id))
             return None
-        except (Rejected, OutcomeUnknown, InvalidRequest):
+        except Rejected, OutcomeUnknown, InvalidRequest:
             return None
         self.cluster.told.writes.append(Write(request_id, outcome.status, outcome.revision))
         self._revision = max(self._revision, outcome.revision)
@@ -122,7 +122,7 @@ class Changesets(Workload):
             second = await self.call(ask)
         except RequestIdReused:
             self.counts["reused request IDs"] += 1
-        except (Rejected, OutcomeUnknown, InvalidRequest):
+        except Rejected, OutcomeUnknown, InvalidRequest:
             pass
         else:
             self._expect("reused request IDs", partial(_fail_as_reused, second))

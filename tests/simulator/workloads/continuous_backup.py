@@ -55,7 +55,7 @@ class ContinuousBackup(Workload):
             await (self._start_chain() if self._needs_base else self._extend(self._chains[-1]))
         except Compacted:
             self._needs_base = True
-        except (Rejected, OutcomeUnknown, OSError, SnapshotDamaged):
+        except Rejected, OutcomeUnknown, OSError, SnapshotDamaged:
             self.counts["backup errors"] += 1
 
     async def _start_chain(self) -> None:

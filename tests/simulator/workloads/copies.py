@@ -76,7 +76,7 @@ class Clone(SimulatedMachine):
         self.failure: BaseException | None = None
 
     def switch_on(self) -> None:
-        def ended(process: NodeProcess, task: "asyncio.Task[None]") -> None:
+        def ended(process: NodeProcess, task: asyncio.Task[None]) -> None:
             if not task.cancelled() and self.process is process:
                 self.failure = task.exception()
 

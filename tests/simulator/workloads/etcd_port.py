@@ -100,7 +100,7 @@ class _ServerCall:
         task.add_done_callback(self._on_handler_done)
         self.on_end(task.cancel)
 
-    def _on_handler_done(self, task: "asyncio.Task[None]") -> None:
+    def _on_handler_done(self, task: asyncio.Task[None]) -> None:
         try:
             if not task.cancelled():
                 task.result()  # Any other exception fails the seed.

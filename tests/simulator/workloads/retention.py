@@ -17,7 +17,6 @@ in the smallest steps, and checked after each of them.
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TypeVar
 
 from msgspec.structs import astuple, replace
 
@@ -54,8 +53,6 @@ from tests.simulator.history import WrongAnswer
 from tests.simulator.oracle import Oracle
 from tests.simulator.plain_store import Kept, in_range
 from tests.simulator.workloads.base import Workload
-
-T = TypeVar("T")
 
 _OWN = (b"r/a/", b"r/b/")
 # Some overlap each other, and some have the keys of other workloads and of the user.
@@ -141,7 +138,7 @@ class Retention(Workload):
         prefixes = map(prefix_range, (*_OWN, self.random.choice(_PREFIXES)))
         return self.random.choice((*prefixes, single_key(self._key()), KeyRange(_OWN[0], b"r0")))
 
-    async def _read(self, query: Query[T]) -> T | None:
+    async def _read[T](self, query: Query[T]) -> T | None:
         def ask(service: KvService) -> Awaitable[T]:
             result: asyncio.Future[T] = self.loop.create_future()
             service.read(query, result)

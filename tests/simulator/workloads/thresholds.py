@@ -1,7 +1,6 @@
 """Small values for the thresholds that select rare paths, drawn for each seed."""
 
 from random import Random
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -10,13 +9,11 @@ from kvorum.node.options import SNAPSHOT_CHUNK_BYTES, NodeOptions
 from kvorum.raft.types import APPEND_BYTES_MAX, INFLIGHT_APPENDS_MAX, SAVE_BYTES_MAX
 from tests.simulator.sim_cluster import ClusterOptions
 
-T = TypeVar("T")
-
 
 def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOptions:
     """Lower most thresholds, each independently of the others. The rest keep production values."""
 
-    def draw(usual: T, *small: T) -> T:
+    def draw[T](usual: T, *small: T) -> T:
         return random.choice((usual, *small))
 
     thresholds = Thresholds(

@@ -20,7 +20,7 @@ offline = CommandLine("http://127.0.0.1:1")
 
 
 class Follower(Struct):
-    process: "subprocess.Popen[bytes]"
+    process: subprocess.Popen[bytes]
     log: Path
 
     def await_line(self, text: str) -> None:

@@ -84,7 +84,7 @@ class S3Server:
     def client(self) -> Minio:
         return Minio(self.host, ACCESS_KEY, SECRET_KEY, secure=False, region="us-east-1")
 
-    def _answer(self, environ: "WSGIEnvironment", start: "StartResponse") -> Iterable[bytes]:
+    def _answer(self, environ: WSGIEnvironment, start: StartResponse) -> Iterable[bytes]:
         request = Request(environ)
         self.seen.append(f"{request.method} {request.path}?{request.query_string.decode()}")
         if self.during is not None:

@@ -157,7 +157,7 @@ class RecordingCluster:
         clock: Clock,
         cluster_id: str,
         machine: StateMachine,
-        parent: "RecordingCluster | None" = None,
+        parent: RecordingCluster | None = None,
     ) -> None:
         self.clock, self.id, self.machine, self.parent = clock, cluster_id, machine, parent
         self.states: list[State] = []
@@ -167,7 +167,7 @@ class RecordingCluster:
         self._note()
 
     @property
-    def root(self) -> "RecordingCluster":
+    def root(self) -> RecordingCluster:
         return self if self.parent is None else self.parent.root
 
     @property

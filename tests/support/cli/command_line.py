@@ -82,7 +82,7 @@ class CommandLine:
     @contextmanager
     def started(
         self, *words: str, environ: Mapping[str, str] | None = None
-    ) -> Iterator["subprocess.Popen[str]"]:
+    ) -> Iterator[subprocess.Popen[str]]:
         """Run a command in a subprocess, which is killed when the block exits."""
         with subprocess.Popen(
             [sys.executable, "-m", "kvorum.cli.main", *words],
@@ -114,13 +114,13 @@ def kvorum(*words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def ended(process: "subprocess.Popen[str]") -> tuple[int, str, str]:
+def ended(process: subprocess.Popen[str]) -> tuple[int, str, str]:
     """Wait for the process and return its exit code, standard output and standard error."""
     out, err = process.communicate(timeout=TIMEOUT_S)
     return process.returncode, out, err
 
 
-def line_of(process: "subprocess.Popen[str]") -> str:
+def line_of(process: subprocess.Popen[str]) -> str:
     """Read the next line of the process's output."""
     assert process.stdout is not None
     return process.stdout.readline().rstrip("\n")

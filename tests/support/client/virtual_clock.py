@@ -14,6 +14,7 @@ Threads are never preempted, so it cannot expose data races. A thread must not w
 ``threading.Lock`` that another one needs; pytest-timeout reports that as a hang.
 """
 
+import _thread
 import math
 import queue
 import select
@@ -28,13 +29,13 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic as real_monotonic
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from kvorum.client.coordination import leasing
 from kvorum.util import dns
-from kvorum.util.threads import start_thread
 
 _LIMIT_S = 120.0
 """The virtual time after which a test fails, as it would through pytest-timeout in real time."""
@@ -215,9 +216,12 @@ def _patch_threads(clock: VirtualClock, patch: pytest.MonkeyPatch) -> None:
         if clock.wait(lambda: thread not in running, timeout):
             real_join(thread, timeout)
 
+    def start_lookup(work: Callable[..., None], arguments: tuple[Any, ...]) -> None:
+        _thread.start_new_thread(clock.scheduled(partial(work, *arguments)), ())
+
     patch.setattr(threading.Thread, "start", start)
     patch.setattr(threading.Thread, "join", join)
-    patch.setattr(dns, "start_thread", lambda work: start_thread(clock.scheduled(work)))
+    patch.setattr(dns, "_thread", SimpleNamespace(start_new_thread=start_lookup))
     patch.setattr(threading, "_allocate_lock", partial(_ConditionLock, clock))
     patch.setattr(queue, "SimpleQueue", queue.Queue)  # Executors use it, and it blocks in C.
 

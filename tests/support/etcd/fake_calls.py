@@ -2,15 +2,12 @@
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 from google.protobuf.message import Message
 
 from kvorum.etcd.gateway import GatewayMemory
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.net.tls.peer_certificate import PeerCertificate
-
-_Response = TypeVar("_Response", bound=Message)
 
 
 class FakeCall:
@@ -77,14 +74,14 @@ class FakeStreamCall(FakeCall):
     def finish(self) -> None:
         self._requests.put_nowait(None)
 
-    async def next_response(self, response_type: type[_Response]) -> _Response:
+    async def next_response[Response: Message](self, response_type: type[Response]) -> Response:
         """Wait for the next response and return it."""
         return response_type.FromString(await self.next_response_bytes())
 
     async def next_response_bytes(self) -> bytes:
         return await self._responses.get()
 
-    def sent(self, response_type: type[_Response]) -> Sequence[_Response]:
+    def sent[Response: Message](self, response_type: type[Response]) -> Sequence[Response]:
         """Return the responses that the test has not read yet."""
         return [
             response_type.FromString(self._responses.get_nowait())
@@ -92,9 +89,9 @@ class FakeStreamCall(FakeCall):
         ]
 
 
-async def ask(
-    handlers: Handlers, path: str, request: Message, response_type: type[_Response]
-) -> _Response:
+async def ask[Response: Message](
+    handlers: Handlers, path: str, request: Message, response_type: type[Response]
+) -> Response:
     """Send one request to a unary or stream handler, and return its response or raise its error."""
     if path in handlers.unary:
         unary = FakeUnaryCall(path)

@@ -65,7 +65,7 @@ ATTEMPTS = st.just(FIRST_ATTEMPT)
 
 
 def _values(
-    build: type[Put] | type[PutOp], *front: st.SearchStrategy[object]
+    build: type[Put | PutOp], *front: st.SearchStrategy[object]
 ) -> st.SearchStrategy[Put | PutOp]:
     after = (ATTEMPTS,) if build is Put else ()
     json_text = st.just("")

@@ -68,7 +68,7 @@ class Authority:
     def user(self, name: str) -> PairFiles:
         return self.write(name, for_user(self.pair, name, 30))
 
-    def below(self, name: str) -> "Authority":
+    def below(self, name: str) -> Authority:
         """Create an intermediate CA, reissuing this one without a path length limit."""
         other = Authority(self._directory, name)
         signer = self.pair.certificate.subject, self.pair.key

@@ -10,11 +10,10 @@ import socket
 from collections import deque
 from collections.abc import Callable, Coroutine
 from itertools import count
-from typing import Any, ParamSpec, cast
+from typing import Any, cast
 
 from tests.simulator.virtual_time import VirtualTimeLoop
 
-P = ParamSpec("P")
 Address = tuple[str, int]
 MakeProtocol = Callable[[], asyncio.BaseProtocol]
 
@@ -124,7 +123,7 @@ class MemoryNetworkLoop(VirtualTimeLoop):
         return client, client.get_protocol()
 
 
-def on_memory_network(test: Callable[P, Coroutine[object, object, None]]) -> Callable[P, None]:
+def on_memory_network[**P](test: Callable[P, Coroutine[object, object, None]]) -> Callable[P, None]:
     """Wrap an async test so that it runs on a :class:`MemoryNetworkLoop`."""
 
     async def with_deadline(running: Coroutine[object, object, None]) -> None:

@@ -90,7 +90,7 @@ class ManualLog:
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
-    ) -> "Future[None]":
+    ) -> Future[None]:
         assert self.future is None, "one append at a time"
         self.writes.append((hard_state, tuple(entries)))
         if base is not None:
@@ -98,11 +98,11 @@ class ManualLog:
         self.future = asyncio.get_running_loop().create_future()
         return self.future
 
-    def release(self, index: Index) -> "Future[None]":
+    def release(self, index: Index) -> Future[None]:
         self.released.append(index)
         return done(None)
 
-    def use_level(self, level: int) -> "Future[None]":
+    def use_level(self, level: int) -> Future[None]:
         self.level = level
         return done(None)
 
@@ -128,7 +128,7 @@ class FakeTimers:
     def __init__(self) -> None:
         self.running: list[FakeTimer] = []
 
-    def later(self, delay_s: float, step: Callable[[], None]) -> "FakeTimer":
+    def later(self, delay_s: float, step: Callable[[], None]) -> FakeTimer:
         self.running.append(FakeTimer(self, delay_s, step))
         return self.running[-1]
 
@@ -216,9 +216,7 @@ class Bench:
         self.timers = FakeTimers()
         self.reads = LinearizableReads(self.context, ReadBatchDelay(self.timers.later, self._wake))
 
-    def submit(
-        self, request_id: str, command: bytes, *args: Any, **named: Any
-    ) -> "Future[Outcome]":
+    def submit(self, request_id: str, command: bytes, *args: Any, **named: Any) -> Future[Outcome]:
         """Submit an encoded command and return a future for its outcome."""
         future: Future[Outcome] = Future()
         self.proposals.submit(request_id, command, future, *args, **named)

@@ -4,7 +4,7 @@ import asyncio
 import zlib
 from asyncio import Future
 from collections.abc import AsyncGenerator
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -13,16 +13,14 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId
 
-T = TypeVar("T")
 
-
-def done(value: T) -> "Future[T]":
+def done[T](value: T) -> Future[T]:
     future: Future[T] = asyncio.get_running_loop().create_future()
     future.set_result(value)
     return future
 
 
-def failed(error: Exception) -> "Future[Any]":
+def failed(error: Exception) -> Future[Any]:
     future: Future[Any] = asyncio.get_running_loop().create_future()
     future.set_exception(error)
     return future
@@ -47,10 +45,10 @@ class MemorySnapshots:
     def oldest(self) -> Snapshot | None:
         return self.kept[0][0] if self.kept else None
 
-    def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> "MemorySink":
+    def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> MemorySink:
         return (MemorySink if keep else TemporarySink)(self, last, membership)
 
-    def create_in_memory(self, last: EntryId, membership: Membership) -> "MemorySink":
+    def create_in_memory(self, last: EntryId, membership: Membership) -> MemorySink:
         return DisklessSink(self, last, membership)
 
     def hand_out(self, snapshot: Snapshot, data: bytes) -> None:
@@ -64,12 +62,12 @@ class MemorySnapshots:
         data = {**self._parts, **dict(self.kept)}[snapshot]
         return msgspec.msgpack.decode(data, type=list[bytes])
 
-    async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
+    async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes]:
         for block in self.blocks(snapshot):
             await asyncio.sleep(0)
             yield block
 
-    def check(self, snapshot: Snapshot) -> "Future[None]":
+    def check(self, snapshot: Snapshot) -> Future[None]:
         data = dict(self.kept).get(snapshot)
         if data is None:
             return failed(FileNotFoundError("it was dropped"))
@@ -78,7 +76,7 @@ class MemorySnapshots:
         self.hand_out(snapshot, data)
         return done(None)
 
-    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> Future[bytes]:
         self._open |= {kept: data for kept, data in self.kept if kept == snapshot}
         return done(self._open[snapshot][offset : offset + size_bytes])
 
@@ -89,10 +87,10 @@ class MemorySnapshots:
         else:
             self._open.pop(snapshot, None)
 
-    def received(self, snapshot: Snapshot) -> "Future[int]":
+    def received(self, snapshot: Snapshot) -> Future[int]:
         return done(len(self._parts.get(snapshot, b"")))
 
-    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
+    def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> Future[int]:
         if self.error is not None:
             return failed(self.error)
         part = self._parts.get(snapshot, b"")
@@ -100,21 +98,21 @@ class MemorySnapshots:
         self._parts[snapshot] = part + data
         return done(offset + len(data))
 
-    def complete(self, snapshot: Snapshot) -> "Future[None]":
+    def complete(self, snapshot: Snapshot) -> Future[None]:
         if zlib.crc32(self._parts[snapshot]) != snapshot.checksum:
             del self._parts[snapshot]
             return failed(SnapshotDamaged("checksum"))
         return done(None)
 
-    def adopt(self, snapshot: Snapshot) -> "Future[bool]":
+    def adopt(self, snapshot: Snapshot) -> Future[bool]:
         self.keep(snapshot, self._parts.pop(snapshot))
         return done(True)
 
-    def discard(self, snapshot: Snapshot) -> "Future[None]":
+    def discard(self, snapshot: Snapshot) -> Future[None]:
         self._parts.pop(snapshot, None)
         return done(None)
 
-    def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
+    def mark_corrupt(self, snapshot: Snapshot) -> Future[None]:
         self.kept = [(one, data) for one, data in self.kept if one != snapshot]
         return done(None)
 
@@ -126,13 +124,13 @@ class MemorySink:
         self._membership = membership
         self._blocks: list[bytes] = []
 
-    def write(self, block: bytes) -> "Future[None]":
+    def write(self, block: bytes) -> Future[None]:
         if self._store.error is not None:
             return failed(self._store.error)
         self._blocks.append(block)
         return done(None)
 
-    def finish(self) -> "Future[Snapshot]":
+    def finish(self) -> Future[Snapshot]:
         data = msgspec.msgpack.encode(self._blocks)
         snapshot = Snapshot(self._last, self._membership, len(data), zlib.crc32(data))
         self._keep(snapshot, data)
@@ -141,7 +139,7 @@ class MemorySink:
     def _keep(self, snapshot: Snapshot, data: bytes) -> None:
         self._store.keep(snapshot, data)
 
-    def abort(self) -> "Future[None]":
+    def abort(self) -> Future[None]:
         self._blocks.clear()
         return done(None)
 
@@ -152,7 +150,7 @@ class TemporarySink(MemorySink):
 
 
 class DisklessSink(TemporarySink):
-    def write(self, block: bytes) -> "Future[None]":
+    def write(self, block: bytes) -> Future[None]:
         if self._store.memory_error is not None:
             return failed(self._store.memory_error)
         self._blocks.append(block)

@@ -109,8 +109,8 @@ class Network(SimulatedNetwork["Transport"]):
 
     def carry(
         self,
-        sender: "Transport",
-        to: "Transport",
+        sender: Transport,
+        to: Transport,
         batch: Sequence[Message],
         deliver: Callable[[], None],
     ) -> None:
@@ -168,7 +168,7 @@ class RunningNode:
 class Machine(SimulatedMachine):
     """A machine whose node pauses once it has recovered, and then completes ``recovered``."""
 
-    recovered: "asyncio.Future[RunningNode]"
+    recovered: asyncio.Future[RunningNode]
     tracing: NodeTracing | None = None
     audit: Audit | None = None
 

@@ -54,7 +54,7 @@ class Jobs:
             output, code = CommandLine("").shown(*arguments_of(job))
         return code, output
 
-    def started(self, job: Manifest, uid: str) -> AbstractContextManager["Popen[str]"]:
+    def started(self, job: Manifest, uid: str) -> AbstractContextManager[Popen[str]]:
         return CommandLine("").started(*arguments_of(job), environ=self._environ(uid))
 
     def manifest(self, number: int, *options: str) -> Manifest:

@@ -5,7 +5,6 @@ Tests of durability call ``ready`` and ``advance`` directly.
 """
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
@@ -39,8 +38,6 @@ from kvorum.raft.types import (
     Term,
     always_registered,
 )
-
-M = TypeVar("M", bound=Message)
 
 HEARTBEAT_TICKS = 2
 ELECTION_TICKS_MIN = 10
@@ -135,7 +132,7 @@ class Collected:
         if ready.save:
             self.saves.append(ready.save)
 
-    def of(self, kind: type[M]) -> list[M]:
+    def of[M: Message](self, kind: type[M]) -> list[M]:
         return [message for message in self.messages if isinstance(message, kind)]
 
     def told(self, kind: EventKind) -> list[Event]:

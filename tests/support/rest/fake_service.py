@@ -9,7 +9,7 @@ leader, readiness).
 import asyncio
 from asyncio import Future
 from collections.abc import Callable, Sequence
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 
 import msgspec
 from prometheus_client import CollectorRegistry
@@ -70,7 +70,6 @@ _OPTIONS = {
 }
 _STEPS = 4
 """Driver iterations that take a request from its queue to its result."""
-_T = TypeVar("_T")
 
 
 class _InstantLog:
@@ -82,20 +81,20 @@ class _InstantLog:
 
     def append(
         self, _state: HardState | None, _entries: Sequence[Entry], _base: EntryId | None = None
-    ) -> "Future[None]":
+    ) -> Future[None]:
         return self._done
 
-    def release(self, _index: Index) -> "Future[None]":
+    def release(self, _index: Index) -> Future[None]:
         return self._done
 
-    def use_level(self, _level: int) -> "Future[None]":
+    def use_level(self, _level: int) -> Future[None]:
         return self._done
 
 
 class _Relay:
     """A waiter that passes its result on when ``gate`` is done."""
 
-    def __init__(self, waiter: Waiter[Any], gate: "Future[None]") -> None:
+    def __init__(self, waiter: Waiter[Any], gate: Future[None]) -> None:
         self.done = waiter.done
         self._waiter = waiter
         self._gate = gate
@@ -107,7 +106,7 @@ class _Relay:
         _after(self._gate, self._waiter, lambda: self._waiter.set_exception(error))
 
 
-def _after(gate: "Future[None]", waiter: Waiter[Any], action: Callable[[], None]) -> None:
+def _after(gate: Future[None], waiter: Waiter[Any], action: Callable[[], None]) -> None:
     """Run ``action`` when ``gate`` is done, or give its exception to ``waiter``."""
 
     def proceed(_: object = None) -> None:
@@ -128,7 +127,7 @@ def _after(gate: "Future[None]", waiter: Waiter[Any], action: Callable[[], None]
 class FakeOverviews:
     """Cluster status in which every member is reachable and only this node sends a report."""
 
-    def __init__(self, service: "FakeService") -> None:
+    def __init__(self, service: FakeService) -> None:
         self._service = service
         self.findings: tuple[HealthIssue, ...] = ()
         self.report = MemberReport(
@@ -222,7 +221,7 @@ class FakeService(KvService):
         self._intercept()
 
     @property
-    def overviews(self) -> "Overviews":
+    def overviews(self) -> Overviews:
         return cast("Overviews", self.told)
 
     def _step(self) -> None:
@@ -258,7 +257,7 @@ class FakeService(KvService):
             self._check()
             _after(self._future(None), request.waiter, serve)
 
-        def count_catch_up() -> "Future[None]":
+        def count_catch_up() -> Future[None]:
             self.caught_up += 1
             self.hidden.clear()
             return catch_up()
@@ -280,9 +279,9 @@ class FakeService(KvService):
         if self.raised is not None:
             raise self.raised
 
-    def _future(self, result: _T) -> "Future[_T]":
+    def _future[T](self, result: T) -> Future[T]:
         """Return a future of ``result`` that obeys ``failure`` and ``held``."""
-        future: Future[_T] = asyncio.get_running_loop().create_future()
+        future: Future[T] = asyncio.get_running_loop().create_future()
         failure = self.failure
 
         def settle(_: object = None) -> None:

@@ -3,13 +3,10 @@
 import asyncio
 from asyncio import Future
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class InlineWorker:
-    def submit(self, job: Callable[[], T]) -> "Future[T]":
+    def submit[T](self, job: Callable[[], T]) -> Future[T]:
         future: Future[T] = asyncio.get_running_loop().create_future()
         try:
             future.set_result(job())

@@ -43,10 +43,6 @@ def test_every_command_of_a_compiled_step_imports_the_gates_package(step):
         assert command.startswith(f"PYTHONPATH={ROOT / PACKAGE_DIRECTORY} ")
 
 
-def test_the_step_of_a_python_version_passes_it_on():
-    assert dry_run("test-python3.14").split()[1:] == ["-m", "tools.pythons", "3.14"]
-
-
 def test_the_gates_package_is_optimized_as_in_the_image():
     commands = dry_run(*COMPILE.make_arguments)
     assert "KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=3 " in commands

@@ -22,7 +22,7 @@ OURS = ("kvorum.version", "kvorum.client", "kvorum.cli", "kvorum.errors", "kvoru
     "kvorum.schemas", "kvorum.bulk", "kvorum.rollout")
 LIBRARIES = {"google_crc32c",
              "httptools", "httpx", "msgspec", "httpcore", "h11", "anyio", "idna",
-    "certifi", "typing_extensions", "sniffio", "tomli"}
+    "certifi", "typing_extensions", "sniffio"}
 
 class Rest(MetaPathFinder):
     def find_spec(self, name, path, target=None):

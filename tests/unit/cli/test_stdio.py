@@ -11,7 +11,7 @@ from tests.support.net.dead_endpoint import dead_endpoint
 KVORUM = f"{sys.executable} -m kvorum.cli.main"
 
 
-def kvorum(line: str, *, buffered: bool = True) -> "subprocess.CompletedProcess[str]":
+def kvorum(line: str, *, buffered: bool = True) -> subprocess.CompletedProcess[str]:
     """Run a command line through bash, so that it can use redirections."""
     environ = {**os.environ, "PYTHONUNBUFFERED": "" if buffered else "1"}
     return subprocess.run(

@@ -2,12 +2,10 @@
 
 import json
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from kvorum.client.request import Call, Response
 from kvorum.client.wire.retry import Limits, NoResponse, Pause, Reply, Router, Send, attempts
-
-T = TypeVar("T")
 
 LIMITS = Limits(timeout_s=10.0, connect_s=1.0, attempt_s=4.0)
 
@@ -54,7 +52,7 @@ class Course:
     def clock(self) -> float:
         return self.now_s
 
-    def run(self, call: Call[T], behaviour: Behaviour, timeout_s: float | None = None) -> T:
+    def run[T](self, call: Call[T], behaviour: Behaviour, timeout_s: float | None = None) -> T:
         steps = attempts(
             call, self.router, self.limits, self.clock, self.clock, timeout_s=timeout_s
         )

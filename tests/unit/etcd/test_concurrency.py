@@ -3,7 +3,6 @@
 import asyncio
 from asyncio import Task
 from collections.abc import AsyncIterator
-from typing import TypeVar
 
 import pytest
 from google.protobuf.message import Message
@@ -18,8 +17,6 @@ from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_service import FakeService
 from tests.support.wait import turns
 
-_Answer = TypeVar("_Answer", bound=Message)
-
 
 class Clients:
     """A helper that makes each call as a separate client."""
@@ -30,10 +27,12 @@ class Clients:
         for lease in (1, 2, 3):
             node.append(LeaseGrant(f"lease-{lease}", lease_id(lease), 60_000))
 
-    def begin(self, path: str, request: Message, response_type: type[_Answer]) -> "Task[_Answer]":
+    def begin[Answer: Message](
+        self, path: str, request: Message, response_type: type[Answer]
+    ) -> Task[Answer]:
         return asyncio.create_task(ask(self._services, path, request, response_type))
 
-    def lock(self, lease: int) -> "Task[pb.LockResponse]":
+    def lock(self, lease: int) -> Task[pb.LockResponse]:
         request = pb.LockRequest(name=b"n", lease=lease)
         return self.begin("/v3lockpb.Lock/Lock", request, pb.LockResponse)
 
@@ -41,7 +40,7 @@ class Clients:
         request = pb.UnlockRequest(key=key)
         await self.begin("/v3lockpb.Lock/Unlock", request, pb.HeaderResponse)
 
-    def campaign(self, lease: int, value: bytes) -> "Task[pb.CampaignResponse]":
+    def campaign(self, lease: int, value: bytes) -> Task[pb.CampaignResponse]:
         request = pb.CampaignRequest(name=b"e", lease=lease, value=value)
         return self.begin("/v3electionpb.Election/Campaign", request, pb.CampaignResponse)
 
@@ -53,7 +52,7 @@ class Clients:
         request = pb.ResignRequest(leader=leader)
         await self.begin("/v3electionpb.Election/Resign", request, pb.HeaderResponse)
 
-    def observe(self) -> tuple[FakeStreamCall, "Task[None]"]:
+    def observe(self) -> tuple[FakeStreamCall, Task[None]]:
         call = FakeStreamCall()
         call.request(pb.LeaderRequest(name=b"e"))
         observe = self._services.stream["/v3electionpb.Election/Observe"]

@@ -29,13 +29,13 @@ def request(**fields: Any) -> pb.RangeRequest:
     return pb.RangeRequest(**{"key": b"k", "range_end": b"l", **fields})
 
 
-def start(node: FakeService, **fields: Any) -> "tuple[FakeStreamCall, asyncio.Task[None]]":
+def start(node: FakeService, **fields: Any) -> tuple[FakeStreamCall, asyncio.Task[None]]:
     call = FakeStreamCall(PATH)
     call.request(request(**fields))
     return call, asyncio.create_task(node_services(node).stream[PATH](call))
 
 
-async def merged(call: FakeStreamCall, serving: "asyncio.Task[None]") -> pb.RangeResponse:
+async def merged(call: FakeStreamCall, serving: asyncio.Task[None]) -> pb.RangeResponse:
     await serving
     whole = pb.RangeResponse()
     for chunk in call.sent(pb.RangeStreamResponse):

@@ -113,7 +113,7 @@ class MemoryStore:
             raise Unreachable(f"{self.name} is silent")
         return made
 
-    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
+    async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change]]:
         self._check()
         while True:
             async with self._changed:

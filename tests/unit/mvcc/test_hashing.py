@@ -45,7 +45,7 @@ def test_every_bit_of_a_record_affects_its_digest() -> None:
 def test_the_digest_of_many_records_is_the_sum_of_theirs() -> None:
     records = [RECORD, replace(RECORD, lease="l"), replace(RECORD, content_type="text/plain")]
     crcs = [crc32(b"a"), crc32(b"b"), crc32(b"c")]
-    assert records_digest(crcs, records) == sum(map(record_digest, crcs, records))
+    assert records_digest(crcs, records) == sum(map(record_digest, crcs, records, strict=False))
 
 
 def test_the_boundary_between_key_and_value_affects_the_digest() -> None:

@@ -1,7 +1,6 @@
 """The blocks of a frozen state, which later writes do not affect."""
 
 import gc
-import sys
 import tracemalloc
 from itertools import chain, islice, pairwise
 
@@ -284,9 +283,6 @@ def test_garbage_collector_does_not_see_restored_records() -> None:
     put(machine, *(b"key-%d" % number for number in range(3000)))
     copy = restored(blocks_of(machine))
     gc.collect()
-    if sys.version_info < (3, 14):  # Later versions track every dict. A node freezes them.
-        assert not any(gc.is_tracked(shard) for shard in copy._store._shards)
-        assert not gc.is_tracked(copy._outcomes._by_id)
     [whole, *_] = copy._store._history._segments
     assert not gc.is_tracked(whole.entries)
 

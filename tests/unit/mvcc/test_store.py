@@ -1,7 +1,6 @@
 """Current and past revisions, versions and sizes in the store."""
 
 import gc
-import sys
 import tracemalloc
 from collections.abc import Sequence
 
@@ -63,8 +62,6 @@ def test_garbage_collector_does_not_see_records(store: Store) -> None:
     store.delete(b"2")
     gc.collect()
     assert not gc.is_tracked(store.get(b"1"))
-    if sys.version_info < (3, 14):  # Later versions track every dict. A node freezes them.
-        assert not any(gc.is_tracked(shard) for shard in store._shards)
     [[tombstone]] = store._history.tombstones._pairs._chunks
     assert not gc.is_tracked(tombstone)
     assert not any(gc.is_tracked(event) for event in store.events(0, 1000))

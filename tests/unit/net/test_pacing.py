@@ -18,7 +18,7 @@ STEPS_PER_SLICE = 4
 STEP_S = SLICE_S / (STEPS_PER_SLICE - 0.5)
 
 
-def start(pacer: Pacer, handler: Coroutine[Any, Any, Any]) -> "asyncio.Task[Any]":
+def start(pacer: Pacer, handler: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
     async def run() -> Any:
         return await pacer.run(handler)
 

@@ -3,7 +3,7 @@
 import asyncio
 from asyncio import Future, Task
 from collections.abc import Sequence
-from typing import Self, TypeVar
+from typing import Self
 
 from prometheus_client import CollectorRegistry
 
@@ -35,8 +35,6 @@ from tests.support.node.fakes import (
     settle,
 )
 from tests.support.node.memory_snapshots import MemorySnapshots
-
-M = TypeVar("M", bound=Message)
 
 BLANK = HardState()
 VOTERS = Membership((SELF, OTHER, THIRD))
@@ -113,7 +111,7 @@ class DriverBench:
         self.driver.deliver(messages)
         await settle()
 
-    async def put(self, request_id: str, value: bytes = b"1") -> "Future[Outcome]":
+    async def put(self, request_id: str, value: bytes = b"1") -> Future[Outcome]:
         """Submit a write and run the loop until it needs the disk or a peer."""
         writing = self.service.put(request_id, b"k", value)
         await settle()
@@ -170,7 +168,7 @@ class DriverBench:
 
     # --- outputs -----------------------------------------------------------------------
 
-    def sent(self, kind: type[M]) -> list[M]:
+    def sent[M: Message](self, kind: type[M]) -> list[M]:
         """Return the messages of one type that have been sent so far."""
         return [message for message in self.peers.sent if isinstance(message, kind)]
 

@@ -137,7 +137,7 @@ class MemoryMark:
 
     wrong_at: Index | None = None
 
-    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+    def mark_diverged(self, wrong_at: Index | None) -> Future[None]:
         self.wrong_at = wrong_at
         return done(None)
 
@@ -253,7 +253,7 @@ async def test_the_node_is_quarantined_even_if_the_mark_cannot_be_saved(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     class FullDisk(MemoryMark):
-        def mark_diverged(self, _wrong_at: Index | None) -> "Future[None]":
+        def mark_diverged(self, _wrong_at: Index | None) -> Future[None]:
             failed: Future[None] = asyncio.get_running_loop().create_future()
             failed.set_exception(OSError("No space left on device"))
             return failed

@@ -310,7 +310,7 @@ class Part(bytes):
 async def test_a_sent_part_is_released_before_the_next() -> None:
     client = Client()
 
-    async def parts() -> AsyncGenerator[bytes, None]:
+    async def parts() -> AsyncGenerator[bytes]:
         yield Part(b"x")
         assert Part.released == 1
         client.left.set()

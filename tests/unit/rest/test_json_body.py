@@ -169,7 +169,7 @@ def test_any_bytes_are_either_refused_or_json(body: bytes) -> None:
     for text in (body, b'{"value":%b}' % body):
         try:
             value = parse_put(text, LIMIT).value
-        except (InvalidRequest, MalformedJson):
+        except InvalidRequest, MalformedJson:
             continue
         json.loads(value, parse_constant=_refuse)
 

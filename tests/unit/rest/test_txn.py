@@ -477,7 +477,7 @@ def test_any_json_is_a_transaction_or_rejected(value: object) -> None:
     for parse in (parse_txn, parse_batch):
         try:
             parse(body, OPTIONS)
-        except (InvalidRequest, TooLarge):
+        except InvalidRequest, TooLarge:
             continue
 
 

@@ -190,7 +190,7 @@ def content_of(text: str) -> Content:
     text = text.lstrip(" \t\r\n")
     try:
         first, end = json.JSONDecoder().raw_decode(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return Content.DOCUMENT
     if not isinstance(first, dict):
         return Content.DOCUMENT
@@ -300,7 +300,7 @@ def _etcd_entries(line: int, text: str) -> list[Entry] | None:
     """Parse the output of `etcdctl get -w json`. Return None if the text is something else."""
     try:
         response = msgspec.json.decode(text, type=_EtcdResponse)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if response.kvs and not any(b'"value"' in bytes(raw) for raw in response.kvs):
         raise Unreadable(line, _NO_VALUES)

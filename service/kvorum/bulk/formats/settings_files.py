@@ -55,10 +55,10 @@ def _check_meaning(assignment: Assignment) -> None:
 
 def read_toml(text: str) -> list[Entry]:
     """Read TOML 1.1, in which each top-level name is a key. Raises :class:`Unreadable`."""
-    import tomli  # noqa: PLC0415  # slow, and few commands need it
+    import tomllib  # noqa: PLC0415  # slow, and few commands need it
 
     try:
-        table = tomli.loads(text, parse_float=Decimal)
+        table = tomllib.loads(text, parse_float=Decimal)
         return [_toml_entry(key, value) for key, value in table.items()]
     except ValueError as error:
         raise Unreadable(0, str(error)) from None  # The error has the text.

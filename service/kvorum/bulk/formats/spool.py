@@ -18,7 +18,7 @@ class Spool:
         self._file = SpooledTemporaryFile(_IN_MEMORY_BYTES_MAX)  # noqa: SIM115
         weakref.finalize(self, self._file.close)
 
-    def keep(self, item: Entry | KeyValue) -> "Spooled":
+    def keep(self, item: Entry | KeyValue) -> Spooled:
         try:
             offset = self._file.seek(0, os.SEEK_END)
             self._file.write(item.raw)

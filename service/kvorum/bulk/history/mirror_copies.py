@@ -61,7 +61,7 @@ def _copied_values(client: Client, folder: str, key: str) -> Iterator[bytes | No
     for _, parts in groupby(client.range(prefix=folder), _copy_name):
         try:
             saved = msgspec.msgpack.decode(b"".join(part.raw for part in parts), type=SavedKeys)
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             yield None
         else:
             yield from (item.raw for item in saved.items if item.key == key)

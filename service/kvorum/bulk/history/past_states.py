@@ -31,7 +31,7 @@ _CHOOSE_A_REVISION = "Choose a revision with `kvorum history`, and pass it to --
 class BeyondHistory(ToolError):
     """A state is older than the start of ``history``."""
 
-    def __init__(self, text: str, history: "ChangeHistory") -> None:
+    def __init__(self, text: str, history: ChangeHistory) -> None:
         super().__init__(text)
         self.history = history
 

@@ -13,7 +13,7 @@ For example, ``{"db":{"ttl":1},"tags":["a"]}`` and ``{"db":{"ttl":2},"tags":["a"
 import re
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, zip_longest
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 from msgspec import Raw
@@ -29,7 +29,6 @@ _PLACE_MAX = 4 * WIDTH
 _DEPTH_MAX = 16
 """Deeper documents are compared as text, because each level parses its part again."""
 _WORD = re.compile(r"\w+\W*|\W+")
-_Element = TypeVar("_Element", str, bytes)
 _parse_level = msgspec.json.Decoder(dict[str, Raw] | list[Raw] | str).decode
 
 
@@ -54,7 +53,7 @@ def json_differences(old: bytes, new: bytes) -> list[Difference]:
     try:
         old = msgspec.json.format(old, indent=-1)
         new = msgspec.json.format(new, indent=-1)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return text_differences(old.decode(errors="replace"), new.decode(errors="replace"))
     return list(_of_documents("", old, new, _DEPTH_MAX))
 
@@ -114,7 +113,7 @@ def _level(raw: bytes | None, depth: int) -> dict[str, bytes] | list[bytes] | st
         return None
     try:
         parsed = _parse_level(raw)
-    except (msgspec.DecodeError, UnicodeDecodeError):  # such as an unpaired surrogate
+    except msgspec.DecodeError, UnicodeDecodeError:  # such as an unpaired surrogate
         return None
     if isinstance(parsed, dict):
         return {name: bytes(member) for name, member in parsed.items()}
@@ -162,9 +161,9 @@ def _excerpt(text: str, part: range) -> str:
     return opening + text[start:stop] + (ELLIPSIS if stop < len(text) else "")
 
 
-def _changed_pairs(
-    old: Sequence[_Element], new: Sequence[_Element]
-) -> Iterator[tuple[int, _Element | None, _Element | None]]:
+def _changed_pairs[Element: (str, bytes)](
+    old: Sequence[Element], new: Sequence[Element]
+) -> Iterator[tuple[int, Element | None, Element | None]]:
     """Yield each changed element's index and sides. The index of a removed one is its old one."""
     for old_run, new_run in _changed_runs(old, new):
         for old_index, new_index in zip_longest(old_run, new_run):
@@ -176,8 +175,8 @@ def _changed_pairs(
                 yield new_index, old[old_index], new[new_index]
 
 
-def _changed_runs(
-    old: Sequence[_Element], new: Sequence[_Element]
+def _changed_runs[Element: (str, bytes)](
+    old: Sequence[Element], new: Sequence[Element]
 ) -> Iterator[tuple[range, range]]:
     """Yield the indexes of each run of ``old`` that is replaced by a run of ``new``.
 
@@ -193,8 +192,8 @@ def _changed_runs(
         new_at = new_next + 1
 
 
-def _next_match(
-    old: Sequence[_Element], new: Sequence[_Element], old_at: int, new_at: int
+def _next_match[Element: (str, bytes)](
+    old: Sequence[Element], new: Sequence[Element], old_at: int, new_at: int
 ) -> tuple[int, int]:
     """Return the indexes of the nearest element that both have, or else their lengths.
 
@@ -202,8 +201,8 @@ def _next_match(
     advances on both sides in step: in ``b c d`` and ``x y c``, it remembers ``c`` in the second
     step, and finds it on the other side in the third.
     """
-    old_seen: dict[_Element, int] = {}
-    new_seen: dict[_Element, int] = {}
+    old_seen: dict[Element, int] = {}
+    new_seen: dict[Element, int] = {}
     for old_index, new_index in zip_longest(range(old_at, len(old)), range(new_at, len(new))):
         if new_index is not None:
             new_seen.setdefault(new[new_index], new_index)

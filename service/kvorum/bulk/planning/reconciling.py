@@ -112,7 +112,7 @@ class Plan(NamedTuple):
         """The revision of the oldest value that it replaces."""
         return min(filter(None, self.changed_revisions.values()), default=self.revision)
 
-    def key_changed_since(self, earlier: "Plan") -> str | None:
+    def key_changed_since(self, earlier: Plan) -> str | None:
         """Return a key that was written or deleted between an earlier plan and this one."""
         differing = self.mod_revisions.items() ^ earlier.mod_revisions.items()
         return min((name for name, _ in differing), default=None)

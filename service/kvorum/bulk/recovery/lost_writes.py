@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from msgspec import Struct
 
@@ -16,8 +16,6 @@ from kvorum.client.wire.calls import reader
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.util.reporting import InvalidOption, Reporter
 from kvorum.util.text import printable
-
-_T = TypeVar("_T")
 
 
 class SourceHistory(Protocol):
@@ -84,7 +82,7 @@ def _stored(value: object) -> KeyValue | None:
     return value
 
 
-def _counting(items: Iterable[_T], title: str, reporter: Reporter) -> Iterator[_T]:
+def _counting[T](items: Iterable[T], title: str, reporter: Reporter) -> Iterator[T]:
     with reporter.progress(title, None) as on_progress:
         for number, item in enumerate(items, 1):
             yield item

@@ -64,7 +64,7 @@ class Counts(NamedTuple):
     failed: int = 0
     failures: tuple[Failure, ...] = ()
 
-    def plus(self, other: "Counts") -> "Counts":
+    def plus(self, other: Counts) -> Counts:
         return Counts(
             max(self.end, other.end),
             self.imported + other.imported,
@@ -94,7 +94,7 @@ class ImportState(Struct, frozen=True, rename="camel"):
     def counts(self) -> Counts:
         return Counts(self.done, self.imported, self.deleted, self.failed, tuple(self.failures))
 
-    def advanced(self, following: Counts, saved_revision: int) -> "ImportState":
+    def advanced(self, following: Counts, saved_revision: int) -> ImportState:
         """Return the state after further entries, which must start at ``done``."""
         total = self.counts.plus(following)
         return ImportState(
@@ -317,7 +317,7 @@ class Importer:
             with self.journal.sending(changes=len(entries)):
                 done = self.client.batch(operations, changeset=self.changeset)
                 self.journal.record(len(entries), done.revision)
-        except (Conflict, Full, NotSignedIn):  # not caused by any one entry
+        except Conflict, Full, NotSignedIn:  # not caused by any one entry
             raise
         except Refused as error:
             if len(entries) > 1:

@@ -209,7 +209,7 @@ def _parse_yaml(raw: bytes, source: Path) -> object:
         raise InvalidOption(f"{source}{line}: {_QUOTED_TEXT.sub('', reason)}") from None
     except RecursionError:
         raise InvalidOption(f"{source} is nested too deeply") from None
-    except (yaml.YAMLError, ValueError, LookupError, AttributeError):  # They quote the value.
+    except yaml.YAMLError, ValueError, LookupError, AttributeError:  # They quote the value.
         raise InvalidOption(
             f"{source} has a control character, or an invalid date, number or tagged value"
         ) from None

@@ -63,7 +63,7 @@ class Step(NamedTuple):
     removed_user: str = ""
     check: Callable[[], object] = lambda: None
     """Raises if the cluster would reject the request."""
-    readded: "Readded | None" = None
+    readded: Readded | None = None
     added_users: int = 0
     added_roles: int = 0
     added_bytes: int = 0

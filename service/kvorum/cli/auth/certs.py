@@ -257,7 +257,7 @@ def _former_hosts(directory: Path) -> tuple[str, ...]:
     try:
         former = x509.load_pem_x509_certificate((directory / f"{NODE}.crt").read_bytes())
         names = former.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (FileNotFoundError, ValueError, x509.ExtensionNotFound):
+    except FileNotFoundError, ValueError, x509.ExtensionNotFound:
         return ()
     return tuple(str(name.value) for name in names)
 

@@ -58,13 +58,13 @@ class Limits(NamedTuple):
     bytes_max: int
 
     @classmethod
-    def of(cls, present: RetainedPrefix | None) -> "Limits":
+    def of(cls, present: RetainedPrefix | None) -> Limits:
         """Return the limits of a prefix, or the defaults if it is not retained."""
         if present is None:
             return cls(age_s(DEFAULT_AGE), budget_bytes(DEFAULT_BYTES))
         return cls(present.age_seconds_max or math.inf, present.bytes_max)
 
-    def with_given(self, age_s: float | None, bytes_max: int | None) -> "Limits":
+    def with_given(self, age_s: float | None, bytes_max: int | None) -> Limits:
         return Limits(age_s or self.age_s, bytes_max or self.bytes_max)
 
     def write(

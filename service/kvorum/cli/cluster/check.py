@@ -130,7 +130,7 @@ class Latencies(Struct, frozen=True):
     @classmethod
     def of(
         cls, samples_s: Sequence[float], seconds: float, failed: int = 0, failure: str = ""
-    ) -> "Latencies":
+    ) -> Latencies:
         return cls(tuple(sorted(samples_s)), seconds, failed, failure)
 
     @property

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import TypeVar
 
 from msgspec import Raw
 from msgspec.structs import replace
@@ -39,7 +38,6 @@ from kvorum.util.shell import in_backticks
 # the previous one certainly did not apply it: it was unreachable, or it said so. Any other failure
 # ends the command, because the outcome is unknown.
 
-T = TypeVar("T")
 
 _CONNECT_S = 5.0
 _READ_S = 5.0
@@ -64,7 +62,7 @@ class Cluster:
     timeout_s: float | None = None  # per endpoint; the default depends on the type of request
     known: KnownCluster | None = None
 
-    def send(self, call: Call[T]) -> T:
+    def send[T](self, call: Call[T]) -> T:
         """Send a request and return the first successful response."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
             return client.executor.run(call)
@@ -103,7 +101,7 @@ class Cluster:
             raise _failure(error) from error
 
 
-def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
+def _with_body[T](call: Call[T]) -> Call[tuple[bytes, T]]:
     """Make a call without ``on_error`` also return the raw response."""
     return replace(call, read=lambda response: (response.body, call.read(response)))  # type: ignore[arg-type]  # it changes T
 

@@ -20,7 +20,7 @@ class Histogram(Struct, frozen=True):
 
     buckets: tuple[tuple[float, float], ...] = ()
 
-    def since(self, before: "Histogram") -> "Histogram":
+    def since(self, before: Histogram) -> Histogram:
         earlier = dict(before.buckets)
         return Histogram(tuple((bound, n - earlier.get(bound, 0.0)) for bound, n in self.buckets))
 

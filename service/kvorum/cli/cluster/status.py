@@ -211,7 +211,7 @@ class Overview(Struct, frozen=True):
     notes: list[str]
 
     @classmethod
-    def of(cls, endpoints: Sequence[Endpoint]) -> "Overview":
+    def of(cls, endpoints: Sequence[Endpoint]) -> Overview:
         view = _best_informed(endpoints)
         rows = rows_of(endpoints, view)
         found = [*_check_endpoints(endpoints, rows), *(_reported(rows, view) if view else ())]

@@ -374,7 +374,7 @@ class LockRun:
                 signals.terminate_descendants()  # before the next holder gets the lock
             return code
 
-    def _start(self) -> "subprocess.Popen[bytes]":
+    def _start(self) -> subprocess.Popen[bytes]:
         command, lock = self._arguments.command_line, self.lock
         env = {
             "KVORUM_LOCK_NAME": lock.name,
@@ -404,7 +404,7 @@ class LockRun:
         elif self._child is not None:
             self._stop(self._child)
 
-    def _stop(self, child: "subprocess.Popen[bytes]") -> None:
+    def _stop(self, child: subprocess.Popen[bytes]) -> None:
         self._is_stopping = True
         signals.stop(child)
 

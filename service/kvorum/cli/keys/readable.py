@@ -50,7 +50,7 @@ class StoredEncodings:
         try:
             item = self._client.get(key)
             item.raw.decode()
-        except (NotFound, PermissionDenied, UnicodeDecodeError):
+        except NotFound, PermissionDenied, UnicodeDecodeError:
             return ""
         return "" if item.is_json else item.content_type
 

@@ -65,7 +65,7 @@ def show_verdicts(
     keys: Collection[str] = (),
     prefix: str | None = None,
     revision: int = 0,
-    run: "MultiWrite | None" = None,
+    run: MultiWrite | None = None,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 

@@ -193,7 +193,7 @@ class Child:
     was_signalled: bool = False
 
     @classmethod
-    async def start(cls, plan: NodePlan, environ: Mapping[str, str]) -> "Child":
+    async def start(cls, plan: NodePlan, environ: Mapping[str, str]) -> Child:
         """Start a node. The log of its previous run is renamed to ``.log.old``."""
         log_file = plan.log_file
         log_file.parent.mkdir(parents=True, exist_ok=True)

@@ -83,7 +83,7 @@ def _value(raw: bytes) -> object:
     """Return a stored value unchanged if it is JSON, otherwise as ``{"base64": ...}``."""
     try:
         msgspec.json.decode(raw)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return {"base64": raw}
     return msgspec.Raw(raw)
 

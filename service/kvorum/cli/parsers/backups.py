@@ -134,7 +134,7 @@ def _bump(text: str) -> int:
     return number("number of revisions", 0, BUMP_MAX)(text.replace("_", "").replace(",", ""))
 
 
-def _restore_id(text: str) -> "RestoreId":
+def _restore_id(text: str) -> RestoreId:
     from kvorum.restore.load import parse_restore_id  # noqa: PLC0415  # not in kvorum-client
 
     try:

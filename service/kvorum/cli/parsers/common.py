@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
-from typing import Any, NamedTuple, NoReturn, TypeVar, cast
+from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
 from kvorum.cli.declarations import Argument, declare, may_be_empty
@@ -280,8 +280,6 @@ def parser_class(words: Sequence[str]) -> type[CommandParser]:
 
 # --- Commands --------------------------------------------------------------------------------
 
-Declared = TypeVar("Declared", bound=CommandArguments)
-
 
 class Command:
     """A command. To give it arguments, use it to decorate their class.
@@ -304,7 +302,7 @@ class Command:
         self._timeout = timeout
         self._options = options
 
-    def __call__(self, arguments: type[Declared]) -> type[Declared]:
+    def __call__[Declared: CommandArguments](self, arguments: type[Declared]) -> type[Declared]:
         self.arguments = arguments
         return arguments
 
@@ -340,7 +338,7 @@ class Commands:
         self.entries[name] = summary, command
         return command
 
-    def group(self, name: str, summary: str, about: str) -> "Commands":
+    def group(self, name: str, summary: str, about: str) -> Commands:
         group = Commands(name, about)
         self.entries[name] = summary, group
         return group
@@ -353,7 +351,7 @@ class Commands:
         add_connection_options(parser, SUPPRESS)
         self.build_each(children, self.entries)
 
-    def build_each(self, subparsers: "_SubParsersAction[Any]", names: Iterable[str]) -> None:
+    def build_each(self, subparsers: _SubParsersAction[Any], names: Iterable[str]) -> None:
         for name in names:
             summary, entry = self.entries[name]
             entry.build(partial(subparsers.add_parser, name, help=summary))

@@ -44,7 +44,7 @@ def time_ms(text: str) -> int:
         moment = _relative(words, now) or _absolute(words, now)
         instant = moment if moment.tzinfo else _only_instant(moment, text)
         return (instant - _EPOCH) // timedelta(milliseconds=1)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise NotATime(
             f"{text!r} is not a time such as {EXAMPLES}; for a revision, use --until-revision"
         ) from None

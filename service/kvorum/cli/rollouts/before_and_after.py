@@ -5,7 +5,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
-from typing import TypeVar
 
 from kvorum.cli.cluster.members import Cluster
 from kvorum.cli.cluster.view import status_call
@@ -33,8 +32,6 @@ from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ClusterUnavailable, InvalidOption, ToolError
 from kvorum.util.text import printable
 
-T = TypeVar("T")
-
 _DIRECT_S = 2.0
 
 
@@ -49,7 +46,7 @@ class LeaderView:
         self._cluster = Cluster(options)
         self._rest_port = rest_port
 
-    def change(self, call: Call[T]) -> T:
+    def change[T](self, call: Call[T]) -> T:
         return self._cluster.send(call)
 
     def read_members(self) -> Members:

@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from inspect import isawaitable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.coordination.leasing import sleep_intervals
@@ -25,8 +25,7 @@ from kvorum.client.errors import ClientError, Refused
 from kvorum.client.interruptions import Aborted, clean_exit_returns
 from kvorum.client.wire.http import WaitingCaller, leave_trace
 
-T = TypeVar("T")
-Work = Callable[[], Coroutine[Any, Any, T]]
+type Work[T] = Callable[[], Coroutine[Any, Any, T]]
 
 CLEANUP_TIMEOUT_S = 2.0
 """The time allowed for pending releases when the client or its event loop shuts down."""
@@ -39,14 +38,14 @@ _SHUTDOWN_S = 1.0
 
 _log = logging.getLogger("kvorum.client")
 
-_current: ContextVar["Background | None"] = ContextVar("current_background", default=None)
+_current: ContextVar[Background | None] = ContextVar("current_background", default=None)
 """The background task from which the running code was called, if any."""
 
 
 # --- The application's code ------------------------------------------------------------------
 
 
-async def resolve(result: Awaitable[T] | T) -> T:
+async def resolve[T](result: Awaitable[T] | T) -> T:
     """Return the result of an application's function, which may be a coroutine function."""
     return cast("T", await result if isawaitable(result) else result)
 
@@ -128,7 +127,7 @@ def report_stop(name: str) -> None:
     asyncio.get_running_loop().call_later(_SHUTDOWN_S, _log.warning, message, name)
 
 
-def _create_task(work: Work[T], name: str | None = None) -> asyncio.Task[T]:
+def _create_task[T](work: Work[T], name: str | None = None) -> asyncio.Task[T]:
     """Run ``work`` in a task, even if that is cancelled before its first step.
 
     asyncio would skip the work with all its ``finally`` blocks. Here it is cancelled a step later.
@@ -225,7 +224,7 @@ class Cleanups:
     def __init__(self) -> None:
         self._pending: dict[Hashable, set[asyncio.Future[Any]]] = {}
 
-    async def finish(self, work: Work[T], about: Hashable = None) -> T:
+    async def finish[T](self, work: Work[T], about: Hashable = None) -> T:
         """Run ``work`` in a task that survives the caller's cancellation, and return its result."""
         task = self._start(work, about)
         await asyncio.wait((task,))
@@ -267,7 +266,7 @@ class Cleanups:
                 while self._pending:
                     await asyncio.wait(set().union(*self._pending.values()))
 
-    def _start(self, work: Work[T], about: Hashable) -> asyncio.Task[T]:
+    def _start[T](self, work: Work[T], about: Hashable) -> asyncio.Task[T]:
         task = _create_task(partial(_run_despite_cancel, work))
         self._add(task, about)
         return task
@@ -284,7 +283,7 @@ class Cleanups:
             work.exception()  # Prevents asyncio's "exception was never retrieved" warning.
 
 
-async def _run_despite_cancel(work: Work[T]) -> T:
+async def _run_despite_cancel[T](work: Work[T]) -> T:
     try:
         return await work()
     except asyncio.CancelledError:

@@ -1,15 +1,12 @@
 """Writes that the cluster records as one changeset."""
 
 import asyncio
-from typing import TypeVar
 
 from kvorum.client.aio.executor import Executor
 from kvorum.client.errors import InvalidRequest, Refused, Unavailable
 from kvorum.client.model import Duration
 from kvorum.client.request import Call
 from kvorum.client.wire.changeset_state import ChangesetState
-
-T = TypeVar("T")
 
 
 class Changeset:
@@ -49,7 +46,7 @@ class Changeset:
         """False if the message was lost, because the cluster lacked format level 11."""
         return self._state.has_message
 
-    async def run(self, call: Call[T], timeout_s: Duration | None = None) -> T:
+    async def run[T](self, call: Call[T], timeout_s: Duration | None = None) -> T:
         """Execute a write as a part of this changeset. This is not part of the public API."""
         if not self.number:
             async with self._starting:
@@ -57,17 +54,17 @@ class Changeset:
                     return await self._send(call, timeout_s)
         return await self._send(call, timeout_s)
 
-    async def _send(self, call: Call[T], timeout_s: Duration | None) -> T:
+    async def _send[T](self, call: Call[T], timeout_s: Duration | None) -> T:
         try:
             return await self._executor.run(self._state.labelled(call), timeout_s)
-        except (Refused, Unavailable):
+        except Refused, Unavailable:
             raise
         except BaseException:
             self._state.note_unknown_outcome(call)
             raise
 
 
-async def run_write(
+async def run_write[T](
     executor: Executor,
     call: Call[T],
     message: str,

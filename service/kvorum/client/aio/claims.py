@@ -91,9 +91,7 @@ class _Acquisition(Acquisition):
     checks: EntryChecks | None = None
 
 
-def _notify(
-    table: "weakref.ref[Acquisitions[_Acquisition]]", token: int, on_lost: OnLost
-) -> object:
+def _notify(table: weakref.ref[Acquisitions[_Acquisition]], token: int, on_lost: OnLost) -> object:
     """Call ``on_lost``. A strong reference would keep a lock that was dropped in its queue."""
     if (acquisitions := table()) is not None:
         acquisitions.bind(current_caller(), token)

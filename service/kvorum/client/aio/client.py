@@ -13,7 +13,7 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from types import UnionType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Self, Unpack, overload
 
 from kvorum.client.aio.background import resolve
 from kvorum.client.aio.changesets import Changeset, run_write
@@ -60,8 +60,6 @@ if TYPE_CHECKING:
     from kvorum.client.aio.retention import Retention
     from kvorum.client.aio.streams import PastChanges, RangeItems, Watch
     from kvorum.client.aio.users import Users
-
-T = TypeVar("T")
 
 
 class AsyncClient:
@@ -239,7 +237,7 @@ class AsyncClient:
         return await self._executor.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
-    async def value(
+    async def value[T](
         self, key: str, default: T = ..., *, type: type[T], **options: Unpack[calls.ReadOptions]
     ) -> T: ...
     @overload
@@ -396,7 +394,7 @@ class AsyncClient:
         return await run_write(self._executor, call, message, changeset, timeout_s)
 
     @overload
-    async def update(
+    async def update[T](
         self,
         key: str,
         function: Callable[[T], T | Awaitable[T]],
@@ -408,7 +406,7 @@ class AsyncClient:
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
-    async def update(
+    async def update[T](
         self,
         key: str,
         function: Callable[[Any], T | Awaitable[T]],
@@ -420,7 +418,7 @@ class AsyncClient:
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
-    async def update(
+    async def update[T](
         self,
         key: str,
         function: Callable[[Any], T | Awaitable[T]],
@@ -432,7 +430,7 @@ class AsyncClient:
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
-    async def update(
+    async def update[T](
         self,
         key: str,
         function: Callable[[T], T | Awaitable[T]],
@@ -847,7 +845,7 @@ class AsyncClient:
             from kvorum.client.aio.claims import Semaphore
         return Semaphore(self._executor, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
-    async def run_as_leader(
+    async def run_as_leader[T](
         self,
         name: str,
         job: Job[Leadership, T],
@@ -928,7 +926,7 @@ class AsyncClient:
         return Registration(self._executor, key, value, ttl_s)
 
     @overload
-    def mirror(
+    def mirror[T](
         self,
         prefix: str,
         *,

@@ -9,7 +9,7 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Hashable
 from contextlib import AsyncExitStack, suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Protocol
 from weakref import WeakSet
 
 from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
@@ -35,9 +35,7 @@ if TYPE_CHECKING:
 
 # --- Leases and leader jobs ------------------------------------------------------------------
 
-T = TypeVar("T")
-L = TypeVar("L")
-Job: TypeAlias = Callable[[L], Awaitable[T]] | Callable[[], Awaitable[T]]
+type Job[L, T] = Callable[[L], Awaitable[T]] | Callable[[], Awaitable[T]]
 
 
 class Lost(asyncio.Event):
@@ -46,7 +44,7 @@ class Lost(asyncio.Event):
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self, lease: "Lost | None" = None) -> None:
+    def __init__(self, lease: Lost | None = None) -> None:
         """Create an event that is also set once the event ``lease`` is."""
         super().__init__()
         self._lease = lease
@@ -138,7 +136,7 @@ class _State:
             await self._end.aclose()  # Otherwise its finaliser may run after the loop has closed.
 
 
-async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
+async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None]:
     """Close the connections at loop shutdown, when ``asyncio.run`` finalises async generators."""
     try:
         yield
@@ -183,7 +181,7 @@ class Connections(ClientState):
         return _State(ConnectionPool(config.tls, config.socket_file, resolver, self._known_cluster))
 
     @property
-    def _adapter(self) -> "HttpxAdapter":
+    def _adapter(self) -> HttpxAdapter:
         state = self._state
         if state.adapter is None:
             with import_lock:
@@ -196,7 +194,7 @@ class Connections(ClientState):
         await wait_for(self._state.closed, seconds)
         return stop is not None and stop.is_set()
 
-    async def query_each(
+    async def query_each[T](
         self, ask: Callable[[str], Coroutine[None, None, T]], endpoints: tuple[str, ...]
     ) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
@@ -212,7 +210,7 @@ class Connections(ClientState):
         for state in tuple(self._states.values()):  # There may be no running loop.
             state.dependants.discard(dependant)
 
-    async def finish(self, work: Work[T], about: Hashable = None) -> T:
+    async def finish[T](self, work: Work[T], about: Hashable = None) -> T:
         """Run cleanup work to completion, even if an asyncio caller is cancelled."""
         return await self._state.cleanups.finish(work, about)
 
@@ -224,7 +222,7 @@ class Connections(ClientState):
         """Like :meth:`finish`, but wait only briefly if the caller is handling its cancellation."""
         await self._state.cleanups.unwind(work, about)
 
-    async def run_or_undo(self, work: Work[T], undo: Work[object], about: Hashable) -> T:
+    async def run_or_undo[T](self, work: Work[T], undo: Work[object], about: Hashable) -> T:
         """Return the result of ``work``. If an asyncio caller is cancelled, start ``undo``."""
         try:
             return await work()

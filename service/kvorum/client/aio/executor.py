@@ -2,7 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -25,8 +25,6 @@ from kvorum.client.wire.feeds import StreamInterrupted, WatchFeed
 from kvorum.client.wire.http import OnSend
 from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
 
-T = TypeVar("T")
-
 _CLOSE_TIMEOUT_S = 2.0
 """The total time for leaving lock queues while the client closes."""
 
@@ -37,7 +35,7 @@ _EXIT_TIMEOUT_S = 2.0
 class _FlowWatch:
     """The watch of a flow, which stays open until the flow pauses or names another feed."""
 
-    def __init__(self, executor: "Executor") -> None:
+    def __init__(self, executor: Executor) -> None:
         self._executor = executor
         self._feed: WatchFeed | None = None
         self._stream: OpenStream | None = None
@@ -67,7 +65,7 @@ class _FlowWatch:
 class Executor(Connections):
     """Executes calls for a client and for the objects that it returns."""
 
-    def reopened(self) -> "Executor":
+    def reopened(self) -> Executor:
         """Return a new executor for the same cluster, for a last call after this one was closed."""
         return Executor(self._config, predecessor=self)
 
@@ -90,7 +88,7 @@ class Executor(Connections):
         """Resolve the endpoints in the background now and then, in case DNS fails later."""
         self._state.pool.resolver.refresh()
 
-    async def run(
+    async def run[T](
         self,
         call: Call[T],
         timeout_s: Duration | None = None,
@@ -109,7 +107,7 @@ class Executor(Connections):
             self.outage_log.succeeded()
         return result
 
-    async def run_on_exit(self, call: Call[T]) -> T:
+    async def run_on_exit[T](self, call: Call[T]) -> T:
         """Execute a release with a short timeout, so that an outage does not delay a shutdown."""
         timeout_s = self.outage.timeout_s(min(_EXIT_TIMEOUT_S, self.limits.timeout_s))
         try:
@@ -137,7 +135,7 @@ class Executor(Connections):
             await self.finish(foreign.close)
         return streams[-1]
 
-    async def run_flow(
+    async def run_flow[T](
         self, flow: Flow[T], purpose: str = "a call", since_s: float | None = None
     ) -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result.
@@ -193,10 +191,10 @@ class Executor(Connections):
                     reply = await self._exchange(step, [])
             except StopIteration:
                 continue
-            except (ClientError, RuntimeError):  # RuntimeError comes from a concurrent close.
+            except ClientError, RuntimeError:  # RuntimeError comes from a concurrent close.
                 return
 
-    async def _drive(
+    async def _drive[T](
         self,
         steps: Steps[T],
         stop: asyncio.Event | None,

@@ -18,7 +18,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from kvorum.client.aio.background import Background, report_stop
 from kvorum.client.aio.executor import Executor
@@ -108,10 +108,7 @@ class Worker(ABC):
         return START_WAIT_S if error is self.failure else retries.delay_s(error)
 
 
-W = TypeVar("W", bound=Worker)
-
-
-class Runner(Generic[W]):
+class Runner[W: Worker]:
     """Starts and stops the workers of one recipe.
 
     ``new_worker`` and ``prepare`` are the recipe's methods of those names.
@@ -119,7 +116,7 @@ class Runner(Generic[W]):
 
     def __init__(
         self,
-        recipe: "Recipe[W]",
+        recipe: Recipe[W],
         executor: Executor,
         new_worker: Callable[[W | None], W],
         prepare: Callable[[float], Awaitable[None]],
@@ -325,7 +322,7 @@ class Runner(Generic[W]):
             await worker.close()
 
 
-class Recipe(ABC, Generic[W]):
+class Recipe[W: Worker](ABC):
     """The base of mirrors, registrations and leader jobs."""
 
     def __init__(self, executor: Executor) -> None:
@@ -336,7 +333,7 @@ class Recipe(ABC, Generic[W]):
     def _new_worker(self, parent: W | None) -> W:
         """Create a worker. ``parent`` is the one that this process inherited through a fork."""
 
-    async def _prepare(self, _wait_s: float) -> None:
+    async def _prepare(self, _wait_s: float) -> None:  # noqa: B027  # optional
         """Do what the application needs at once, in a process that runs no background work."""
 
     async def start(self, *, wait_s: Duration = START_WAIT_S) -> Self:

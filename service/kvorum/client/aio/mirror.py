@@ -6,7 +6,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from kvorum.client.aio.background import (
     CLEANUP_TIMEOUT_S,
@@ -35,8 +35,6 @@ from kvorum.client.request import to_seconds
 from kvorum.client.typed_settings.fields import Checked
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
-
-T = TypeVar("T")
 
 _TURN_S = 1e-6
 """A pause that only lets other work run."""
@@ -274,7 +272,7 @@ class _MirrorWorker(Worker):
             await self._recorder.flush(self._state.report)
 
 
-class Mirror(Recipe[_MirrorWorker], Generic[T]):
+class Mirror[T](Recipe[_MirrorWorker]):
     """A local copy of the keys below a prefix, which ``start`` or ``async with`` keeps current."""
 
     def __init__(self, executor: Executor, state: MirrorState[T]) -> None:

@@ -150,7 +150,7 @@ class ConnectionPool:
 
     async def _addresses(
         self, step: Send, extend_timeout: Callable[[], None]
-    ) -> AsyncGenerator[tuple[AddrInfo, float], None]:
+    ) -> AsyncGenerator[tuple[AddrInfo, float]]:
         """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
         It calls ``extend_timeout`` after a successful probe. Raises ``LookupFailed``.
@@ -196,7 +196,7 @@ class ConnectionPool:
             with closing(connection):
                 async with asyncio.timeout(probe.total_s):
                     await connection.roundtrip(request, reader, lambda: None)
-        except (OSError, UnexpectedAnswer):
+        except OSError, UnexpectedAnswer:
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
@@ -207,7 +207,7 @@ class ConnectionPool:
 
     async def _acquire(
         self, host_pool: _HostPool, step: Send, extend_timeout: Callable[[], None]
-    ) -> "_Connection":
+    ) -> _Connection:
         idle_s = http.idle_limit_s(step.call)
         while (connection := self._take(host_pool, idle_s)) is None:
             if self._is_closed:
@@ -229,7 +229,7 @@ class ConnectionPool:
                 host_pool.wake()
         return connection
 
-    def _take(self, host_pool: _HostPool, idle_s: float) -> "_Connection | None":
+    def _take(self, host_pool: _HostPool, idle_s: float) -> _Connection | None:
         """Return the most recently used connection that is open and was idle for under ``idle_s``.
 
         An older one stays for a keep-alive, until a call on another connection ends.
@@ -242,7 +242,7 @@ class ConnectionPool:
             host_pool.idle.pop().close()
         return None
 
-    async def _connect(self, step: Send, extend_timeout: Callable[[], None]) -> "_Connection":
+    async def _connect(self, step: Send, extend_timeout: Callable[[], None]) -> _Connection:
         """Open a connection to the first of the host's addresses that accepts one."""
         loop, origin = asyncio.get_running_loop(), http.parse_origin(step.endpoint)
         options = self._tls_options(origin)
@@ -267,9 +267,7 @@ class ConnectionPool:
             raise failure
         raise ConnectionError(os.strerror(failure.errno)) from failure
 
-    def _release(
-        self, host_pool: _HostPool, connection: "_Connection", *, is_reusable: bool
-    ) -> None:
+    def _release(self, host_pool: _HostPool, connection: _Connection, *, is_reusable: bool) -> None:
         self._busy.discard(connection)
         now_s = asyncio.get_running_loop().time()
         while host_pool.idle and now_s - host_pool.idle[0].idle_since_s >= IDLE_S:
@@ -288,9 +286,9 @@ class _Stream(OpenStream):
     def __init__(
         self,
         step: Send,
-        connection: "_Connection",
+        connection: _Connection,
         reader: ResponseReader,
-        busy: set["_Connection"],
+        busy: set[_Connection],
     ) -> None:
         super().__init__(reader.response(step.endpoint))
         self._connection = connection
@@ -331,7 +329,7 @@ class _Stream(OpenStream):
                 self._loop.call_soon_threadsafe(self._connection.close)
 
 
-async def _dial(address: AddrInfo, **options: Any) -> "_Connection":
+async def _dial(address: AddrInfo, **options: Any) -> _Connection:
     _, connection = await asyncio.get_running_loop().create_connection(
         _Connection, *host_and_port(address), family=address[0], **options
     )

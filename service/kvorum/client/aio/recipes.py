@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from kvorum.client.aio.background import (
     contained,
@@ -35,8 +35,6 @@ from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import Call, frozen_value, to_seconds
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Kind
-
-T = TypeVar("T")
 
 JOB_GRACE_S = 2.0
 """How long a job may take to return after it was asked to stop."""
@@ -207,7 +205,7 @@ class _Candidacy(Leadership):
     """One term of a leader job, which can be ended from outside even while it waits."""
 
     def __init__(
-        self, campaign: "Campaign[Any]", executor: Executor, name: str, **options: Any
+        self, campaign: Campaign[Any], executor: Executor, name: str, **options: Any
     ) -> None:
         super().__init__(executor, name, lease=None, wait_s=None, on_lost=None, **options)
         self.plan = ClaimPlan(
@@ -260,7 +258,7 @@ class _Candidacy(Leadership):
                 await executor.close()
 
 
-class Campaign(Worker, Generic[T]):
+class Campaign[T](Worker):
     """Runs a job whenever this client leads an election."""
 
     def __init__(
@@ -340,7 +338,7 @@ class Campaign(Worker, Generic[T]):
         candidacy = self.candidacy = self._new_candidacy()
         try:
             await candidacy.acquire()
-        except (Taken, LeaseNotFound):  # An operator removed it from the queue.
+        except Taken, LeaseNotFound:  # An operator removed it from the queue.
             return MISSING
         finally:
             self._has_queued |= candidacy.plan.has_queued

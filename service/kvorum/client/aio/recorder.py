@@ -9,7 +9,6 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 from random import SystemRandom
-from typing import TypeVar
 
 import msgspec
 
@@ -30,8 +29,6 @@ from kvorum.client.request import Call
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
 from kvorum.util.text import printable
-
-T = TypeVar("T")
 
 FLUSH_S = 1.0
 """How long a start or a stop waits for the record."""
@@ -185,7 +182,7 @@ class Recorder:
         pages = RangeItems(self._executor, Pager(keys.page), timeout_s)
         return [item async for item in pages]  # noqa: C416, RUF100  # for sync
 
-    async def _run(self, call: Call[T], deadline_s: float) -> T:
+    async def _run[T](self, call: Call[T], deadline_s: float) -> T:
         return await self._executor.run(call, self._timeout_s(deadline_s))
 
     def _timeout_s(self, deadline_s: float) -> float:

@@ -9,9 +9,7 @@ import os
 import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 started: dict[Any, None] = {}
 """The runners of the recipes that run until they are stopped, in the order of their start."""
@@ -36,7 +34,7 @@ def is_suspended(other: Any) -> bool:
     return not other[1].is_running()
 
 
-async def run_in(
+async def run_in[T](
     other: Any, work: Callable[[], Coroutine[Any, Any, T]], within_s: float
 ) -> T | None:
     """Run ``work`` in the event loop of this :func:`owner`, or here if that is suspended.

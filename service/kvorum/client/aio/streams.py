@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from datetime import datetime
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.open_stream import OpenStream
@@ -14,13 +14,10 @@ from kvorum.client.request import to_seconds
 from kvorum.client.wire.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.wire.history_calls import HistoryPager, utc
 
-I = TypeVar("I")  # noqa: E741  # an item
-T = TypeVar("T")
-
 _IN_USE = "another task is reading from this iterator: create one for each reader"
 
 
-class Items(AsyncIterator[T]):
+class Items[T](AsyncIterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
 
     def __init__(self, executor: Executor, pager: Pager[T], timeout_s: Duration | None) -> None:
@@ -76,7 +73,7 @@ class PastChanges(Items[PastChange]):
         return None if self._pager.last is None else self._pager.last.complete
 
 
-class Stream(Generic[I]):
+class Stream[I]:
     """An iterator over events that reconnects, to any endpoint, when its connection is lost.
 
     ``async with`` connects on entry and closes on exit. Otherwise the first iteration connects.

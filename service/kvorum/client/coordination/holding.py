@@ -14,7 +14,7 @@ import os
 import weakref
 from collections.abc import Callable
 from itertools import count
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from kvorum.client.coordination.leasing import ClaimPlan, HeldEntry, Holder
 from kvorum.client.txn import key
@@ -52,10 +52,7 @@ class Acquisition:
         return self._pid != os.getpid()
 
 
-A = TypeVar("A", bound=Acquisition)
-
-
-class Acquisitions(Generic[A]):
+class Acquisitions[A: Acquisition]:
     """The acquisitions of one shared object, and their callers.
 
     It is thread-safe without a lock, so a signal handler can use it.

@@ -21,7 +21,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from threading import RLock
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 from uuid import uuid4
 from weakref import WeakValueDictionary
 
@@ -40,7 +40,6 @@ from kvorum.schemas.conventions import lease_id_for
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 
-T = TypeVar("T")
 
 _WAIT_S = 10.0
 """The longest single long poll. It bounds the time lost if the node dies during the poll."""
@@ -77,7 +76,7 @@ class CallStep(Struct, frozen=True):
     feed: WatchFeed | None = None
 
 
-Flow = Generator[CallStep | Pause, Any, T]
+type Flow[T] = Generator[CallStep | Pause, Any, T]
 """A sequence of calls as a generator. The executor sends in results and throws in errors."""
 
 
@@ -400,7 +399,7 @@ class ClaimPlan:
         asked_s = self._clock()
         try:
             claim: Claim = yield CallStep(call, min(timeout_s, self._timeout_s(wait_s)))
-        except (Refused, Unavailable):
+        except Refused, Unavailable:
             self._unsettled.pop()
             raise
         self._unsettled.pop()
@@ -528,10 +527,7 @@ class Flag(Protocol):
     def is_set(self) -> bool: ...
 
 
-F = TypeVar("F", bound=Flag)
-
-
-class Holder(Generic[F]):
+class Holder[F: Flag]:
     """The part of one acquisition that decides whether it still owns its queue entry locally.
 
     Attributes:

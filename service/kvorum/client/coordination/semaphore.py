@@ -99,7 +99,7 @@ class SemaphorePlan(ClaimPlan):
             if self._queued_lease != self.lease:
                 yield from self._enqueue(value)
             ahead = yield from self._advance(value, until_s)
-        except (Compacted, FutureRevision):  # The next poll reads the entries again.
+        except Compacted, FutureRevision:  # The next poll reads the entries again.
             self._move(None)
             ahead = None
         position = self._front + 1 if ahead is None else ahead

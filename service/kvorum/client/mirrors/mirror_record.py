@@ -50,7 +50,7 @@ class Version(NamedTuple):
     digest: int
 
     @classmethod
-    def of(cls, keys: SavedKeys) -> "Version":
+    def of(cls, keys: SavedKeys) -> Version:
         items = sorted((item.key, item.mod_revision, item.raw) for item in keys.items)
         return cls(keys.revision, _digest(msgspec.msgpack.encode(items)))
 

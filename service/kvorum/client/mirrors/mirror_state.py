@@ -9,7 +9,7 @@ from copy import copy
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -29,8 +29,6 @@ from kvorum.client.typed_settings.fields import Checked, Fields, KeysByPrefix
 from kvorum.client.wire.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.schemas.verdicts import Remark, is_record
 from kvorum.util.text import printable
-
-T = TypeVar("T")
 
 _LOGGED_KEYS_MAX = 50
 
@@ -71,7 +69,7 @@ class _MirrorFeed(WatchFeed):
         return super().accept(event, data)
 
 
-class MirrorState(Generic[T]):
+class MirrorState[T]:
     """The value of a mirror and its callbacks. Only the mirror's background loop changes it.
 
     ``value`` is ``MISSING`` until there is one, and ``revision`` is 0 unless it came from keys.

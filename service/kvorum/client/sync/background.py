@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakSet
 
 from kvorum.client.coordination.leasing import sleep_intervals
@@ -35,8 +35,7 @@ from kvorum.client.interruptions import (
 from kvorum.client.sync.runtime import is_cooperative, is_exiting, spawn
 from kvorum.client.wire.http import WaitingCaller, leave_trace
 
-T = TypeVar("T")
-Work = Callable[[], T]
+type Work[T] = Callable[[], T]
 
 CLEANUP_TIMEOUT_S = 2.0
 """The time allowed for pending releases when the client closes or the process exits."""
@@ -52,7 +51,7 @@ _log = logging.getLogger("kvorum.client")
 # --- The application's code ------------------------------------------------------------------
 
 
-def resolve(result: T) -> T:
+def resolve[T](result: T) -> T:
     """Return the result of an application's function, which must not be a coroutine function."""
     if isinstance(result, Coroutine):
         result.close()
@@ -193,7 +192,7 @@ class Cleanups:
         self._pending: set[_Cleanup] = set()
         _all_cleanups.add(self)
 
-    def finish(self, work: Work[T], about: Hashable = None) -> T:
+    def finish[T](self, work: Work[T], about: Hashable = None) -> T:
         """Return the result of ``work``. If it is interrupted, run it again in a thread."""
         cleanup = _Cleanup(about, threading.get_ident())
         self._pending.add(cleanup)
@@ -202,7 +201,7 @@ class Cleanups:
         finally:
             self._forget(cleanup)
 
-    def run_or_undo(self, work: Work[T], undo: Work[object], about: Hashable) -> T:
+    def run_or_undo[T](self, work: Work[T], undo: Work[object], about: Hashable) -> T:
         """Return the result of ``work``. If it is interrupted, run ``undo`` in a thread."""
         try:
             return work()

@@ -2,15 +2,12 @@
 """Writes that the cluster records as one changeset."""
 
 import threading
-from typing import TypeVar
 
 from kvorum.client.errors import InvalidRequest, Refused, Unavailable
 from kvorum.client.model import Duration
 from kvorum.client.request import Call
 from kvorum.client.sync.executor import Executor
 from kvorum.client.wire.changeset_state import ChangesetState
-
-T = TypeVar("T")
 
 
 class Changeset:
@@ -50,7 +47,7 @@ class Changeset:
         """False if the message was lost, because the cluster lacked format level 11."""
         return self._state.has_message
 
-    def run(self, call: Call[T], timeout_s: Duration | None = None) -> T:
+    def run[T](self, call: Call[T], timeout_s: Duration | None = None) -> T:
         """Execute a write as a part of this changeset. This is not part of the public API."""
         if not self.number:
             with self._starting:
@@ -58,17 +55,17 @@ class Changeset:
                     return self._send(call, timeout_s)
         return self._send(call, timeout_s)
 
-    def _send(self, call: Call[T], timeout_s: Duration | None) -> T:
+    def _send[T](self, call: Call[T], timeout_s: Duration | None) -> T:
         try:
             return self._executor.run(self._state.labelled(call), timeout_s)
-        except (Refused, Unavailable):
+        except Refused, Unavailable:
             raise
         except BaseException:
             self._state.note_unknown_outcome(call)
             raise
 
 
-def run_write(
+def run_write[T](
     executor: Executor,
     call: Call[T],
     message: str,

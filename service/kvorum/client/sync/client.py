@@ -14,7 +14,7 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from types import UnionType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Self, Unpack, overload
 
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
@@ -61,8 +61,6 @@ if TYPE_CHECKING:
     from kvorum.client.sync.retention import Retention
     from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
     from kvorum.client.sync.users import Users
-
-T = TypeVar("T")
 
 
 class Client:
@@ -240,7 +238,7 @@ class Client:
         return self._executor.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
-    def value(
+    def value[T](
         self, key: str, default: T = ..., *, type: type[T], **options: Unpack[calls.ReadOptions]
     ) -> T: ...
     @overload
@@ -397,7 +395,7 @@ class Client:
         return run_write(self._executor, call, message, changeset, timeout_s)
 
     @overload
-    def update(
+    def update[T](
         self,
         key: str,
         function: Callable[[T], T],
@@ -409,7 +407,7 @@ class Client:
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
-    def update(
+    def update[T](
         self,
         key: str,
         function: Callable[[Any], T],
@@ -421,7 +419,7 @@ class Client:
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
-    def update(
+    def update[T](
         self,
         key: str,
         function: Callable[[Any], T],
@@ -433,7 +431,7 @@ class Client:
         timeout_s: Duration | None = ...,
     ) -> T: ...
     @overload
-    def update(
+    def update[T](
         self,
         key: str,
         function: Callable[[T], T],
@@ -846,7 +844,7 @@ class Client:
             from kvorum.client.sync.claims import Semaphore
         return Semaphore(self._executor, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
-    def run_as_leader(
+    def run_as_leader[T](
         self,
         name: str,
         job: Job[Leadership, T],
@@ -925,7 +923,7 @@ class Client:
         return Registration(self._executor, key, value, ttl_s)
 
     @overload
-    def mirror(
+    def mirror[T](
         self,
         prefix: str,
         *,

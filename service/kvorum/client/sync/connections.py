@@ -12,7 +12,7 @@ from contextlib import ExitStack
 from inspect import iscoroutinefunction
 from itertools import count
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 from weakref import WeakSet
 
 from kvorum.client.coordination.admission import Admission
@@ -39,9 +39,7 @@ if TYPE_CHECKING:
 
 # --- Leases and leader jobs ------------------------------------------------------------------
 
-T = TypeVar("T")
-L = TypeVar("L")
-Job = Callable[[L], T]
+type Job[L, T] = Callable[[L], T]
 
 
 class Lost(threading.Event):
@@ -50,7 +48,7 @@ class Lost(threading.Event):
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self, lease: "Lost | None" = None) -> None:
+    def __init__(self, lease: Lost | None = None) -> None:
         """Create an event that is also set once the event ``lease`` is."""
         super().__init__()
         self._lease = lease
@@ -182,7 +180,7 @@ class Connections(ClientState):
         return ConnectionPool(config.tls, config.socket_file, resolver, self._known_cluster)
 
     @property
-    def _adapter(self) -> "HttpxAdapter":
+    def _adapter(self) -> HttpxAdapter:
         state = self._state
         if state.adapter is not None:
             return state.adapter
@@ -197,7 +195,7 @@ class Connections(ClientState):
         """Sleep, and return True early if ``stop`` (default: the client's close event) is set."""
         return (stop or self._state.closed).wait(seconds)
 
-    def query_each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
+    def query_each[T](self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
         try:
             with import_lock:
@@ -211,7 +209,7 @@ class Connections(ClientState):
             results = map(ask, endpoints)
         return tuple(results)
 
-    def finish(self, work: Work[T], _about: Hashable = None) -> T:
+    def finish[T](self, work: Work[T], _about: Hashable = None) -> T:
         """Run cleanup work to completion, even if the caller is interrupted."""
         return self._state.cleanups.finish(work, _about)
 
@@ -223,7 +221,7 @@ class Connections(ClientState):
         """Like :meth:`finish`, but wait only briefly if the caller is handling an interruption."""
         self._state.cleanups.unwind(work, about)
 
-    def run_or_undo(self, work: Work[T], _undo: Work[object], _about: Hashable) -> T:
+    def run_or_undo[T](self, work: Work[T], _undo: Work[object], _about: Hashable) -> T:
         """Return the result of ``work``. If the caller is interrupted, start ``_undo``."""
         return self._state.cleanups.run_or_undo(work, _undo, _about)
 

@@ -3,7 +3,7 @@
 
 import threading
 from contextlib import ExitStack, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -26,8 +26,6 @@ from kvorum.client.wire.feeds import StreamInterrupted, WatchFeed
 from kvorum.client.wire.http import OnSend
 from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
 
-T = TypeVar("T")
-
 _CLOSE_TIMEOUT_S = 2.0
 """The total time for leaving lock queues while the client closes."""
 
@@ -38,7 +36,7 @@ _EXIT_TIMEOUT_S = 2.0
 class _FlowWatch:
     """The watch of a flow, which stays open until the flow pauses or names another feed."""
 
-    def __init__(self, executor: "Executor") -> None:
+    def __init__(self, executor: Executor) -> None:
         self._executor = executor
         self._feed: WatchFeed | None = None
         self._stream: OpenStream | None = None
@@ -68,7 +66,7 @@ class _FlowWatch:
 class Executor(Connections):
     """Executes calls for a client and for the objects that it returns."""
 
-    def reopened(self) -> "Executor":
+    def reopened(self) -> Executor:
         """Return a new executor for the same cluster, for a last call after this one was closed."""
         return Executor(self._config, predecessor=self)
 
@@ -91,7 +89,7 @@ class Executor(Connections):
         """Resolve the endpoints in the background now and then, in case DNS fails later."""
         self._state.pool.resolver.refresh()
 
-    def run(
+    def run[T](
         self,
         call: Call[T],
         timeout_s: Duration | None = None,
@@ -110,7 +108,7 @@ class Executor(Connections):
             self.outage_log.succeeded()
         return result
 
-    def run_on_exit(self, call: Call[T]) -> T:
+    def run_on_exit[T](self, call: Call[T]) -> T:
         """Execute a release with a short timeout, so that an outage does not delay a shutdown."""
         timeout_s = self.outage.timeout_s(min(_EXIT_TIMEOUT_S, self.limits.timeout_s))
         try:
@@ -138,7 +136,9 @@ class Executor(Connections):
             self.finish(foreign.close)
         return streams[-1]
 
-    def run_flow(self, flow: Flow[T], purpose: str = "a call", since_s: float | None = None) -> T:
+    def run_flow[T](
+        self, flow: Flow[T], purpose: str = "a call", since_s: float | None = None
+    ) -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result.
 
         With ``since_s``, a timeout reports the time since then on the lease clock.
@@ -192,10 +192,10 @@ class Executor(Connections):
                     reply = self._exchange(step, [])
             except StopIteration:
                 continue
-            except (ClientError, RuntimeError):  # RuntimeError comes from a concurrent close.
+            except ClientError, RuntimeError:  # RuntimeError comes from a concurrent close.
                 return
 
-    def _drive(
+    def _drive[T](
         self,
         steps: Steps[T],
         stop: threading.Event | None,

@@ -10,7 +10,6 @@ from typing import Any
 
 from kvorum.client.sync.runtime import is_cooperative, is_uwsgi_master
 from kvorum.util.dns import Resolver
-from kvorum.util.threads import start_thread
 
 
 class ClientResolver(Resolver):
@@ -38,9 +37,9 @@ class ClientResolver(Resolver):
             work(socket.getaddrinfo)
         elif _is_patched():
             original = sys.modules["gevent.monkey"].get_original
-            native_work = partial(work, original("socket", "getaddrinfo"))
+            start_native_thread = original("_thread", "start_new_thread")
             try:
-                start_thread(native_work, partial(original, "_thread"))
+                start_native_thread(work, (original("socket", "getaddrinfo"),))
             except RuntimeError:  # No thread can start while the interpreter exits.
                 work(socket.getaddrinfo)
         else:

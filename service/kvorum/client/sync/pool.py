@@ -100,7 +100,7 @@ class ConnectionPool:
 
     def __init__(
         self,
-        tls: "FileContext | None",
+        tls: FileContext | None,
         socket_file: FileName,
         resolver: Resolver,
         cluster: Callable[[], KnownCluster],

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from kvorum.client.coordination.leasing import RESPONSE_S, ClaimPlan, lease_clock
 from kvorum.client.errors import (
@@ -36,8 +36,6 @@ from kvorum.client.sync.lifecycle import Recipe, Worker
 from kvorum.client.sync.runtime import delays_exit, wait_for
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Kind
-
-T = TypeVar("T")
 
 JOB_GRACE_S = 2.0
 """How long a job may take to return after it was asked to stop."""
@@ -206,7 +204,7 @@ class _Candidacy(Leadership):
     """One term of a leader job, which can be ended from outside even while it waits."""
 
     def __init__(
-        self, campaign: "Campaign[Any]", executor: Executor, name: str, **options: Any
+        self, campaign: Campaign[Any], executor: Executor, name: str, **options: Any
     ) -> None:
         super().__init__(executor, name, lease=None, wait_s=None, on_lost=None, **options)
         self.plan = ClaimPlan(
@@ -259,7 +257,7 @@ class _Candidacy(Leadership):
                 executor.close()
 
 
-class Campaign(Worker, Generic[T]):
+class Campaign[T](Worker):
     """Runs a job whenever this client leads an election."""
 
     def __init__(
@@ -339,7 +337,7 @@ class Campaign(Worker, Generic[T]):
         candidacy = self.candidacy = self._new_candidacy()
         try:
             candidacy.acquire()
-        except (Taken, LeaseNotFound):  # An operator removed it from the queue.
+        except Taken, LeaseNotFound:  # An operator removed it from the queue.
             return MISSING
         finally:
             self._has_queued |= candidacy.plan.has_queued

@@ -10,7 +10,6 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from random import SystemRandom
-from typing import TypeVar
 
 import msgspec
 
@@ -31,8 +30,6 @@ from kvorum.client.sync.streams import RangeItems
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
 from kvorum.util.text import printable
-
-T = TypeVar("T")
 
 FLUSH_S = 1.0
 """How long a start or a stop waits for the record."""
@@ -186,7 +183,7 @@ class Recorder:
         pages = RangeItems(self._executor, Pager(keys.page), timeout_s)
         return [item for item in pages]  # noqa: C416, RUF100  # for sync
 
-    def _run(self, call: Call[T], deadline_s: float) -> T:
+    def _run[T](self, call: Call[T], deadline_s: float) -> T:
         return self._executor.run(call, self._timeout_s(deadline_s))
 
     def _timeout_s(self, deadline_s: float) -> float:

@@ -14,6 +14,7 @@ therefore starts none, and the recipes start in uWSGI's own hook.
 The interface mirrors ``aio.runtime``, because the generated modules use both.
 """
 
+import _thread
 import atexit
 import logging
 import os
@@ -25,13 +26,10 @@ from contextlib import ExitStack, suppress
 from contextvars import ContextVar
 from functools import cache
 from importlib import import_module
-from typing import Any, TypeVar
+from typing import Any
 
 from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.recipes import current_worker
-from kvorum.util.threads import start_thread
-
-T = TypeVar("T")
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
@@ -61,7 +59,7 @@ def is_suspended(_other: object) -> bool:
     return False
 
 
-def run_in(_other: object, work: Callable[[], T], _within_s: float) -> T:
+def run_in[T](_other: object, work: Callable[[], T], _within_s: float) -> T:
     """Return the result of ``work``, which any thread of the process can run."""
     return work()
 
@@ -194,7 +192,7 @@ class _Resumption:
         # gevent may not be imported yet. It publishes its events through this small dependency.
         with suppress(ImportError):  # gevent is not installed.
             import_module("zope.event").subscribers.append(self._on_gevent_event)
-        start_thread(self._run)  # threading would lose track of it in the patch.
+        _thread.start_new_thread(self._run, ())  # threading would lose track of it in the patch.
 
     def _on_gevent_event(self, event: object) -> None:
         if type(event).__name__ == "GeventWillPatchAllEvent":

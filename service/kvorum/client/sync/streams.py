@@ -4,7 +4,7 @@
 import threading
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.errors import ClientClosed
@@ -15,13 +15,10 @@ from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.wire.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.wire.history_calls import HistoryPager, utc
 
-I = TypeVar("I")  # noqa: E741  # an item
-T = TypeVar("T")
-
 _IN_USE = "another thread is reading from this iterator: create one for each reader"
 
 
-class Items(Iterator[T]):
+class Items[T](Iterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
 
     def __init__(self, executor: Executor, pager: Pager[T], timeout_s: Duration | None) -> None:
@@ -77,7 +74,7 @@ class PastChanges(Items[PastChange]):
         return None if self._pager.last is None else self._pager.last.complete
 
 
-class Stream(Generic[I]):
+class Stream[I]:
     """An iterator over events that reconnects, to any endpoint, when its connection is lost.
 
     ``with`` connects on entry and closes on exit. Otherwise the first iteration connects.

@@ -91,7 +91,7 @@ def _scalar(node: Node, shape: Shape) -> Any:
     for reading in earlier:
         try:
             return convert(reading, annotation)
-        except (ValidationError, TypeError):  # The last reading's error is reported.
+        except ValidationError, TypeError:  # The last reading's error is reported.
             continue
     return _call(node, convert, last, annotation)
 
@@ -247,5 +247,5 @@ def _is_word(node: Node, shape: Shape) -> bool:
 def _has_type(result: object, shape: Shape) -> bool:
     try:
         return bool(convert(result, shape.annotations[0]) == result)
-    except (ValidationError, TypeError):
+    except ValidationError, TypeError:
         return False

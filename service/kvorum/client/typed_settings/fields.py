@@ -70,7 +70,7 @@ class Checked(NamedTuple):
 class Validation:
     """A validation in progress. A ``KvorumSettingsSource`` takes its ``fields`` from here."""
 
-    fields: "Fields"
+    fields: Fields
     kind: Any
     cached: KeysByPrefix | None = None
     """If the keys come from a cache file and stand in for unread ones, that file's other keys."""
@@ -161,7 +161,7 @@ class Fields:
         else:
             self._values[path] = _parse(item)
 
-    def copy(self) -> "Fields":
+    def copy(self) -> Fields:
         other = Fields(self.prefix, cluster=self.cluster)
         other._values = dict(self._values)
         return other
@@ -192,7 +192,7 @@ class Fields:
             error = TypeMismatch(printable(detail), key=self.prefix)
         return Checked(MISSING, error, [Remark(error.key, error.detail)], [])
 
-    def below(self, prefix: str, others: Iterable[KeyValue] = ()) -> "Fields":
+    def below(self, prefix: str, others: Iterable[KeyValue] = ()) -> Fields:
         """Return the keys below another prefix: these, and the ``others`` beyond their prefix."""
         part = Fields(prefix, (item for item in others if not item.key.startswith(self.prefix)))
         for path, stored in self._values.items():

@@ -27,7 +27,7 @@ from kvorum.client.typed_settings.type_hints import Field, Variant, config_of, i
 class Place(Struct, gc=False):
     """Where a value is stored, and where it belongs in the type, relative to its parent."""
 
-    parent: "Place | None"
+    parent: Place | None
     stored: str | int | None
     """Its stored name or index, or None for a later part of a name such as ``DB__HOST``."""
     field: str | int
@@ -40,11 +40,11 @@ class Node(Struct, gc=False):
 
     value: Any
     place: Place
-    members: "dict[str, Node] | list[Node] | None" = None
+    members: dict[str, Node] | list[Node] | None = None
     reading: int = 0
     """The position of a scalar's chosen reading."""
 
-    def member(self, step: Any) -> "Node | None":
+    def member(self, step: Any) -> Node | None:
         """Return the member with this name or index, if there is one."""
         if isinstance(self.members, list):
             return self.members[step] if step in range(len(self.members)) else None

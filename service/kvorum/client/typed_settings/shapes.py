@@ -29,7 +29,7 @@ class Context(NamedTuple):
     has_one_attempt: bool = False
     """Whether the value is for a settings source, which never learns of a rejection."""
 
-    def within(self, kind: Any) -> "Context":
+    def within(self, kind: Any) -> Context:
         return self._replace(config=config_of(kind)) if is_model(kind) else self
 
 
@@ -110,12 +110,12 @@ class Shape:
         return bool((self.context.config or {}).get("coerce_numbers_to_str"))
 
     @cached_property
-    def anything(self) -> "Shape":
+    def anything(self) -> Shape:
         """The shape of a member that the type does not describe."""
         return self if self.annotations == (Any,) else Shape([Any], self.context)
 
     @cached_property
-    def form(self) -> "Form | None":
+    def form(self) -> Form | None:
         """The fields of an object, or None if it is read as a mapping."""
         classes = [variant for variant in self.containers if variant.has_fields]
         if self.is_untyped or self.mappings or not classes:
@@ -123,7 +123,7 @@ class Shape:
         return Form(classes, self.context)
 
     @cached_property
-    def values(self) -> "Shape":
+    def values(self) -> Shape:
         """The shape of a mapping's values."""
         if self.is_untyped or not self.mappings:
             return self.anything
@@ -133,7 +133,7 @@ class Shape:
     def _fixed_length(self) -> int:
         return max((len(variant.positions or ()) for variant in self.sequences), default=0)
 
-    def item(self, index: int) -> "Shape":
+    def item(self, index: int) -> Shape:
         """Return the shape of a list's item."""
         index = min(index, self._fixed_length)  # All further items are alike.
         if index not in self._items:
@@ -182,6 +182,6 @@ class Form:
                 self.shapes[name] = Shape([*earlier, field.annotation], context)
 
     @cached_property
-    def alternatives(self) -> list["Form"]:
+    def alternatives(self) -> list[Form]:
         """The form of each class on its own."""
         return [Form([variant], self._context) for variant in self.classes]

@@ -5,6 +5,7 @@ pydantic and attrs are optional, so their classes are recognised by attribute.
 
 import dataclasses
 import sys
+from annotationlib import Format
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
@@ -29,9 +30,6 @@ from typing import (
 )
 
 from msgspec import Struct, structs
-
-if sys.version_info >= (3, 14):
-    from annotationlib import Format
 
 # --- Annotations -----------------------------------------------------------------------------
 
@@ -153,7 +151,7 @@ def hints_of(kind: Any) -> dict[str, Any]:
         names = {**vars(base), **getattr(sys.modules.get(base.__module__), "__dict__", {})}
         variables = getattr(base, "__type_params__", ())
         names |= {variable.__name__: variable for variable in variables}
-        for name, annotation in _written_annotations(base).items():
+        for name, annotation in get_annotations(base, format=Format.FORWARDREF).items():
             alone = type("Alone", (), {"__annotations__": {name: annotation}})
             try:
                 hints |= get_type_hints(alone, {}, names, include_extras=True)
@@ -163,16 +161,8 @@ def hints_of(kind: Any) -> dict[str, Any]:
     return hints
 
 
-def _written_annotations(kind: type) -> dict[str, Any]:
-    if sys.version_info >= (3, 14):  # It evaluates annotations here, and would raise NameError.
-        return get_annotations(kind, format=Format.FORWARDREF)
-    return get_annotations(kind)
-
-
 def signature_of(function: Callable[..., object]) -> Signature:
-    if sys.version_info >= (3, 14):
-        return signature(function, annotation_format=Format.FORWARDREF)
-    return signature(function)
+    return signature(function, annotation_format=Format.FORWARDREF)
 
 
 # --- Fields ----------------------------------------------------------------------------------

@@ -44,7 +44,7 @@ class BackupCheck:
         if not self._is_complete:
             raise BackupDamaged("it ends before its trailer")
 
-    def _file(self) -> Generator[None, None, None]:
+    def _file(self) -> Generator[None]:
         """Verify the file, and yield whenever the next chunk is needed."""
         head = yield from self._read(_HEAD.size)
         magic, _, _, cluster_bytes, members_bytes = _HEAD.unpack(head)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import cache
 from types import GenericAlias
-from typing import Any, NoReturn, TypedDict, TypeVar
+from typing import Any, NoReturn, TypedDict
 from urllib.parse import quote
 
 from msgspec import NODEFAULT, UNSET, Raw, Struct, UnsetType, defstruct
@@ -62,10 +62,8 @@ from kvorum.client.request import (
 )
 from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
 
-T = TypeVar("T")
 
-
-def reader(shape: type[T]) -> Callable[[Response], T]:
+def reader[T](shape: type[T]) -> Callable[[Response], T]:
     """Return a function that decodes a response body as ``shape``."""
     return lambda response: decoded(response, shape)
 
@@ -77,7 +75,7 @@ def _field(name: str, kind: Any, default: object = NODEFAULT) -> Callable[[Respo
     return lambda response: getattr(decoded(response, shape), name)
 
 
-def write_call(
+def write_call[T](
     operation: str,
     method: str,
     path: str,
@@ -147,7 +145,7 @@ def find(key: str) -> Call[KeyValue | None]:
     return Call("get", "GET", key_path(key), get(key).read, on_error=missing)
 
 
-def read_call(
+def read_call[T](
     operation: str,
     path: str,
     read: Callable[[Response], T],
@@ -706,17 +704,17 @@ def snapshot(first_byte_s: float, *, stale: bool = False) -> Call[Response]:
 # --- Authentication --------------------------------------------------------------------------
 
 
-def auth_read(path: str, shape: type[T]) -> Call[T]:
+def auth_read[T](path: str, shape: type[T]) -> Call[T]:
     return Call("auth_view", "GET", path, reader(shape))
 
 
-def auth_list(name: str, shape: type[T], query: Query = ()) -> Call[tuple[T, ...]]:
+def auth_list[T](name: str, shape: type[T], query: Query = ()) -> Call[tuple[T, ...]]:
     """Build the read of all "users", "roles" or "tokens"."""
     read = _field(name, GenericAlias(tuple, (shape, ...)))
     return Call("auth_view", "GET", f"/auth/{name}", read, query)
 
 
-def auth_write(
+def auth_write[T](
     method: str, path: str, shape: type[T], query: Query = (), /, **body: object
 ) -> Call[T]:
     """Build a change to users, roles or tokens. Fields of the body that are None are omitted."""

@@ -5,7 +5,7 @@ header is missing, the cluster lacks format level 11. The write is then a change
 whose number is its revision.
 """
 
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 from msgspec import Struct
@@ -14,8 +14,6 @@ from msgspec.structs import replace
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.request import Call, Response, decoded, to_text
 from kvorum.util.text import check_message
-
-T = TypeVar("T")
 
 
 class _Write(Struct):
@@ -57,7 +55,7 @@ class ChangesetState:
     def is_whole(self) -> bool:
         return not (self._is_split or self._unconfirmed)
 
-    def labelled(self, call: Call[T]) -> Call[T]:
+    def labelled[T](self, call: Call[T]) -> Call[T]:
         """Return a write as a part of the changeset. Reading its response updates this state."""
 
         def read(response: Response) -> T:

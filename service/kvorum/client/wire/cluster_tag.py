@@ -60,7 +60,7 @@ class SourceCluster(Struct):
     endpoints: tuple[str, ...]
     uid: str
 
-    def matches(self, other: "SourceCluster") -> bool:
+    def matches(self, other: SourceCluster) -> bool:
         if self.uid and other.uid:
             return self.uid == other.uid
         return not set(self.endpoints).isdisjoint(other.endpoints)

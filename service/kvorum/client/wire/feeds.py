@@ -8,7 +8,7 @@ duplicates.
 import re
 from collections import deque
 from collections.abc import Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 from msgspec import Struct
@@ -27,8 +27,6 @@ from kvorum.client.wire.calls import Kind, claim_path
 
 # --- Resumable streams -----------------------------------------------------------------------
 
-I_co = TypeVar("I_co", covariant=True)
-S = TypeVar("S")
 
 HEARTBEAT_S = 15
 
@@ -37,7 +35,7 @@ class StreamInterrupted(Exception):
     """The connection broke or the node closed the stream. A feed can resume on another node."""
 
 
-class Feed(Protocol[I_co]):
+class Feed[T](Protocol):
     """A resumable stream of items."""
 
     def call(self) -> Call[Response]:
@@ -46,7 +44,7 @@ class Feed(Protocol[I_co]):
     def opened(self, head: Response) -> None:
         """Process the response headers of a newly opened stream."""
 
-    def accept(self, event: str, data: str) -> I_co | None:
+    def accept(self, event: str, data: str) -> T | None:
         """Process a server-sent event, and return the item that it carries, if any.
 
         Raises :class:`StreamInterrupted` if the stream has ended but can be resumed, and
@@ -225,7 +223,7 @@ def silence_limit_s(heartbeat_s: float) -> float:
     return 2 * heartbeat_s + 3
 
 
-def _parsed(data: str, shape: type[S]) -> S:
+def _parsed[S](data: str, shape: type[S]) -> S:
     try:
         return from_json(data, shape)
     except msgspec.DecodeError as error:
@@ -234,7 +232,6 @@ def _parsed(data: str, shape: type[S]) -> S:
 
 # --- Paged listings --------------------------------------------------------------------------
 
-T = TypeVar("T")
 
 PAGE_SIZE = 500
 _GROWN_PAGE_SIZE = 5000
@@ -242,11 +239,11 @@ _GROWN_PAGE_SIZE = 5000
 _GROWN_PAGE_BYTES = 768 << 10
 """The size that pages grow to. By default, a node logs a response of 1 MiB as large."""
 
-PageCall = Callable[[str, int], Call[Page[T]]]
+type PageCall[T] = Callable[[str, int], Call[Page[T]]]
 """A function that builds the call for a page from a cursor ("" for the first) and a page size."""
 
 
-class Pager(Generic[T]):
+class Pager[T]:
     """The state of a listing of up to ``limit`` items (None for all), ``page_size`` at a time.
 
     Without ``page_size``, pages that report their size grow if their items are small.

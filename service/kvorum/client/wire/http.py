@@ -136,7 +136,7 @@ MakeSpan = Callable[[Call[Any]], AbstractContextManager[OnSend]]
 """A factory for the context manager that wraps one call and all its attempts."""
 
 
-def span_maker(provider: "TracerProvider | None") -> MakeSpan:
+def span_maker(provider: TracerProvider | None) -> MakeSpan:
     """Return a factory of OpenTelemetry database client spans, or a no-op without a provider.
 
     Spans never contain keys or values. OpenTelemetry is imported only if it is used.
@@ -148,7 +148,7 @@ def span_maker(provider: "TracerProvider | None") -> MakeSpan:
 
 
 @contextmanager
-def _span(tracer: "Tracer", call: Call[Any]) -> Iterator[OnSend]:
+def _span(tracer: Tracer, call: Call[Any]) -> Iterator[OnSend]:
     from opentelemetry.trace import SpanKind, Status, StatusCode  # noqa: PLC0415  # optional
 
     attributes = {"db.system.name": "kvorum", "db.operation.name": call.operation}
@@ -213,7 +213,7 @@ def leave_trace(caller: WaitingCaller | None) -> None:
         context.attach(trace.set_span_in_context(trace.INVALID_SPAN))
 
 
-def _parent_context() -> "Context | None":
+def _parent_context() -> Context | None:
     """Return the trace context of a waiting caller, or None if the current one applies."""
     caller = _waiting_caller.get()
     if caller is None or not caller.is_waiting():
@@ -593,7 +593,7 @@ class Identity:
 # --- User-supplied transports ----------------------------------------------------------------
 
 
-def is_fork_unsafe(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | None") -> bool:
+def is_fork_unsafe(transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None) -> bool:
     """Return whether an httpx transport may hold connections, so a forked child cannot use it."""
     if transport is None:
         return False
@@ -603,7 +603,7 @@ def is_fork_unsafe(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | 
     return not isinstance(transport, harmless)
 
 
-def is_bound_to_loop(transport: "httpx.AsyncBaseTransport | None") -> bool:
+def is_bound_to_loop(transport: httpx.AsyncBaseTransport | None) -> bool:
     """Return whether an httpx transport holds connections that only one event loop can use."""
     if transport is None:
         return False

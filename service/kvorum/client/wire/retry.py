@@ -27,7 +27,7 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from types import MappingProxyType
-from typing import Any, Generic, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 import msgspec
@@ -276,7 +276,7 @@ def parse_problem(response: Response) -> Problem:
     """Parse an error response. If the body is not a JSON object, summarize it as the detail."""
     try:
         fields = json.loads(response.body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = None
     if not isinstance(fields, dict):
         text = response.body[:500].decode("utf-8-sig", "replace").strip()
@@ -300,7 +300,6 @@ def parse_problem(response: Response) -> Problem:
 
 # --- The retry loop --------------------------------------------------------------------------
 
-T = TypeVar("T")
 
 FAULTS_MAX = 3
 """A call gives up after this many 500 responses, since an internal error rarely goes away."""
@@ -416,7 +415,7 @@ class NoResponse(Struct, frozen=True):
 
 
 Reply = Response | NoResponse | None
-Steps = Generator[Send | Pause, Reply, T]
+type Steps[T] = Generator[Send | Pause, Reply, T]
 
 
 class _Leadership(Struct, rename="camel"):
@@ -424,7 +423,7 @@ class _Leadership(Struct, rename="camel"):
     leader_id: str = ""
 
 
-class _RetryState(Struct, Generic[T]):
+class _RetryState[T](Struct):
     """The progress of one call across its attempts."""
 
     call: Call[T]
@@ -544,7 +543,7 @@ class _RetryState(Struct, Generic[T]):
         return error
 
 
-def attempts(
+def attempts[T](
     call: Call[T],
     router: Router,
     limits: Limits,
@@ -579,7 +578,9 @@ def attempts(
         raise state.cut_off(closed) from closed
 
 
-def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], float]) -> Steps[T]:
+def _attempts[T](
+    state: _RetryState[T], limits: Limits, outer_clock: Callable[[], float]
+) -> Steps[T]:
     call, router, clock = state.call, state.router, state.clock
     halfway_s = (state.started_s + state.deadline_s - call.long_poll_s) / 2
     while True:
@@ -720,7 +721,7 @@ def _unconfirmed(what: str, problem: Problem | None = None) -> OutcomeUnknown:
     return OutcomeUnknown(detail, problem=problem)
 
 
-def _result(state: _RetryState[T], response: Response) -> T:
+def _result[T](state: _RetryState[T], response: Response) -> T:
     call = state.call
     is_success = response.status == 200 if call.is_stream else response.status < 400
     try:
@@ -748,7 +749,7 @@ def _learn_leader(response: Response, endpoint: str, router: Router) -> None:
         return
     try:
         parsed = from_json(response.body, _Leadership)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return  # Call.read reports the malformed body.
     if parsed.leader_id or parsed.is_leader:
         router.observe_leader(endpoint, is_leader=parsed.is_leader, leader_id=parsed.leader_id)

@@ -117,7 +117,7 @@ def _load_context(ca_file: FileName, cert_file: FileName, key_file: FileName) ->
         raise InvalidRequest(f"{ca_file} contains no PEM certificates: {error}") from error
     except OSError as error:
         raise InvalidRequest(f"{ca_file} cannot be read: {error.strerror}") from error
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects common certificates.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # It would reject common certificates.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     if cert_file:
         try:

@@ -26,7 +26,7 @@ _LIMITS: Final = Limits(message_bytes_max=1 << 30, held_bytes_max=1 << 30)
 @asynccontextmanager
 async def connect(
     host: str, port: int, *, tls: ssl.SSLContext | None = None
-) -> AsyncIterator["Client"]:
+) -> AsyncIterator[Client]:
     """Open a connection, and close it on exit, which ends any remaining calls.
 
     Raises ``OSError`` if the server cannot be reached.

@@ -10,7 +10,7 @@ import socket
 from collections.abc import Callable
 from functools import partial
 from math import inf
-from typing import Any, Final, Generic, TypeVar, cast
+from typing import Any, Final, cast
 
 from kvorum.net.http2 import frames
 from kvorum.net.http2.calls import (
@@ -302,11 +302,9 @@ TCP_KEEPALIVE_S: Final = 15
 
 _KEEPALIVE_PING: Final = frames.frame(frames.PING, 0, 0, b"silence?")
 
-Core = TypeVar("Core", bound=Connection)
-
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
+class ConnectionProtocol[Core: Connection](asyncio.Protocol):
     """An asyncio protocol that feeds a :class:`Connection` in chunks and batches its writes.
 
     ``connection`` is None until both sides are known to speak HTTP/2.

@@ -10,7 +10,7 @@ import re
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import lru_cache
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from kvorum.net.http2.calls import HEADER_LIST_BYTES
 from kvorum.net.http2.frames import ConnectionFailed, ErrorCode, StreamFailed
@@ -130,7 +130,6 @@ _cached_huffman_decode = lru_cache(HUFFMAN_CACHE_MAX)(_huffman_decode)
 # --- Header blocks --------------------------------------------------------------------------------
 
 Field = tuple[str, str]
-Parsed = TypeVar("Parsed")
 
 TABLE_BYTES: Final = 4096
 """The largest dynamic table, measured as in §4.1. This is the protocol's default."""
@@ -177,7 +176,7 @@ def _bad_block(text: str) -> ConnectionFailed:
     return ConnectionFailed(ErrorCode.COMPRESSION_ERROR, f"invalid header block: {text}")
 
 
-class Decoder(Generic[Parsed]):
+class Decoder[Parsed]:
     """Decodes one connection's header blocks in order, and passes their fields to ``parse``."""
 
     def __init__(self, parse: Callable[[list[Field]], Parsed]) -> None:

@@ -348,7 +348,7 @@ class Server:
         self._http1_starts = 0  # in this iteration
         self._http1_waiting: dict[ServerProtocol, None] = {}
 
-    def __call__(self) -> "ServerProtocol":
+    def __call__(self) -> ServerProtocol:
         return ServerProtocol(self)
 
     def set_handshakes(self, handshakes: Handshakes) -> None:
@@ -360,7 +360,7 @@ class Server:
         for protocol in list(self.connections):
             protocol.retry_handshake()
 
-    def start_http1(self, protocol: "ServerProtocol") -> None:
+    def start_http1(self, protocol: ServerProtocol) -> None:
         """Switch a connection to HTTP/1.1 now, or pause it until a burst of others has switched."""
         if self._http1_starts >= HTTP1_STARTS_MAX:
             protocol.transport.pause_reading()
@@ -380,7 +380,7 @@ class Server:
                 protocol.transport.resume_reading()
                 self.start_http1(protocol)
 
-    def remove(self, protocol: "ServerProtocol") -> None:
+    def remove(self, protocol: ServerProtocol) -> None:
         if self.shares is not None and protocol in self.connections:
             self.shares.leave(protocol.transport)
         self.connections.discard(protocol)

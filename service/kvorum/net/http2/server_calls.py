@@ -195,7 +195,7 @@ class ServerHost(Host, Protocol):
     certificate: PeerCertificate | None
     tasks: set[asyncio.Task[None]]
 
-    def track_deadline(self, call: "ServerCall") -> None:
+    def track_deadline(self, call: ServerCall) -> None:
         """Start the call's timeout."""
 
 
@@ -447,7 +447,7 @@ class StreamServerCall(ServerCall):
         connection.tasks.add(task)
         task.add_done_callback(self._forget_task)
 
-    def _forget_task(self, task: "asyncio.Task[None]") -> None:
+    def _forget_task(self, task: asyncio.Task[None]) -> None:
         """Break a reference cycle: a cancelled task keeps the frames of its handler."""
         self._task = None
         self._consume = None  # It may refer to this call, too.

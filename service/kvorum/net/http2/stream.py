@@ -14,7 +14,7 @@ import zlib
 from collections import deque
 from collections.abc import Callable
 from struct import Struct
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from kvorum.net.http2.calls import CallFailed, Limits, Status
 from kvorum.net.http2.frames import (
@@ -365,7 +365,7 @@ class Host(Protocol):
     limits: Limits
     stream_window_bytes: int
     outgoing: Outgoing
-    streams: "dict[int, Stream[Any]]"
+    streams: dict[int, Stream[Any]]
 
     def hold(self, more: int) -> None:
         """Count ``more`` received bytes as buffered. Raise ``CallFailed`` above the limit."""
@@ -377,10 +377,7 @@ class Host(Protocol):
         """Send RST_STREAM, and ignore the frames that are already in flight (RFC 9113 §5.1)."""
 
 
-HostT = TypeVar("HostT", bound=Host)
-
-
-class Stream(Sender, Generic[HostT]):
+class Stream[HostT: Host](Sender):
     """A stream that splits DATA into messages, and reopens its window once they are read."""
 
     __slots__ = ("_consumed_bytes", "_head_bytes", "_held_bytes", "_reader", "connection")

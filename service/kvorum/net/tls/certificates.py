@@ -174,7 +174,7 @@ def _load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
 class _Parsed(NamedTuple):
     """The certificates in a file, and the leaf's validity, key usages (None for any) and names."""
 
-    certificates: Sequence["Certificate"]
+    certificates: Sequence[Certificate]
     own_s: tuple[float, float]
     uses: frozenset[str] | None
     names: tuple[str, ...]
@@ -200,7 +200,7 @@ def _read_certificates(name: str, pem: bytes) -> _Parsed:
 
 
 def _first_expiry(
-    certificates: Sequence["Certificate"], context: ssl.SSLContext
+    certificates: Sequence[Certificate], context: ssl.SSLContext
 ) -> tuple[float, float]:
     """Return the expiry and lifetime of whichever certificate or signing CA expires first."""
     known = context.get_ca_certs(binary_form=True)
@@ -213,7 +213,7 @@ def _first_expiry(
     return min(ends)
 
 
-def _expiry(certificate: "Certificate") -> tuple[float, float]:
+def _expiry(certificate: Certificate) -> tuple[float, float]:
     end = certificate.not_valid_after_utc
     return end.timestamp(), (end - certificate.not_valid_before_utc).total_seconds()
 
@@ -224,7 +224,7 @@ def _ca_expiry(ca: Mapping[str, Any]) -> tuple[float, float]:
     return end_s, end_s - start_s
 
 
-def _as_signer(ca: bytes, certificate: "Certificate") -> "Certificate | None":
+def _as_signer(ca: bytes, certificate: Certificate) -> Certificate | None:
     """Return the parsed CA certificate if it signed ``certificate``, otherwise None."""
     from cryptography import x509  # noqa: PLC0415 - as above
 
@@ -279,7 +279,7 @@ def _trust_error(name: str, files: Files, server: ssl.SSLContext) -> str:
 def _server_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     context.options |= ssl.OP_NO_RENEGOTIATION
-    # Python 3.13 rejects certificates that others accept.
+    # Python's default rejects certificates that others accept.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.num_tickets = 0  # Session resumption would save almost nothing.
     if files.ca_file is not None:

@@ -10,7 +10,7 @@ import ssl
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import Any, Final, NamedTuple, TypeVar, cast
+from typing import Any, Final, NamedTuple, cast
 
 from kvorum.net.tls.peer_certificate import EXTRA, certificate_of, verified
 
@@ -120,10 +120,7 @@ class TlsTransport(asyncio.Transport):
         self.raw.set_write_buffer_limits(high, low)
 
 
-Inner = TypeVar("Inner", bound=asyncio.BaseProtocol)
-
-
-async def dial(
+async def dial[Inner: asyncio.BaseProtocol](
     make: Callable[[], Inner], host: str, port: int, *, context: ssl.SSLContext, name: str
 ) -> Inner:
     """Connect with TLS, and return the protocol from ``make`` once the handshake is complete.

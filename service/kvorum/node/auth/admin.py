@@ -10,7 +10,7 @@ import secrets
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -75,8 +75,6 @@ from kvorum.raft.types import Index
 ROLES_PER_BATCH: Final = 10
 """Roles converted per event loop iteration. Each can have a thousand permissions."""
 _ROWS_PER_BATCH: Final = 1000
-_Row = TypeVar("_Row")
-_Result = TypeVar("_Result")
 
 
 class UsersStatus(Struct, frozen=True, gc=False):
@@ -132,11 +130,11 @@ class NewToken(Struct, frozen=True, gc=False):
     ends_in_ms: int | None = None
 
 
-async def map_in_batches(
-    convert: Callable[[_Row], _Result], rows: Sequence[_Row], batch_size: int = _ROWS_PER_BATCH
-) -> tuple[_Result, ...]:
+async def map_in_batches[Row, Result](
+    convert: Callable[[Row], Result], rows: Sequence[Row], batch_size: int = _ROWS_PER_BATCH
+) -> tuple[Result, ...]:
     """Apply ``convert`` to each row, yielding to the event loop between batches."""
-    results = list[_Result]()
+    results = list[Result]()
     for start in range(0, len(rows), batch_size):
         if start:
             await asyncio.sleep(0)

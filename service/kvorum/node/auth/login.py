@@ -23,7 +23,7 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from math import inf
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import bcrypt
 from argon2 import PasswordHasher
@@ -60,7 +60,6 @@ _NICE: Final = 10
 _BCRYPT_BYTES_MAX: Final = 72
 """bcrypt ignores the rest of a password. etcd accepts it at login, but this library raises."""
 _hasher: Final = PasswordHasher(time_cost=2, memory_cost=19 * 1024, parallelism=1)
-_T = TypeVar("_T")
 
 
 class Passwords:
@@ -95,11 +94,11 @@ class Passwords:
             if password_hash.startswith(BCRYPT_PREFIX):
                 return bcrypt.checkpw(_utf8(password)[:_BCRYPT_BYTES_MAX], password_hash.encode())
             self._hasher.verify(password_hash or self._dummy_hash, password)
-        except (ValueError, VerificationError):  # ValueError: the hash is malformed
+        except ValueError, VerificationError:  # ValueError: the hash is malformed
             return False
         return bool(password_hash)
 
-    async def _run(self, work: Callable[[], _T]) -> _T:
+    async def _run[T](self, work: Callable[[], T]) -> T:
         if self._waiting >= WAITING_MAX:
             raise PasswordsWait(f"{self._waiting} passwords are waiting to be checked; retry")
         if self._thread is None:
@@ -414,7 +413,7 @@ def _generation(user: User | None) -> int:
     return 0 if user is None else user.generation
 
 
-def _cache_put(cache: dict[bytes, _T], key: bytes, value: _T) -> None:
+def _cache_put[T](cache: dict[bytes, T], key: bytes, value: T) -> None:
     """Insert an entry as the newest, evicting the oldest if the cache is full."""
     cache.pop(key, None)
     if len(cache) >= PASSWORD_CACHE_MAX:

@@ -17,7 +17,7 @@ import logging
 from asyncio import Future, Task
 from collections.abc import Awaitable, Callable
 from ipaddress import IPv6Address, ip_network
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from msgspec import Struct
 
@@ -40,32 +40,29 @@ NETWORKS_MAX: Final = 10_000
 _WARNING_WAITING: Final = 1000
 _WARNING_INTERVAL_S: Final = 60.0
 
-_T = TypeVar("_T")
-_Lane = dict[Future[_T], Callable[[], Awaitable[_T]]]
+type _Lane[_T] = dict[Future[_T], Callable[[], Awaitable[_T]]]
 """The checks of one network, oldest first, by the future that gets their result."""
 
 
-class LoginQueue(Generic[_T]):
+class LoginQueue[T]:
     """Runs password checks one at a time, in an order that is fair to each client network."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._trusted: dict[str, _Lane[_T]] = {}  # by network, in the order of their next turn
-        self._clean: dict[str, _Lane[_T]] = {}
-        self._failing: dict[str, _Lane[_T]] = {}
+        self._trusted: dict[str, _Lane[T]] = {}  # by network, in the order of their next turn
+        self._clean: dict[str, _Lane[T]] = {}
+        self._failing: dict[str, _Lane[T]] = {}
         self._failures: dict[str, tuple[int, float]] = {}  # their number, and the time of the last
         self._worker: Task[None] | None = None
         self._warnings = Throttle(_WARNING_INTERVAL_S, clock.monotonic_s)
         self.waiting = 0
 
-    async def run(
-        self, network: str, check: Callable[[], Awaitable[_T]], *, is_trusted: bool
-    ) -> _T:
+    async def run(self, network: str, check: Callable[[], Awaitable[T]], *, is_trusted: bool) -> T:
         """Wait for a turn, and return the result of ``check``.
 
         Raises ``PasswordsWait`` if the login gets no place in the queue, or loses it.
         """
-        result: Future[_T] = asyncio.get_running_loop().create_future()
+        result: Future[T] = asyncio.get_running_loop().create_future()
         lanes = self._trusted if is_trusted else self._class_of(network)
         lanes.setdefault(network, {})[result] = check
         self.waiting += 1
@@ -92,7 +89,7 @@ class LoginQueue(Generic[_T]):
         count, last_s = self._failures.get(network, (0, 0.0))
         return count if self._clock.monotonic_s() - last_s <= FAILURE_RETENTION_S else 0
 
-    def _class_of(self, network: str) -> dict[str, _Lane[_T]]:
+    def _class_of(self, network: str) -> dict[str, _Lane[T]]:
         is_failing = network in self._failing or self._recent_failures(network)
         return self._failing if is_failing else self._clean
 
@@ -115,13 +112,13 @@ class LoginQueue(Generic[_T]):
                 len(self._trusted.keys() | self._clean.keys() | self._failing.keys()),
             )
 
-    def _reject_newest(self, lanes: dict[str, _Lane[_T]], network: str, why: str) -> None:
+    def _reject_newest(self, lanes: dict[str, _Lane[T]], network: str, why: str) -> None:
         result = next(reversed(lanes[network]))
         self._remove(network, result)
         if not result.done():
             result.set_exception(PasswordsWait(why))
 
-    def _remove(self, network: str, result: Future[_T]) -> None:
+    def _remove(self, network: str, result: Future[T]) -> None:
         for lanes in (self._trusted, self._clean, self._failing):
             if lanes.get(network, {}).pop(result, None) is not None:
                 self.waiting -= 1
@@ -138,7 +135,7 @@ class LoginQueue(Generic[_T]):
             await asyncio.sleep(0)  # Cached results need no thread, and must not hog the loop.
 
 
-async def _complete(result: Future[_T], check: Callable[[], Awaitable[_T]]) -> None:
+async def _complete[T](result: Future[T], check: Callable[[], Awaitable[T]]) -> None:
     """Run a check, and pass its result or error on to its caller, if that still waits."""
     try:
         value = await check()

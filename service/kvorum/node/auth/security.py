@@ -228,7 +228,7 @@ def parse_authorization(value: bytes) -> PresentedPassword | PresentedToken | Pr
 def _password(encoded: bytes) -> PresentedPassword | None:
     try:
         text = a2b_base64(encoded, strict_mode=True).decode()
-    except (Error, UnicodeDecodeError):
+    except Error, UnicodeDecodeError:
         return None
     user, colon, password = text.partition(":")
     return PresentedPassword(user, password) if colon else None

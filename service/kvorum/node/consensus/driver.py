@@ -289,7 +289,7 @@ class Driver:
         """Propose to raise the cluster's format level. Call this in a tick or ``on_elected``."""
         self._core.propose(INTERNAL_TICKET, encode_level(level), EntryKind.LEVEL)
 
-    def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
+    def install(self, snapshot: Snapshot, machine: StateMachine) -> Future[None]:
         """Install a snapshot from the leader, already loaded into ``machine``, at the next step.
 
         The future completes when the snapshot is installed or found to be outdated. ``machine``
@@ -620,7 +620,7 @@ class Driver:
         self.stall.write_started()
         self._written.add_done_callback(self._scheduler.step_now)
 
-    def _finish_save(self, written: "Future[None]") -> None:
+    def _finish_save(self, written: Future[None]) -> None:
         """Report a completed log write to the core. A failed write raises and is never retried."""
         save, self._saving, self._written = self._saving, None, None
         assert save is not None, "only a save is written"

@@ -51,7 +51,7 @@ class _PendingChange(Struct, eq=False):
 
     change: Change
     deadline_s: float
-    future: "Future[None]"
+    future: Future[None]
     proposed_s: float = 0.0
     entry: EntryId | None = None
     is_applied: bool = False
@@ -85,7 +85,7 @@ class MembershipChanges:
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
 
-    def change(self, change: Change) -> "Future[None]":
+    def change(self, change: Change) -> Future[None]:
         """Propose a membership change, and return a future for its completion.
 
         Raises ``NoLeader`` if no leader is known. The future fails with ``Conflict`` if the leader
@@ -96,7 +96,7 @@ class MembershipChanges:
             raise NoLeader(self._leadership.no_leader_message())
         return self._start(change)
 
-    def _start(self, change: Change) -> "Future[None]":
+    def _start(self, change: Change) -> Future[None]:
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
         pending = _PendingChange(change, deadline_s, asyncio.get_running_loop().create_future())
         self._propose(pending)
@@ -242,7 +242,7 @@ class MembershipChanges:
     ) -> None:
         """Propose a change of the node's own. Log ``done``, or call ``failed`` with the error."""
 
-        def log_result(future: "Future[None]") -> None:
+        def log_result(future: Future[None]) -> None:
             error = None if future.cancelled() else future.exception()
             if error is None:
                 _log.info(done, extra={"peer": peer})
@@ -287,7 +287,7 @@ class LeadershipTransfer:
         self._deadline_s = 0.0
         self.waiting: Future[None] | None = None
 
-    def start(self, target: NodeId | None) -> "Future[None]":
+    def start(self, target: NodeId | None) -> Future[None]:
         """Start a transfer to ``target``, or to any voter if it is None. Return its future.
 
         Raises ``NoLeader`` or ``Conflict`` if the transfer cannot start. The future fails with

@@ -272,7 +272,7 @@ async def write_state(frozen: FrozenState, sink: SnapshotSink, clock: Clock) -> 
     try:
         await write_paced(frozen.blocks(), sink, clock)
         return await sink.finish()
-    except (OSError, StateDamaged):
+    except OSError, StateDamaged:
         await sink.abort()
         raise
     finally:
@@ -580,7 +580,7 @@ class SnapshotReceiver(_Component):
             )
             return None
 
-    async def _blocks_that_fit(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
+    async def _blocks_that_fit(self, snapshot: Snapshot) -> AsyncGenerator[bytes]:
         """Yield the blocks. Raise ``MemoryError`` if the rest would pass 90 % of the limit."""
         left_bytes = snapshot.size_bytes
         async with aclosing(self._store.load(snapshot)) as blocks:
@@ -723,7 +723,7 @@ class Backups(_Component):
             self._is_stopped = True
             _fail(waiters + self._waiters, Stopped(_STOPPED))
 
-    async def _make(self, waiters: "Sequence[Future[_SharedFile]]") -> None:
+    async def _make(self, waiters: Sequence[Future[_SharedFile]]) -> None:
         try:
             snapshot = await self._write()
         except Rejected as error:
@@ -764,7 +764,7 @@ class Backups(_Component):
         return await write_state(self._machine.freeze(with_past=False), sink, self._clock)
 
 
-def _fail(waiters: "Sequence[Future[_SharedFile]]", error: Exception) -> None:
+def _fail(waiters: Sequence[Future[_SharedFile]], error: Exception) -> None:
     for waiter in waiters:
         if not waiter.done():
             waiter.set_exception(error)

@@ -22,7 +22,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import chain, takewhile
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec import Struct
 
@@ -76,10 +76,7 @@ class _Open(_Timed):
     span: Span
 
 
-_Traced = TypeVar("_Traced", bound=_Timed)
-
-
-def pop_overdue(table: dict[Any, _Traced], at_ns: int) -> list[_Traced]:
+def pop_overdue[Traced: _Timed](table: dict[Any, Traced], at_ns: int) -> list[Traced]:
     """Remove and return the values older than ``AGE_NS_MAX`` from a table that is oldest first."""
     overdue = takewhile(lambda key: at_ns - table[key].at_ns > AGE_NS_MAX, table)
     return [table.pop(key) for key in list(overdue)]
@@ -89,9 +86,6 @@ def _error_type(error: BaseException | None) -> str:
     if error is None:
         return ""
     return CANCELLED if isinstance(error, CancelledError) else type(error).__qualname__
-
-
-_Result = TypeVar("_Result")
 
 
 # --- Replication ----------------------------------------------------------------------
@@ -346,7 +340,7 @@ class ReadTraces:
         self._in_flight: list[TracedRead] = []
         self._ticket: Ticket | None = None
 
-    def submitted(self, waiter: Waiter[_Result]) -> Waiter[_Result]:
+    def submitted[Result](self, waiter: Waiter[Result]) -> Waiter[Result]:
         """Trace a read if the current request is sampled. Return the waiter to complete."""
         request = self._spans.current()
         if request is None or len(self._next) >= OPEN_MAX:
@@ -450,7 +444,7 @@ class WriteTraces:
         """Whether any sampled write is waiting for its outcome."""
         return bool(self._open)
 
-    def submitted(self, request_id: str, waiter: Waiter[_Result]) -> Waiter[_Result]:
+    def submitted[Result](self, request_id: str, waiter: Waiter[Result]) -> Waiter[Result]:
         """Trace a write if the current request is sampled. Return the waiter to complete."""
         request = self._spans.current()
         if request is None or len(self._open) >= OPEN_MAX:
@@ -576,7 +570,7 @@ class NodeTracing:
 
     # --- From the log, the applier and peers -------------------------------------------
 
-    def saving(self, entries: Sequence[Entry], written: "Future[None]") -> None:
+    def saving(self, entries: Sequence[Entry], written: Future[None]) -> None:
         """Start fsync spans for the traced entries of a log write, to end when ``written`` does."""
         if not any(self.entries.tables):
             return

@@ -354,7 +354,7 @@ class Quarantine:
         if self._store is not None:
             self._store.mark_outdated(mark).add_done_callback(self._retry_if_failed)
 
-    def _retry_if_failed(self, stored: "Future[None]") -> None:
+    def _retry_if_failed(self, stored: Future[None]) -> None:
         if not stored.cancelled() and (error := stored.exception()) is not None:
             self._retry_mark_s = self._now_s() + MARK_RETRY_S
             message = "cannot update outdated.json: it may be wrong after a restart"

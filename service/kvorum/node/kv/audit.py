@@ -8,7 +8,7 @@ from asyncio import CancelledError
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -49,7 +49,6 @@ _AdminCommand = (
 )
 _Renewal = commands.LeaseKeepAlive | commands.LeaseKeepAlives
 _LeaseCommand = commands.LeaseGrant | commands.LeaseRevoke | commands.LeaseKeepAlive
-_Result = TypeVar("_Result")
 
 
 class Audit(Struct, frozen=True):
@@ -102,9 +101,9 @@ class Auditor:
             return waiter  # Renewals are frequent, and change no key.
         return observe(waiter, partial(self._write_done, command, txn, self._source()))
 
-    def follow_read(
-        self, operation: str, keys: KeyRange, waiter: Waiter[_Result]
-    ) -> Waiter[_Result]:
+    def follow_read[Result](
+        self, operation: str, keys: KeyRange, waiter: Waiter[Result]
+    ) -> Waiter[Result]:
         """Wrap ``waiter`` so that the read is added to the audit log when it completes."""
         return observe(waiter, partial(self._read_done, operation, (keys,), self._source()))
 

@@ -21,7 +21,7 @@ from contextlib import closing, contextmanager, suppress
 from functools import partial
 from hashlib import sha256
 from math import inf
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote_from_bytes, unquote
 
 from msgspec import Struct
@@ -160,10 +160,10 @@ class WaitQueue:
         before = self._order[position - 1][1] if position else None
         return Place(position, record, before)
 
-    def empty_copy(self) -> "WaitQueue":
+    def empty_copy(self) -> WaitQueue:
         return WaitQueue(self.keys, self.revision, (), self._is_entry)
 
-    def copy(self) -> "WaitQueue":
+    def copy(self) -> WaitQueue:
         copy = WaitQueue(self.keys, self.revision, (), self._is_entry)
         copy._records, copy._order = self._records.copy(), self._order.copy()
         return copy
@@ -394,10 +394,8 @@ async def _page(
 
 # --- Observing the leader -----------------------------------------------------------------------
 
-Leader = TypeVar("Leader")
 
-
-class LeaderWatch(Generic[Leader]):
+class LeaderWatch[Leader]:
     """A stream of an election's leaders. It has one reader, which must close it.
 
     The queue and the watch come from ``WaitQueues.follow``. ``convert`` maps the first entry, or
@@ -468,8 +466,8 @@ async def _grant_lease(
     request_id: str,
     ttl_ms: int,
     key: bytes,
-    enqueue: Callable[[], "Future[Outcome]"],
-) -> "tuple[Outcome, Future[Outcome] | None]":
+    enqueue: Callable[[], Future[Outcome]],
+) -> tuple[Outcome, Future[Outcome] | None]:
     """Grant a request's lease. If that seems new, propose its entry ``key`` in the same round.
 
     Return the outcome of the grant, and the entry's completed write if it was proposed. The two
@@ -494,7 +492,7 @@ async def _grant_lease(
 
 
 async def _enqueue_after_grant(
-    enqueue: Callable[[str], "Future[Outcome]"], enqueue_id: str, writing: "Future[Outcome] | None"
+    enqueue: Callable[[str], Future[Outcome]], enqueue_id: str, writing: Future[Outcome] | None
 ) -> Outcome:
     """Return the outcome of an entry's write, which is repeated if it overtook the grant."""
     outcome = await (writing or enqueue(enqueue_id))
@@ -580,7 +578,7 @@ def withdraw_in_background(store: ReadWriteService, key: bytes, revision: int) -
     retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
 
 
-def _delete(store: ReadWriteService, key: bytes, revision: int) -> "Future[Outcome]":
+def _delete(store: ReadWriteService, key: bytes, revision: int) -> Future[Outcome]:
     unchanged = _unchanged_since(key, revision)
     return store.write(store.new_request_id(), (unchanged,), (DeleteOp(key),))
 
@@ -610,11 +608,11 @@ def revoke(store: ReadWriteService, lease: str) -> None:
 
 
 def retry_in_background(
-    attempt: Callable[[], "Future[Any]"], subject: str, pause_s: float = _RETRY_S
+    attempt: Callable[[], Future[Any]], subject: str, pause_s: float = _RETRY_S
 ) -> None:
     """Run a cleanup write, retrying with exponential backoff. ``subject`` is for the log."""
 
-    def on_done(done: "Future[Any]") -> None:
+    def on_done(done: Future[Any]) -> None:
         if not done.cancelled() and (error := done.exception()) is not None:
             again(error)
 
@@ -776,7 +774,7 @@ class LockService:
                 if not is_repeatable:  # otherwise a retry needs this lease
                     revoke(self._store, lease)
                 raise
-            except (Conflict, Full, PermissionDenied):
+            except Conflict, Full, PermissionDenied:
                 revoke(self._store, lease)
                 raise
         except OutcomeUnknown as error:
@@ -890,7 +888,7 @@ class LockService:
 
     def _enqueue(
         self, name: str, lease: str, value: bytes, request_id: str, *, queue: bool
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         """Write the key that queues ``lease`` for the lock, unless it exists.
 
         If ``queue`` is false (a try-lock), the key is written only if the queue is empty.

@@ -1,10 +1,10 @@
 """The read path of a caller: linearizable reads by read index, or stale reads from local state."""
 
-from asyncio import Future, sleep
+from asyncio import Future, get_running_loop, sleep
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -22,7 +22,7 @@ from kvorum.mvcc.types import (
     prefix_range,
     single_key,
 )
-from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
+from kvorum.node.access import Permissions, holder_of, weight_of_page
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
@@ -59,7 +59,6 @@ _READ: Final = Access.READ  # A global is faster to load than an enum member.
 
 _CHANGESET_PAGE: Final = 1000
 
-_Result = TypeVar("_Result")
 _Executor = Callable[[Any, Staleness | None], Any]
 
 
@@ -169,9 +168,8 @@ class ReadService:
         self._permissions = permissions
         self._auditor = auditor
         self._read_auditor = auditor if auditor is not None and auditor.has_reads else None
-        self._futures = Futures()
 
-    def read(self, query: Query[_Result], waiter: Waiter[_Result]) -> None:
+    def read[Result](self, query: Query[Result], waiter: Waiter[Result]) -> None:
         """Validate and authorize a query, and start it. ``waiter`` receives its result.
 
         A stale query completes before this returns, unless it names a revision that this node has
@@ -208,8 +206,8 @@ class ReadService:
             return self._machine.complete_revision
         return self._machine.revision
 
-    def _query(self, query: Query[_Result]) -> "Future[_Result]":
-        future = self._futures.new()
+    def _query[Result](self, query: Query[Result]) -> Future[Result]:
+        future = get_running_loop().create_future()
         self.read(query, future)
         return future
 
@@ -327,9 +325,9 @@ class ReadService:
 
     # --- Keys --------------------------------------------------------------------------
 
-    def get(self, request_id: str, key: bytes, *, is_awaited: bool = False) -> "Future[ReadResult]":
+    def get(self, request_id: str, key: bytes, *, is_awaited: bool = False) -> Future[ReadResult]:
         """Read a key linearizably (§6.4), which costs one quorum round trip and no disk write."""
-        future = self._futures.new()
+        future = get_running_loop().create_future()
         self.read(KeyQuery(request_id, key, is_awaited), future)
         return future
 
@@ -346,7 +344,7 @@ class ReadService:
 
     def read_at(
         self, request_id: str, key: bytes, revision: int, *, stale: bool = False
-    ) -> "Future[ReadResult]":
+    ) -> Future[ReadResult]:
         """Read a key as it was at ``revision``."""
         return self._query(KeyQuery(request_id, key, revision=revision, stale=stale))
 
@@ -359,7 +357,7 @@ class ReadService:
         limit: int,
         reverse: bool = False,
         stale: bool = False,
-    ) -> "Future[KeyRead]":
+    ) -> Future[KeyRead]:
         """Read one page of a range. For more options, pass a ``RangeQuery`` to :meth:`read`."""
         query = RangeQuery(request_id, keys, limit, reverse, revision=revision, stale=stale)
         return self._query(query)
@@ -436,7 +434,7 @@ class ReadService:
         limit: int | None,
         value_bytes_max: int | None = None,
         stale: bool = False,
-    ) -> "Future[LevelRead]":
+    ) -> Future[LevelRead]:
         """List the keys and folders directly below ``prefix``, from ``start`` on.
 
         See :meth:`kvorum.mvcc.store.StoreReads.level`.
@@ -454,7 +452,7 @@ class ReadService:
         return self._finish_count(self._query(query))
 
     async def _finish_count(
-        self, started: "Future[tuple[Iterator[int | None], KeyCount]]"
+        self, started: Future[tuple[Iterator[int | None], KeyCount]]
     ) -> KeyCount:
         steps, result = await started
         count = next(steps)
@@ -577,10 +575,10 @@ class ReadService:
             options.history_bytes_max // 2,
         )
 
-    def catch_up(self) -> "Future[None]":
+    def catch_up(self) -> Future[None]:
         """Wait until this node has applied every write acknowledged before the call (§6.4)."""
         self._restrictions.check()
-        future = self._futures.new()
+        future = get_running_loop().create_future()
         self._reads.submit(_Barrier(future), self._permissions)
         return future
 

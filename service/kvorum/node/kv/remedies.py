@@ -171,7 +171,7 @@ async def find_differences(
             if examined >= _STEP_WRITES:
                 examined = 0
                 await asyncio.sleep(0)
-    except (Compacted, FutureRevision, _TooLarge):
+    except Compacted, FutureRevision, _TooLarge:
         return None
     return differences
 

@@ -77,7 +77,7 @@ class UsageScan:
         self._largest = _Largest(limit)
         self._has_dropped = False
 
-    def steps(self) -> Generator[UsageReport | None, None, None]:
+    def steps(self) -> Generator[UsageReport | None]:
         """Yield None after each step, and finally the report."""
         history = yield from self._sum_history()
         yield from self._sum_keys(history)
@@ -121,7 +121,7 @@ class UsageScan:
                 self._has_dropped = True
         return sums
 
-    def _sum_keys(self, history: Counter[bytes]) -> Generator[None, None, None]:
+    def _sum_keys(self, history: Counter[bytes]) -> Generator[None]:
         """Offer a row for each name that has keys, and move its sum there from ``history``."""
         rest, row = self._keys, None
         while True:

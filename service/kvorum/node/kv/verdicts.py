@@ -88,7 +88,7 @@ async def _stored_verdicts(
             continue
         try:
             stored = msgspec.json.decode(record.value, type=StoredVerdict)
-        except (ValueError, RecursionError, msgspec.DecodeError):
+        except ValueError, RecursionError, msgspec.DecodeError:
             continue  # No mirror wrote this, and a running one will replace it.
         yield name, stored
 

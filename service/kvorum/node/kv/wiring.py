@@ -2,7 +2,6 @@
 
 from functools import partial
 from itertools import count
-from typing import TypeVar
 
 import msgspec
 
@@ -18,8 +17,6 @@ from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHu
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.node.ports import Clock
 from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
-
-_Record = TypeVar("_Record")
 
 
 class Kv:
@@ -87,12 +84,12 @@ def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> Stor
     )
 
 
-def backup_record(machine: StateMachine, key: bytes, kind: type[_Record]) -> _Record | None:
+def backup_record[Record](machine: StateMachine, key: bytes, kind: type[Record]) -> Record | None:
     """Return what the backup command recorded in a key, or None if it is missing or malformed."""
     record = machine.get(key)
     if record is None or record.content_type:
         return None
     try:
         return msgspec.json.decode(record.value, type=kind)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # Any client can write it.
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:  # Any client can write it.
         return None

@@ -21,7 +21,7 @@ without that label, and its outcome has no ``changeset``.
 """
 
 import re
-from asyncio import Future, ensure_future
+from asyncio import Future, ensure_future, get_running_loop
 from collections.abc import Sequence
 from contextlib import suppress
 from itertools import pairwise
@@ -388,11 +388,11 @@ class ReadWriteService(ReadService):
 
     def propose(
         self, request: WriteRequest, label: Label | None = None, is_derived: bool = False
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         """Submit a write whose id may have been used before, and return a future of its outcome."""
         if label is not None and self._machine.level < CHANGESETS_LEVEL:
             return ensure_future(self._write_after_catch_up(request, label, is_derived))
-        future = self._futures.new()
+        future = get_running_loop().create_future()
         self.submit(request, future, may_repeat=True, label=label, is_derived=is_derived)
         return future
 
@@ -417,7 +417,7 @@ class ReadWriteService(ReadService):
         ttl_ms: int = 0,
         content_type: str = "",
         label: Label | None = None,
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         """Set ``key`` to ``value``, which is JSON text unless ``content_type`` is given.
 
         ``lease`` attaches the key to an existing lease; ``ttl_ms`` gives it an implicit one.
@@ -425,7 +425,7 @@ class ReadWriteService(ReadService):
         put = Put(request_id, key, value, lease=lease, ttl_ms=ttl_ms, content_type=content_type)
         return self.propose(put, label)
 
-    def delete(self, request_id: str, key: bytes, label: Label | None = None) -> "Future[Outcome]":
+    def delete(self, request_id: str, key: bytes, label: Label | None = None) -> Future[Outcome]:
         return self.propose(Delete(request_id, key), label)
 
     async def increment(
@@ -445,7 +445,7 @@ class ReadWriteService(ReadService):
         *,
         label: Label | None = None,
         is_derived: bool = False,
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         """Apply ``then`` atomically if all comparisons hold, and ``orelse`` otherwise."""
         return self.propose(Transaction(request_id, compares, then, orelse), label, is_derived)
 
@@ -471,15 +471,15 @@ class ReadWriteService(ReadService):
 
     # --- Leases ------------------------------------------------------------------------
 
-    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
+    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> Future[Outcome]:
         """Grant a lease. The outcome is CONFLICT if its id is taken."""
         return self.propose(LeaseGrant(request_id, lease, ttl_ms))
 
-    def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]":
+    def keep_alive(self, request_id: str, lease: str) -> Future[Outcome]:
         """Restart the TTL of a lease."""
         return self.propose(LeaseKeepAlive(request_id, lease))
 
-    def keep_all_alive(self, request_id: str, leases: Sequence[str]) -> "Future[Outcome]":
+    def keep_all_alive(self, request_id: str, leases: Sequence[str]) -> Future[Outcome]:
         """Restart the TTLs of several leases with one command."""
         return self.propose(LeaseKeepAlives(request_id, tuple(leases)))
 
@@ -489,7 +489,7 @@ class ReadWriteService(ReadService):
 
     def revoke_lease(
         self, request_id: str, lease: str, label: Label | None = None
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         """Revoke a lease and delete its keys."""
         return self.propose(LeaseRevoke(request_id, lease), label)
 
@@ -502,7 +502,7 @@ class ReadWriteService(ReadService):
 
     def compact(
         self, request_id: str, revision: int, *, is_derived: bool = False
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         """Discard the history before ``revision``."""
         return self.propose(Compact(request_id, revision), None, is_derived)
 
@@ -511,10 +511,10 @@ class ReadWriteService(ReadService):
         await self.formats.require(ALARMS_LEVEL, "setting an alarm")
         return await self.propose(SetAlarm(request_id, member, is_on))
 
-    def change_retention(self, command: RetentionCommand) -> "Future[Outcome]":
+    def change_retention(self, command: RetentionCommand) -> Future[Outcome]:
         """Change retained history. The caller must have checked for ``RETENTION_LEVEL``."""
         return self.propose(command)
 
-    def change_users(self, request_id: str, change: Change) -> "Future[Outcome]":
+    def change_users(self, request_id: str, change: Change) -> Future[Outcome]:
         """Change users, roles or tokens. The outcome is USERS_REFUSED if the change is invalid."""
         return self.propose(ChangeUsers(request_id, change))

@@ -7,7 +7,7 @@ through it, once half of the limit is used, and applies the reserve before it pr
 from collections import deque
 from collections.abc import Callable
 from math import ceil
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from kvorum.mvcc.commands import LeaseGrant, decode_command
 from kvorum.mvcc.store import LEASE_BYTES
@@ -16,7 +16,6 @@ from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.limits.memory import LARGE_WRITE_BYTES, MemoryGuard
 
-_Id = TypeVar("_Id")
 _SWEPT_PER_S: Final = 25_600
 _SWEPT_MAX: Final = 2560
 """The most objects that one sweep checks, since it blocks the event loop."""
@@ -24,22 +23,22 @@ _QUOTA_SHARE_MIN: Final = 10
 """Leases are not blamed for a full store unless they take a tenth of the quota."""
 
 
-class Ledger(Generic[_Id]):
+class Ledger[Id]:
     """Counts replicated objects for the clients that created them, until they are gone."""
 
     def __init__(
-        self, context: NodeContext, limit: SharedLimit, exists: Callable[[_Id], object]
+        self, context: NodeContext, limit: SharedLimit, exists: Callable[[Id], object]
     ) -> None:
         self.limit = limit
         self._exists = exists
         self._clock = context.clock
         self._timeout_s = context.options.request_timeout_s
-        self._holders: dict[_Id, Holder] = {}
-        self._pending: deque[tuple[float, _Id]] = deque()  # may not have been created yet
-        self._created: deque[_Id] = deque()
+        self._holders: dict[Id, Holder] = {}
+        self._pending: deque[tuple[float, Id]] = deque()  # may not have been created yet
+        self._created: deque[Id] = deque()
         self._swept_s = context.clock.monotonic_s()
 
-    def admit(self, identifier: _Id, holder: Holder) -> None:
+    def admit(self, identifier: Id, holder: Holder) -> None:
         """Count a new object, or raise ``Overloaded`` if its holder may not have another."""
         used, limit = self.limit.usage()
         if identifier in self._holders or not limit <= 2 * used < 2 * limit:

@@ -105,7 +105,7 @@ class KnownNode(Struct, frozen=True):
         """Whether it may have data of which nothing is known."""
         return self.condition is None or (self.can_vote and self.condition.last_entry is None)
 
-    def in_previous_configuration(self) -> "KnownNode":
+    def in_previous_configuration(self) -> KnownNode:
         runs_as = "" if self.condition is None else self.condition.member
         is_successor = runs_as not in ("", self.outgoing)
         return replace(self, is_voter=bool(self.outgoing), is_successor=is_successor)

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Annotated, Any, ClassVar, Literal, TypeVar
+from typing import Annotated, Any, ClassVar, Literal
 
 from litestar import Controller, delete, get, patch, post, put
 from litestar.params import JSONBody
@@ -49,7 +49,6 @@ from kvorum.rest.txn import select_explicit_fields
 from kvorum.rest.urls import select_explicitly
 
 LASTS_S_MAX = 100 * 366 * 86_400
-_View = TypeVar("_View")
 
 ModeName = Annotated[
     Literal["off", "optional", "on"],
@@ -819,7 +818,7 @@ def _new_token_response(kv: KvService, request_id: str, token: NewToken) -> NewT
     return NewTokenResponse(**common, id=token.id, token=token.text, ends_in_seconds=ends_in_s)
 
 
-def _encoding(convert: Callable[[_View], object]) -> Callable[[_View], Any]:
+def _encoding[View](convert: Callable[[View], object]) -> Callable[[View], Any]:
     """Make ``convert`` encode its item, so that a long listing is not encoded in one step."""
     return lambda view: Raw(encode_json(convert(view)))
 

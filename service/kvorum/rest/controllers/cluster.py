@@ -5,7 +5,7 @@ member that a request names, so it knows every membership change acknowledged ea
 """
 
 from collections.abc import Awaitable, Sequence
-from typing import Annotated, ClassVar, TypeVar
+from typing import Annotated, ClassVar
 
 from litestar import Controller, delete, get, post
 from litestar.params import JSONBody
@@ -34,7 +34,6 @@ from kvorum.schemas.retention import RetentionItem
 from kvorum.util.addresses import canonical_address, loopback_aliases, peer_address
 
 DRAIN_S_MAX = 3600
-_T = TypeVar("_T")
 
 ClusterId = Annotated[str, doc("Id of the cluster.", "5f0c2a9e3b7d1846")]
 ClusterUid = Annotated[
@@ -415,7 +414,7 @@ async def _resolve(kv: KvService, name: str) -> NodeId:
     return NodeId(find_member(kv.members(), name).member)
 
 
-async def _confirmed(change: Awaitable[_T]) -> _T:
+async def _confirmed[T](change: Awaitable[T]) -> T:
     """Await a membership change. If its outcome is unknown, tell the client how to check it."""
     try:
         return await change

@@ -3,7 +3,7 @@
 import asyncio
 import re
 from functools import partial
-from typing import Annotated, Any, TypedDict, TypeVar
+from typing import Annotated, Any, TypedDict
 
 from litestar import Controller, get
 from msgspec import UNSET, UnsetType
@@ -46,7 +46,6 @@ from kvorum.schemas.retention import RetentionItem
 
 _CURSOR = re.compile(r"([1-9][0-9]{0,18})\.([0-9]{1,12})")
 _PAST_ERRORS = errors(COMPACTED, TOO_LARGE, *READ_ERRORS)
-_Result = TypeVar("_Result")
 
 HistoryKey = Annotated[str, in_query("The key.", min_length=1, examples=["colour"])]
 Before = Annotated[
@@ -334,8 +333,8 @@ class HistoryController(Controller):
         return ranges.page_response(kv, read, Listing(keys, keys, revision, reverse=False), items)
 
 
-def _read(kv: KvService, query: Query[_Result]) -> "asyncio.Future[_Result]":
-    reading: asyncio.Future[_Result] = asyncio.get_running_loop().create_future()
+def _read[Result](kv: KvService, query: Query[Result]) -> asyncio.Future[Result]:
+    reading: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
     kv.read(query, reading)
     return reading
 

@@ -360,7 +360,7 @@ async def _write(
 
 async def _submit_conditional_swap(
     kv: KvService, request_id: str, write: KeyWrite, label: Label | None
-) -> "Future[Outcome]":
+) -> Future[Outcome]:
     """Submit a compare-and-set that also has an If-Match header, as a transaction.
 
     A compare-and-set keeps the key's lease and never matches a non-JSON value. Both can be read
@@ -382,7 +382,7 @@ async def _submit_conditional_swap(
     return kv.write(request_id, tuple(compares), (put,), label=label, is_derived=not is_current)
 
 
-def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response[Any]:
+def _accepted(kv: KvService, request_id: str, future: Future[Any]) -> Response[Any]:
     """Return 202 Accepted for ``Prefer: respond-async``, or raise if the request already failed."""
     if future.done():
         future.result()
@@ -681,7 +681,7 @@ async def _has_keys(kv: KvService, request_id: str, keys: KeyRange) -> bool:
     """
     try:
         left = await kv.range(request_id, keys, limit=1, stale=True)
-    except (Rejected, PermissionDenied):
+    except Rejected, PermissionDenied:
         return True
     return bool(left.page.items)
 

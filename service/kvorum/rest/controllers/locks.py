@@ -421,7 +421,7 @@ async def leave(
 
 async def _leader_events(
     leaders: LeaderWatch[QueueEntry | None], name: str, heartbeat_s: int
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     def event(leader: QueueEntry | None) -> bytes:
         return watch.sse_event(
             b"leader", LeaderEvent(name, None if leader is None else _item(leader))

@@ -253,13 +253,13 @@ def _in_range(number: int, name: str, low: int) -> int:
     return number
 
 
-async def _paced(frames: Iterator[bytes]) -> AsyncGenerator[bytes, None]:
+async def _paced(frames: Iterator[bytes]) -> AsyncGenerator[bytes]:
     for frame in frames:
         yield frame
         await asyncio.sleep(0)  # A long batch must not stall the event loop.
 
 
-async def _chunks(backup: Backup) -> AsyncGenerator[bytes, None]:
+async def _chunks(backup: Backup) -> AsyncGenerator[bytes]:
     offset = 0
     while offset < backup.size_bytes:
         chunk = await backup.read(offset, min(_CHUNK_BYTES, backup.size_bytes - offset))

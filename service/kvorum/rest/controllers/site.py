@@ -164,7 +164,7 @@ class _Asset(Struct, frozen=True):
     etag: bytes
 
     @classmethod
-    def of(cls, name: str, body: bytes, *, gzip: bool = False) -> "_Asset":
+    def of(cls, name: str, body: bytes, *, gzip: bool = False) -> _Asset:
         digest = hashlib.sha256(body).hexdigest()[:32].encode()
         return cls(
             compress(body, mtime=0) if gzip else body,

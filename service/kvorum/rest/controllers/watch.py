@@ -353,7 +353,7 @@ class WatchStream:
         caches: dict[tuple[bool, int], FrameCache],
         progress_notifier: ProgressNotifier,
         unread: UnreadResponses | None,
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yield the watch's server-sent events and heartbeats as bytes, until it ends.
 
         References to sent data are dropped, because the next change may be hours away.

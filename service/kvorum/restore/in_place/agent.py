@@ -286,7 +286,7 @@ class RestoreAgent:
     def _stopped_state(self) -> NodeState:
         try:
             identity = read_identity(self._fs, self._path)
-        except (OSError, DataDirectoryError):  # The node has logged why it cannot start.
+        except OSError, DataDirectoryError:  # The node has logged why it cannot start.
             return NodeState()
         return NodeState(cluster_id=identity.cluster_id, directory_uid=identity.uid)
 
@@ -375,7 +375,7 @@ class RestoreAgent:
         except (OSError, ValueError) as error:  # An invalid URL raises ValueError.
             _log.debug("a call on RESTORE_PORT ended early: %s", error)
 
-    def _respond(self, peers: PeerAuthenticator, call: "_Call") -> None:
+    def _respond(self, peers: PeerAuthenticator, call: _Call) -> None:
         headers = {name.lower(): value for name, value in call.headers.items()}
         authenticator = authenticator_for(call.restore, peers, self._settings)
         if rejection := authenticator.check(call.certificate, headers, self._settings.self_address):
@@ -388,12 +388,12 @@ class RestoreAgent:
                 self._dispatch(call)
         except ParticipantUnavailable as error:
             call.respond(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode())
-        except (ConnectionError, TimeoutError):
+        except ConnectionError, TimeoutError:
             raise
         except (OSError, KvorumError, ValueError) as error:
             call.respond(HTTPStatus.INTERNAL_SERVER_ERROR, str(error).encode())
 
-    def _admit(self, call: "_Call") -> None:
+    def _admit(self, call: _Call) -> None:
         request = call.restore
         query = call.query
         if not request.is_command:
@@ -407,7 +407,7 @@ class RestoreAgent:
         if (why := self._why_read_only) and urlsplit(call.path).path not in _CALLS_WITHOUT_WRITES:
             raise ParticipantUnavailable(why)
 
-    def _dispatch(self, call: "_Call") -> None:
+    def _dispatch(self, call: _Call) -> None:
         participant = self._participant
         request = call.restore
         query = call.query
@@ -440,7 +440,7 @@ class RestoreAgent:
         call.respond(HTTPStatus.OK, response)
 
     @contextmanager
-    def _working_for(self, call: "_Call") -> Iterator[None]:
+    def _working_for(self, call: _Call) -> Iterator[None]:
         """Serve a long call of the holder, which blocks its renewals and so counts as one."""
         self._participant.require_holder(call.restore, call.query["attempt"])
         self._participant.save()
@@ -467,7 +467,7 @@ class RestoreAgent:
         copies = (describe_copy(self._fs, self._path, name) for name in names)
         return [copy for copy in copies if copy.last != ORIGIN]
 
-    def _send_backup(self, call: "_Call", directory: str) -> None:
+    def _send_backup(self, call: _Call, directory: str) -> None:
         if directory not in self._directories():
             raise ValueError(f"it has no directory {directory}")
         path = self._path / directory
@@ -479,7 +479,7 @@ class RestoreAgent:
             )
             call.send_file(scratch / "backup", warnings)
 
-    def _stage(self, call: "_Call", level: int, inherited_uid: str) -> None:
+    def _stage(self, call: _Call, level: int, inherited_uid: str) -> None:
         settings = self._settings
         fs = self._fs
         with (
@@ -520,7 +520,7 @@ def describe_copy(fs: FileSystem, data_dir: Path, name: str) -> Copy:
 class _Call(BaseHTTPRequestHandler):
     """One HTTP request. Creating it reads the request, and passes it to ``handle``."""
 
-    def __init__(self, connection: socket.socket, handle: Callable[["_Call"], None]) -> None:
+    def __init__(self, connection: socket.socket, handle: Callable[[_Call], None]) -> None:
         self._handle = handle
         is_tls = isinstance(connection, ssl.SSLSocket)
         self.certificate = verified(cast("ssl.SSLObject", connection)) if is_tls else None

@@ -22,7 +22,7 @@ import re
 from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import lru_cache, partial
-from typing import Self, TypeVar
+from typing import Self
 from urllib.parse import quote, unquote
 
 from msgspec import Struct
@@ -30,8 +30,6 @@ from msgspec.structs import asdict, replace
 
 from kvorum.restore.in_place.request import RestoreRequest
 from kvorum.schemas.restore_origin import RestoreOrigin
-
-_T = TypeVar("_T")
 
 
 def minute_text(time_s: int) -> str:
@@ -153,12 +151,12 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
     first_revisions: frozenset[int] = frozenset()
     origins: frozenset[RestoreOrigin] = frozenset()
 
-    def __or__(self, other: Self) -> "RestoreHistory":
+    def __or__(self, other: Self) -> RestoreHistory:
         unions = {kind: records | getattr(other, kind) for kind, records in asdict(self).items()}
         return RestoreHistory(**unions)
 
     @property
-    def shared(self) -> "RestoreHistory":
+    def shared(self) -> RestoreHistory:
         """The part that holds for the whole cluster."""
         return replace(self, openings=frozenset())
 
@@ -202,7 +200,7 @@ def parse_history(records: frozenset[str]) -> RestoreHistory:
     """Sort records by their kind. Those of no known kind count as cluster IDs."""
     remaining = set(records) - {""}
 
-    def take(parse: Callable[[str], _T | None]) -> frozenset[_T]:
+    def take[T](parse: Callable[[str], T | None]) -> frozenset[T]:
         """Remove the records that ``parse`` recognizes, and return its results."""
         values = []
         for record in tuple(remaining):

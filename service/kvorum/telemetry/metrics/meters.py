@@ -6,7 +6,7 @@ so that the metrics reference can be generated from the code. It builds samples 
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
-from typing import Generic, Literal, TypeVar
+from typing import Literal
 
 from msgspec import Struct
 from prometheus_client import CollectorRegistry
@@ -20,8 +20,6 @@ from prometheus_client.registry import Collector
 
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.util.text import printable
-
-S = TypeVar("S")
 
 Kind = Literal["counter", "gauge", "histogram"]
 
@@ -128,7 +126,7 @@ class Topic(Collector):
         return [_metric(family, read()) for family, read in self._read]
 
 
-class SampledTopic(Topic, Generic[S]):
+class SampledTopic[S](Topic):
     """A topic whose gauges are all read from one sample, taken at each scrape.
 
     A gauge has no series if there is no sample, or if its value is None.

@@ -197,7 +197,7 @@ def mirrored(kind: type, value: str) -> str:
 def constructed(kind: type, value: str) -> str:
     try:
         return shown(from_source(kind, [item_of(value)]).x)
-    except (ValidationError, TypeError, AttributeError):  # A validator raises the last two.
+    except ValidationError, TypeError, AttributeError:  # A validator raises the last two.
         return REJECTED
 
 

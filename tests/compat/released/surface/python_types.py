@@ -74,7 +74,7 @@ def _find(name: str, resolve: Resolve = pkgutil.resolve_name) -> object:
     """Return None for a name that is gone, or that only instances have."""
     try:
         return resolve(name)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return None
 
 

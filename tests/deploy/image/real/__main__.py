@@ -4,8 +4,6 @@ It needs root, debootstrap, podman and buildah, and takes a few minutes. Argumen
 build, for example `--secret id=pip.conf,src=…`. All output is under build/image-test.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

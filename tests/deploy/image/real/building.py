@@ -1,10 +1,9 @@
 """Create the base with debootstrap, build the image, and compare two builds."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil
+import sys
 import tarfile
 from pathlib import Path
 
@@ -15,6 +14,8 @@ SUITE = "trixie"
 BASE = "localhost/trixie-base:test"
 # Debian's slim images also omit these.
 LEFT_OUT = ("usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/info")
+LIBRARIES = "libffi8,libsqlite3-0"
+"""What a Python that was built from source needs, beyond a minimal Debian."""
 CACHES = ("var/cache/apt", "var/lib/apt/lists", "var/log")
 
 
@@ -23,12 +24,13 @@ def make_base(podman: Podman, scratch: Path) -> None:
 
 
 def base_archive(scratch: Path) -> Path:
-    """Return a cached root file system that stands in for debian:trixie-slim."""
+    """Return a cached root file system that stands in for python:3.15-slim-trixie."""
     archive = scratch / "base.tar"
     if not archive.exists():
         tree = scratch / "base"
         shutil.rmtree(tree, ignore_errors=True)
-        run(["debootstrap", "--variant=minbase", SUITE, str(tree)])
+        run(["debootstrap", "--variant=minbase", f"--include={LIBRARIES}", SUITE, str(tree)])
+        add_python(tree)
         excludes = "".join(f"path-exclude /{path}/*\n" for path in LEFT_OUT)
         (tree / "etc/dpkg/dpkg.cfg.d/slim").write_text(excludes)
         (tree / "etc/resolv.conf").unlink(missing_ok=True)
@@ -40,6 +42,20 @@ def base_archive(scratch: Path) -> Path:
         part.replace(archive)
         shutil.rmtree(tree)
     return archive
+
+
+def add_python(tree: Path) -> None:
+    """Copy this machine's Python into ``tree``, with pip and no other package."""
+    prefix = Path(sys.base_prefix).resolve()
+    assert prefix != Path("/usr"), "this needs a Python with its own prefix, such as /usr/local"
+    omitted = shutil.ignore_patterns("site-packages", "test", "__pycache__", "pip", "pip3*")
+    copy = tree / prefix.relative_to("/")
+    shutil.copytree(prefix, copy, symlinks=True, ignore=omitted, dirs_exist_ok=True)
+    command = tree / "usr/local/bin/python3"
+    if not command.is_symlink():
+        command.symlink_to(prefix / "bin/python3")
+    run(["chroot", str(tree), "ldconfig"])
+    run(["chroot", str(tree), "/usr/local/bin/python3", "-m", "ensurepip"])
 
 
 def build(podman: Podman, image: str, options: list[str]) -> None:

@@ -1,7 +1,5 @@
 """Checks of the image's content and of the behaviour of nodes that run from it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 
@@ -19,9 +17,10 @@ for file in /etc/pip.conf /run/secrets /build ~root/.cache; do
 done
 find /var/lib/apt/lists /var/log /tmp -mindepth 1
 find / -xdev -user 10001 ! -path /var/lib/kvorum
-for source in $(find /opt/kvorum/lib /usr/lib/python3.13 -name '*.py'); do
+stdlib=$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')
+for source in $(find /opt/kvorum/lib "$stdlib" -name '*.py'); do
   cached=${source%/*}/__pycache__/${source##*/}
-  test -e "${cached%.py}.cpython-313.pyc" || echo "not compiled: $source"
+  test -e "${cached%.py}.cpython-315.pyc" || echo "not compiled: $source"
 done
 """  # Run as root, so that it can read every directory.
 ZOMBIES = "grep -l '^State:.Z' /proc/[0-9]*/status || true"

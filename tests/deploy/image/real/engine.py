@@ -1,7 +1,5 @@
 """Run Podman with a private store in a scratch directory, leaving the host's images alone."""
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """Three nodes in containers on the host's loopback, with persistent volumes."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

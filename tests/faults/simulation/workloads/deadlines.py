@@ -52,7 +52,7 @@ class _RangeComparisons(_OnUpgradedCluster):
     async def compare(self, times: int) -> None:
         """Send a transaction that compares all items ``times`` times."""
 
-        def submit(service: KvService) -> "Future[Outcome]":
+        def submit(service: KvService) -> Future[Outcome]:
             future: Future[Outcome] = Future()
             service.submit(EtcdTxn(self.new_id(), (_UNCHANGED,) * times, ()), future)
             return future
@@ -116,7 +116,7 @@ class BlockedWrites(_RangeComparisons):
         )
 
 
-def _put(service: KvService, request_id: str, response: "Future[Outcome]") -> None:
+def _put(service: KvService, request_id: str, response: Future[Outcome]) -> None:
     service.submit(EtcdTxn(request_id, (), (PutOp(b"blocked", b"1"),)), response)
 
 

@@ -51,14 +51,14 @@ class LateAttempts(Workload):
                 outcome = await self.call(partial(self._serve, request_id, after_index))
             except AttemptTooOld as error:
                 self._after_index = after_index = error.index
-            except (Rejected, OutcomeUnknown, InvalidRequest):
+            except Rejected, OutcomeUnknown, InvalidRequest:
                 await asyncio.sleep(self.random.random() * 0.3)
             else:
                 self.cluster.told.writes.append(Write(request_id, outcome.status, outcome.revision))
                 self.counts["dated writes"] += 1
                 return
 
-    def _serve(self, request_id: str, after_index: int, service: KvService) -> "Future[Outcome]":
+    def _serve(self, request_id: str, after_index: int, service: KvService) -> Future[Outcome]:
         """Submit an attempt as the REST API does."""
         context = copy_context()
         context.run(ATTEMPT.set, (request_id, after_index))

@@ -462,7 +462,8 @@ def test_a_stopped_command_can_be_undone_and_finished(
     ours: Store, etcd: Store, row: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     command, stop, stage = row.split(", ")
-    as_json = sum(map(list.index, map(list, (COMMANDS, STOPS, STAGES)), row.split(", "))) % 2 == 1
+    places = list(COMMANDS).index(command) + list(STOPS).index(stop) + list(STAGES).index(stage)
+    as_json = places % 2 == 1
     monkeypatch.chdir(tmp_path)
     ours.clear()
     case = COMMANDS[command](ours, etcd)

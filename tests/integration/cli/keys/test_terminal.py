@@ -33,7 +33,7 @@ while True:
 class Terminal:
     """A pseudo-terminal that records a command's output and sends it key presses."""
 
-    def __init__(self, process: "subprocess.Popen[bytes]", master: int) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], master: int) -> None:
         self.process = process
         self._master = master
         self.shown = ""

@@ -146,7 +146,7 @@ class _Stepped:
         self._coroutine = coroutine
         self._points = points
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         error: BaseException | None = None
         while True:
             try:

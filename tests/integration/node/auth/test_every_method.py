@@ -134,7 +134,7 @@ async def is_refused(call: Call, service: KvService) -> bool:
             await result
     except PermissionDenied:
         return True
-    except (Conflict, InvalidRequest):
+    except Conflict, InvalidRequest:
         return False
     return False
 

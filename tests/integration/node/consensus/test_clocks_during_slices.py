@@ -63,7 +63,7 @@ async def in_background(*work: Coroutine[None, None, None]) -> AsyncIterator[Non
             task.cancel()
 
 
-def compare(node: RunningNode, seconds: float) -> "asyncio.Future[Outcome]":
+def compare(node: RunningNode, seconds: float) -> asyncio.Future[Outcome]:
     """Submit a transaction that takes ``seconds`` to apply."""
     end = b"k%04d" % round(2 * seconds / SLICE_S)
     exist = Compare(b"k", Field.VERSION, Relation.EQUAL, 1, end)

@@ -67,7 +67,7 @@ async def test_a_node_is_never_ready_before_it_has_reached_its_leader() -> None:
         await cluster.until(lambda: service.is_ready()[0])
 
 
-def _submitted(cluster: NodeCluster, node: NodeId) -> "Future[ReadResult]":
+def _submitted(cluster: NodeCluster, node: NodeId) -> Future[ReadResult]:
     """Submit a read, turning an immediate NoLeader into a failed future."""
     try:
         return cluster[node].service.get("late", b"k")

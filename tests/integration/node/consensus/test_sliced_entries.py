@@ -44,7 +44,7 @@ async def write(cluster: NodeCluster, random: Random, request: WriteRequest) -> 
             node = cluster[random.choice(list(cluster.running))]
             node.service.submit(request, future, may_repeat=True)
             return await future
-        except (Rejected, OutcomeUnknown):
+        except Rejected, OutcomeUnknown:
             await asyncio.sleep(0.05)
 
 

@@ -28,7 +28,7 @@ class ClusterSpans:
     def __init__(self) -> None:
         self.of: dict[NodeId, NodeSpans] = {}
 
-    def make(self, node: NodeId) -> "NodeSpans":
+    def make(self, node: NodeId) -> NodeSpans:
         """Create a node's recorder. After a restart, it keeps the node's earlier spans."""
         former = self.of.get(node)
         number = len(self.of) if former is None else former.number
@@ -66,7 +66,7 @@ class NodeSpans(RecordedSpans):
 
 def put(
     cluster: NodeCluster, spans: ClusterSpans, node: NodeId, name: str
-) -> "asyncio.Future[Outcome]":
+) -> asyncio.Future[Outcome]:
     """Submit a write inside a sampled trace."""
     with spans.of[node].of_request():
         return cluster[node].service.put(name, name.encode(), b"1")
@@ -301,7 +301,7 @@ def attempt(
     spans: ClusterSpans,
     node: NodeId,
     name: str,
-    keep: Callable[["asyncio.Future[Outcome]"], None],
+    keep: Callable[[asyncio.Future[Outcome]], None],
 ) -> None:
     with suppress(Rejected, OutcomeUnknown):  # Rejected at once, with nothing to await.
         keep(put(cluster, spans, node, name))

@@ -32,7 +32,7 @@ def ask(
     ttl_s: int,
     wait_s: float = 60,
     is_repeatable: bool = False,
-) -> "Task[QueueEntry]":
+) -> Task[QueueEntry]:
     return asyncio.create_task(
         cluster[node].service.locks.acquire_with_new_lease(
             "n", ttl_s * 1000, wait_s=wait_s, request_id="mine", is_repeatable=is_repeatable
@@ -98,7 +98,7 @@ async def test_the_grant_and_the_entry_share_a_log_entry() -> None:
 def reject_next_grant(cluster: NodeCluster, node: NodeId, patch: pytest.MonkeyPatch) -> None:
     """Let a grant time out in the queue, while the write that was proposed with it is sent."""
 
-    def rejected(*_: Any) -> "asyncio.Future[Any]":
+    def rejected(*_: Any) -> asyncio.Future[Any]:
         patch.undo()
         loop = asyncio.get_running_loop()
         future = loop.create_future()
@@ -171,7 +171,7 @@ async def test_a_node_that_dies_renews_nothing() -> None:
         await asyncio.wait([asking])
 
 
-async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[QueueEntry]"]:
+async def cut_off(cluster: NodeCluster) -> tuple[NodeId, Task[QueueEntry]]:
     """Queue for the lock on a follower and isolate it. Return the leader and the waiting task."""
     leader, follower = await taken_lock(cluster)
     asking = ask(cluster, follower, ttl_s=600)

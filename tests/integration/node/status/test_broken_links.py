@@ -59,7 +59,7 @@ async def accepts_writes(cluster: NodeCluster) -> bool:
         for node in [each for each in cluster.running.values() if each.leadership.is_leader]:
             try:
                 await node.service.put(next(_request_ids), b"key", b"value")
-            except (Rejected, OutcomeUnknown):
+            except Rejected, OutcomeUnknown:
                 continue
             return True
         await asyncio.sleep(0.1)

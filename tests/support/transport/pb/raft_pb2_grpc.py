@@ -5,7 +5,7 @@ import warnings
 
 from kvorum.transport.pb import raft_pb2 as raft__pb2
 
-GRPC_GENERATED_VERSION = '1.86.0'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 

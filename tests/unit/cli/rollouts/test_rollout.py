@@ -7,7 +7,6 @@ import socket
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import TypeVar
 from unittest.mock import Mock
 
 import httpx
@@ -56,7 +55,6 @@ LIMITS = Limits(
 )
 UNREACHED = ClusterUnavailable("http://kv:8081 cannot be reached")
 
-T = TypeVar("T")
 Look = Members | ToolError
 
 
@@ -95,7 +93,7 @@ class FakeCluster:
             raise ToolError("connection refused")
         self.drained.append(member.partition(".")[0])
 
-    def change(self, call: Call[T]) -> T:
+    def change[T](self, call: Call[T]) -> T:
         body = json.loads(call.content or "{}")
         subject = next(iter(body.values()), call.path.rpartition("members/")[2])
         self.asked.append(f"{call.method} {subject.partition('.')[0]}")
@@ -124,7 +122,7 @@ class Run:
         self._progress = progress
         self._replicas = replicas
 
-    def _carry_out(self, plan: Plan, limits: Limits, *, removes: bool) -> "Run":
+    def _carry_out(self, plan: Plan, limits: Limits, *, removes: bool) -> Run:
         Rollout(
             self.cluster,
             ORDINALS,
@@ -142,10 +140,10 @@ class Run:
     def _pause(self, seconds: float) -> None:
         self.clock_s += seconds
 
-    def before(self) -> "Run":
+    def before(self) -> Run:
         return self._carry_out(_before, LIMITS, removes=True)
 
-    def after(self) -> "Run":
+    def after(self) -> Run:
         return self._carry_out(next_after, replace(LIMITS, steady_s=0.0), removes=False)
 
     def fails(self, carry: Callable[[], object]) -> ToolError:

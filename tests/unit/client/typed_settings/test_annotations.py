@@ -9,7 +9,6 @@ import attrs
 import pydantic
 import pytest
 from pydantic_settings import BaseSettings
-from typing_extensions import TypeAliasType
 
 from kvorum.client.settings import KvorumSettingsSource
 from tests.support.client.scripted import make_client
@@ -99,10 +98,10 @@ def test_a_source_leaves_a_class_with_local_types_usable() -> None:
 
 T = TypeVar("T")
 U = TypeVar("U")
-Named = TypeAliasType("Named", dict[str, T], type_params=(T,))
-Same = TypeAliasType("Same", T, type_params=(T,))
-Swapped = TypeAliasType("Swapped", tuple[U, T], type_params=(T, U))
-Nested = TypeAliasType("Nested", list[Named[T]] | None, type_params=(T,))
+type Named[T] = dict[str, T]
+type Same[T] = T
+type Swapped[T, U] = tuple[U, T]
+type Nested[T] = list[Named[T]] | None
 
 
 @attrs.frozen
@@ -110,7 +109,7 @@ class Server:
     host: str = attrs.field(converter=str.lower)
 
 
-OrServer = TypeAliasType("OrServer", T | Server, type_params=(T,))
+type OrServer[T] = T | Server
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from dataclasses import InitVar, astuple, dataclass, field, make_dataclass
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Generic, NamedTuple, TypedDict, TypeVar
+from typing import Annotated, Any, ClassVar, NamedTuple, TypedDict, TypeVar
 
 import attrs
 import msgspec
@@ -77,7 +77,7 @@ class InNamedTuple(NamedTuple):
 
 
 @dataclass
-class Box(Generic[T]):
+class Box[T]:
     items: list[T]
 
 
@@ -89,7 +89,7 @@ class PoolBox(Box[Pool]):
 @dataclass
 class Tree:
     pool: Pool
-    children: "list[Tree]" = field(default_factory=list)
+    children: list[Tree] = field(default_factory=list)
 
 
 LARGE = '{"size": 5000}'

@@ -273,7 +273,7 @@ class ByName(BaseModel):
 
 class Tree(BaseModel):
     address: Address
-    children: "list[Tree]" = []
+    children: list[Tree] = []
 
     @model_validator(mode="after")
     def after(self) -> Self:
@@ -351,7 +351,7 @@ def test_a_validator_gets_text_only_if_it_raises_on_the_number(
 def test_a_validator_gets_text_through_an_alias(alias: Any) -> None:
     class Settings(BaseSettings):
         timeout: Annotated[int, BeforeValidator(seconds)] = Field(validation_alias=alias)
-        fallback: "Settings | None" = None  # It moves the class's schema into the definitions.
+        fallback: Settings | None = None  # It moves the class's schema into the definitions.
 
     assert from_source(Settings, stored(wait="3", waits="[3]")).timeout == 3
 

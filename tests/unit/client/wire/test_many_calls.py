@@ -78,7 +78,7 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
     return gate
 
 
-async def at_once(client: Any, call: Callable[[int], Any]) -> "asyncio.Future[list[Any]]":
+async def at_once(client: Any, call: Callable[[int], Any]) -> asyncio.Future[list[Any]]:
     """Start each call in its own task or thread, and return a future for all results."""
     calls: list[Any]
     if isinstance(client, AsyncClient):

@@ -24,7 +24,7 @@ REFUSAL = b"speak TLS"
 class Echo(asyncio.Protocol):
     """A server protocol that echoes in upper case, and can pause after each piece."""
 
-    def __init__(self, made: list["Echo"]) -> None:
+    def __init__(self, made: list[Echo]) -> None:
         made.append(self)
         self.transport: Any = None
         self.received = bytearray()

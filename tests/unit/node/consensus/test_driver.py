@@ -701,7 +701,7 @@ async def test_messages_are_sent_before_the_save_starts(leader: DriverBench) -> 
     assert not leader.scheduler.is_batch_in_flight
     sent_before, append = list[int](), leader.log.append
 
-    def recorded(*batch: Any) -> "Future[None]":
+    def recorded(*batch: Any) -> Future[None]:
         sent_before.append(len(leader.sent(AppendEntries)))
         return append(*batch)
 

@@ -148,7 +148,7 @@ class Bench:
         )
         self.collector = SnapshotReceiver(context, install=self._install, state_lock=StateLock())
 
-    def _install(self, snapshot: Snapshot, _machine: StateMachine) -> "Future[None]":
+    def _install(self, snapshot: Snapshot, _machine: StateMachine) -> Future[None]:
         self.installed.append((snapshot, list(self.store.kept)))
         return done(None)
 
@@ -280,7 +280,7 @@ async def test_a_snapshot_overtaken_by_a_local_one_is_not_installed(
     storage = await with_own_snapshots(MemoryFileSystem())
     bench = Bench(storage)
 
-    def use_level(_level: int) -> "Future[None]":
+    def use_level(_level: int) -> Future[None]:
         return asyncio.ensure_future(take(storage, 251))
 
     monkeypatch.setattr(storage.log, "use_level", use_level)
@@ -365,11 +365,11 @@ class CheckedDuringATick(MemorySnapshots):
 
     sender: SnapshotSender
 
-    def check(self, snapshot: Snapshot) -> "Future[None]":
+    def check(self, snapshot: Snapshot) -> Future[None]:
         self.sender.tick()
         return done(None)
 
-    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> Future[bytes]:
         return done(CONTENT[offset : offset + size_bytes])
 
     def release_snapshot(self, snapshot: Snapshot) -> None:
@@ -381,7 +381,7 @@ class CheckedOnAFullDisk(CheckedDuringATick):
 
     is_full = True
 
-    def check(self, snapshot: Snapshot) -> "Future[None]":
+    def check(self, snapshot: Snapshot) -> Future[None]:
         if self.is_full:
             self.is_full = False
             return failed(OSError(errno.ENOSPC, "the remaining disk space is needed for the log"))
@@ -389,7 +389,7 @@ class CheckedOnAFullDisk(CheckedDuringATick):
 
 
 class InAnUnreadableDirectory(CheckedDuringATick):
-    def check(self, snapshot: Snapshot) -> "Future[None]":
+    def check(self, snapshot: Snapshot) -> Future[None]:
         return failed(OSError(errno.EACCES, "Permission denied"))
 
     mark_corrupt = check
@@ -464,24 +464,24 @@ class Machine:
             self._worked_s += self._block_s
             yield block
 
-    def write(self, block: bytes) -> "Future[None]":
+    def write(self, block: bytes) -> Future[None]:
         loop = asyncio.get_running_loop()
         self.written.append((block, loop.time()))
         done: Future[None] = loop.create_future()
         loop.call_later(self._write_s, self._written, done)
         return done
 
-    def _written(self, done: "Future[None]") -> None:
+    def _written(self, done: Future[None]) -> None:
         done.set_result(None)
         asyncio.get_running_loop().call_soon(self._work_for_others)
 
     def _work_for_others(self) -> None:
         self._worked_s += self._others_s
 
-    def finish(self) -> "Future[Snapshot]":
+    def finish(self) -> Future[Snapshot]:
         raise NotImplementedError
 
-    def abort(self) -> "Future[None]":
+    def abort(self) -> Future[None]:
         raise NotImplementedError
 
 

@@ -4,7 +4,7 @@ import asyncio
 from asyncio import Future
 from collections.abc import Awaitable, Callable, Sequence
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -52,8 +52,6 @@ from tests.support.wait import turns
 
 PREFIX = b"_locks/"
 
-T = TypeVar("T")
-
 
 class Keys:
     """A single-node store that responds immediately and counts what is read."""
@@ -82,7 +80,7 @@ class Keys:
     def new_request_id(self) -> str:
         return "read"
 
-    def catch_up(self) -> "Future[None]":
+    def catch_up(self) -> Future[None]:
         return done(None)
 
     def write(
@@ -92,7 +90,7 @@ class Keys:
         then: Sequence[WriteOp],
         *,
         is_derived: bool = False,
-    ) -> "Future[Outcome]":
+    ) -> Future[Outcome]:
         return done(self.apply(Txn(request_id, tuple(compares), tuple(then), ()))[0])
 
     def range(
@@ -103,29 +101,29 @@ class Keys:
         revision: int = 0,
         limit: int,
         stale: bool = False,
-    ) -> "Future[KeyRead]":
+    ) -> Future[KeyRead]:
         page = self.machine.range(keys, revision=revision, limit=limit, bytes_max=1 << 22)
         self.items += len(page.items)
         self.reads += 1
         return done(KeyRead(request_id, page, None))
 
-    def count(self, request_id: str, keys: KeyRange, *, stale: bool = False) -> "Future[KeyCount]":
+    def count(self, request_id: str, keys: KeyRange, *, stale: bool = False) -> Future[KeyCount]:
         return done(KeyCount(request_id, self.machine.count(keys, 0), 0, None))
 
     def watch(self, keys: KeyRange, *, from_revision: int) -> Watch:
         raise AssertionError("nobody waits")
 
-    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
+    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> Future[Outcome]:
         return done(self.apply(LeaseGrant(request_id, lease, ttl_ms))[0])
 
-    def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]":
+    def keep_alive(self, request_id: str, lease: str) -> Future[Outcome]:
         return done(self.apply(LeaseKeepAlive(request_id, lease))[0])
 
-    def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]":
+    def revoke_lease(self, request_id: str, lease: str) -> Future[Outcome]:
         return done(self.apply(LeaseRevoke(request_id, lease))[0])
 
 
-def done(result: T) -> "Future[T]":
+def done[T](result: T) -> Future[T]:
     future: Future[T] = asyncio.get_running_loop().create_future()
     future.set_result(result)
     return future

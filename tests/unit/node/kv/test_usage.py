@@ -30,7 +30,7 @@ def puts(*keys: bytes, value: bytes = b"1") -> list[Command]:
 
 def measure(
     bench: ServiceBench, prefix: bytes = b"", limit: int = 1000
-) -> "asyncio.Future[UsageReport]":
+) -> asyncio.Future[UsageReport]:
     keys = prefix_range(prefix)
     return asyncio.ensure_future(bench.service.usage("r", keys, prefix, limit=limit, stale=True))
 

@@ -85,7 +85,7 @@ class LimitsBench:
         with sent_by(peer):
             self.service.submit(request, Future())
 
-    def take_all(self, take: Callable[["LimitsBench", str], object]) -> int:
+    def take_all(self, take: Callable[[LimitsBench, str], object]) -> int:
         """Repeat a request of the leaking client until it is rejected, and count the others."""
         with sent_by(LEAKER):
             for taken in range(100_000):

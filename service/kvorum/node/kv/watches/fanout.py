@@ -12,7 +12,7 @@ from asyncio import get_running_loop
 from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Literal, TypeVar
+from typing import Literal
 
 from kvorum.errors import Overloaded
 from kvorum.mvcc.types import Event, prefix_range, single_key
@@ -93,10 +93,7 @@ class LookupLimits:
         return "prefix" if is_by_length else "range"
 
 
-K = TypeVar("K")
-
-
-def _decrement(counts: dict[K, int], key: K) -> None:
+def _decrement[K](counts: dict[K, int], key: K) -> None:
     counts[key] -= 1
     if not counts[key]:
         del counts[key]
@@ -236,7 +233,7 @@ class FeedIndex:
         return found
 
 
-def _remove(feeds: dict[K, list[Feed[Watch]]], at: K, feed: Feed[Watch]) -> None:
+def _remove[K](feeds: dict[K, list[Feed[Watch]]], at: K, feed: Feed[Watch]) -> None:
     feeds[at].remove(feed)
     if not feeds[at]:
         del feeds[at]

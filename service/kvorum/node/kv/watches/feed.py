@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import groupby
 from operator import attrgetter
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from msgspec import Struct
 
@@ -30,8 +30,6 @@ class Change(Struct, frozen=True, gc=False):
     revision: int
     events: tuple[Event, ...]
 
-
-W = TypeVar("W")
 
 CHANGE_OVERHEAD_BYTES = 256
 """The estimated memory of a buffered change, excluding keys and values."""
@@ -61,7 +59,7 @@ class Link(Struct, eq=False):
     events_before: int
     bytes_before: int
     change: Change | None = None
-    next: "Link | None" = None
+    next: Link | None = None
 
 
 class Batch:
@@ -86,7 +84,7 @@ class Batch:
         self.is_full = len(changes) >= TAKE_CHANGES_MAX or link.bytes_before >= bytes_max
 
 
-class Feed(Generic[W]):
+class Feed[W]:
     """The changes that match one selector, as a linked list shared by all of its watches.
 
     Each watch references its first unread link, and the tail is an empty link for the next change.

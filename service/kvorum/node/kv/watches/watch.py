@@ -38,13 +38,13 @@ class Hub(Protocol):
     @property
     def delivered_revision(self) -> int: ...
 
-    def park(self, watch: "Watch", /, *, has_more: bool) -> None: ...
+    def park(self, watch: Watch, /, *, has_more: bool) -> None: ...
 
     def batch(self, first: Link, /) -> Batch: ...
 
     def count_sent(self, events: int, /) -> None: ...
 
-    def leave(self, watch: "Watch", reason: EndReason, /) -> None: ...
+    def leave(self, watch: Watch, reason: EndReason, /) -> None: ...
 
 
 class Watch:
@@ -140,7 +140,7 @@ class Watch:
             changes = await self._wait(timeout_s)
         return changes or self._empty_or_raise()
 
-    def ready(self) -> "Future[None]":
+    def ready(self) -> Future[None]:
         """Return a future that completes when :meth:`take` may have changes.
 
         This lets one task read many watches.
@@ -215,7 +215,7 @@ class Watch:
         self._ready = changes
         self.position = position
 
-    def join(self, feed: "Feed[Watch]") -> None:
+    def join(self, feed: Feed[Watch]) -> None:
         """Switch a watch that has caught up with the history to the live events of ``feed``."""
         assert self.feed is None, "a watch is in one feed"
         self.feed = feed

@@ -5,7 +5,7 @@ from collections import OrderedDict
 from collections.abc import Collection, Hashable, Iterator
 from operator import add
 from random import Random
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from kvorum.mvcc.types import Outcome, single_key
 from kvorum.net.shared_limits import Holder
@@ -31,8 +31,6 @@ _BYTES_PER_REQUEST: Final = 4096
 """The transfer that costs about as much as a small request."""
 _PRUNED_PER_GRANT: Final = 2
 _USER_DECAY: Final = 0.9
-
-_Held = TypeVar("_Held")
 
 
 class Accounts:
@@ -71,7 +69,7 @@ class Accounts:
         self._current.add(source, usage, cost)
         self._users.add(served.user, usage, cost)
 
-    def track_lease(self, lease: str, holder: Holder | None, granting: "Future[Outcome]") -> None:
+    def track_lease(self, lease: str, holder: Holder | None, granting: Future[Outcome]) -> None:
         """Account a lease to ``holder`` for as long as it lives, if its grant succeeds."""
 
         def on_done(_: object) -> None:
@@ -128,7 +126,7 @@ class Accounts:
                 keys = next(map(single_key, lease), None)
                 yield source_of(*self._lease_owners[lease_id], keys)._replace(key=b""), usage
 
-    def _sample(self, held: Collection[_Held]) -> tuple[list[_Held], float]:
+    def _sample[Held](self, held: Collection[Held]) -> tuple[list[Held], float]:
         if len(held) <= EXAMINED_MAX:
             return list(held), 1
         return self._random.sample(list(held), EXAMINED_MAX), len(held) / EXAMINED_MAX
@@ -140,10 +138,7 @@ class Accounts:
         ]
 
 
-_Item = TypeVar("_Item", bound=Hashable)
-
-
-class TopK(Generic[_Item]):
+class TopK[Item: Hashable]:
     """The Space-Saving algorithm (Metwally et al., 2005), evicting half of the table at a time.
 
     A new item inherits the highest cost that was ever evicted, so a steady item displaces those
@@ -152,16 +147,16 @@ class TopK(Generic[_Item]):
     """
 
     def __init__(self, items_max: int) -> None:
-        self.usages: dict[_Item, Usage] = {}
+        self.usages: dict[Item, Usage] = {}
         self.evicted = Usage()
         self._items_max = items_max
-        self._costs: dict[_Item, float] = {}
+        self._costs: dict[Item, float] = {}
         self._floor = 0.0
 
-    def add(self, item: _Item, usage: Usage, cost: float) -> None:
+    def add(self, item: Item, usage: Usage, cost: float) -> None:
         known = self.usages.get(item)
         if known is not None:
-            self.usages[item] = Usage(*map(add, known, usage))
+            self.usages[item] = Usage(*map(add, known, usage, strict=False))
             self._costs[item] += cost
             return
         if len(self.usages) >= self._items_max:

@@ -43,7 +43,7 @@ class Shares:
     """Compares load with a total."""
 
     def __init__(self, total: Usage) -> None:
-        self._totals = tuple(map(max, _resources(total), _resources(_LIGHT)))
+        self._totals = tuple(map(max, _resources(total), _resources(_LIGHT), strict=False))
 
     def of(self, usage: Usage) -> float:
         """Return the largest share that ``usage`` has of any resource."""
@@ -54,7 +54,7 @@ class Shares:
         return max(zip(self._shares(usage), _RESOURCES.values(), strict=True))[1]
 
     def _shares(self, usage: Usage) -> Iterator[float]:
-        return map(truediv, _resources(usage), self._totals)
+        return map(truediv, _resources(usage), self._totals, strict=False)
 
 
 def rank(window_s: float, rows: Sequence[Row], total: Usage) -> Ranking:

@@ -45,7 +45,7 @@ class Supervised:
         self.process = process
         self.seen = ""
 
-    async def read_until(self, pattern: str) -> "re.Match[str]":
+    async def read_until(self, pattern: str) -> re.Match[str]:
         """Read its output until the pattern appears in it."""
         assert self.process.stdout
         async with asyncio.timeout(DEADLINE_S):
