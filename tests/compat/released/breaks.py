@@ -42,6 +42,7 @@ def is_rejected_setting(form: str, name: str, value: str, result: str) -> bool:
 
 
 BREAKS = (
+    Break("need Python 3.15", surface=("kvorum.client.model.T is gone",)),  # a type variable
     Break(
         "import them from `kvorum.client`",
         surface=tuple(

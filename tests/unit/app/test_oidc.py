@@ -91,7 +91,10 @@ async def test_valid_tokens_are_accepted_despite_clock_skew(tmp_path: Path) -> N
         (OLD.token(sub=7), "Subject must be a string"),
         (SigningKey("old").token(), "Signature verification failed"),
         (NEW.token(), "not signed with one of the issuer's keys"),
-        (jwt.encode({"sub": SUBJECT}, jwt.Key.load("s" * 32, "HS256"), "HS256", {"kid": "old"}), "alg value"),
+        (
+            jwt.encode({"sub": SUBJECT}, jwt.Key.load("s" * 32, "HS256"), "HS256", {"kid": "old"}),
+            "alg value",
+        ),
         (jwt.encode({"sub": SUBJECT}, None, "none", {"kid": "old"}), "alg value"),
         ("eyJ.a.b", "is invalid"),
     ],
@@ -125,7 +128,10 @@ async def test_an_rsa_key_allows_every_rsa_algorithm_unless_it_names_one(tmp_pat
     async with running(FakeIssuer(key), tmp_path, "b") as verifier:
         for algorithm in ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"):
             await verifier.verify(key.token(algorithm=algorithm).encode())
-        for other in (jwt.encode({}, jwt.Key.load("s" * 32, "HS256"), "HS256", {"kid": "rsa"}), SigningKey("rsa").token()):
+        for other in (
+            jwt.encode({}, jwt.Key.load("s" * 32, "HS256"), "HS256", {"kid": "rsa"}),
+            SigningKey("rsa").token(),
+        ):
             with pytest.raises(Unauthenticated):
                 await verifier.verify(other.encode())
 

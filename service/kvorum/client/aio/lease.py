@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from copy import copy
 from functools import partial
 from typing import Self
 
@@ -309,7 +310,8 @@ class Lease:
         try:
             info = await self._executor.run(call, timeout_s, stop=self._renewing.stopped)
         except ClientError as error:
-            self.lost.refusal = error if isinstance(error, Refused) else None
+            # A copy has no traceback, whose frames would keep this caller and its locks in memory.
+            self.lost.refusal = copy(error) if isinstance(error, Refused) else None
             return is_transient(error) and not keeper.has_ended(lease_clock())
         if keeper.has_ended(lease_clock()) or self.lost.is_set():
             return False  # Already reported lost. If revived, it would never be revoked.

@@ -67,7 +67,7 @@ def test_a_shared_lock_forgets_the_callers_that_have_finished(
         return sum(issubclass(type(known), Acquisition) for known in gc.get_objects())
 
     async def main() -> None:
-        before = await count_after_more_callers()  # A few stay, depending on Python's version.
+        before = await count_after_more_callers()  # A few may stay.
         assert await count_after_more_callers() - before <= 2
         await app.close()
 
