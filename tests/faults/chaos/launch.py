@@ -24,6 +24,7 @@ RET_ALLOW = 0x7FFF0000
 RET_USER_NOTIF = 0x7FC00000
 LOAD_WORD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06  # classic BPF
 CALL, MACHINE, LAST_ARGUMENT = 0, 4, 56  # offsets in ``struct seccomp_data``
+RWF_DSYNC = 2  # Some builds of Python, such as conda-forge's, lack the constant.
 
 
 class Processor:
@@ -57,7 +58,7 @@ def sync_filter(processor: Processor) -> bytes:
         (JUMP_IF_EQUAL, 4, 0, processor.syncs[1]),
         (JUMP_IF_EQUAL, 0, 2, processor.write),
         (LOAD_WORD, 0, 0, LAST_ARGUMENT),
-        (JUMP_IF_EQUAL, 1, 0, os.RWF_DSYNC),
+        (JUMP_IF_EQUAL, 1, 0, RWF_DSYNC),
         (RETURN, 0, 0, RET_ALLOW),
         (RETURN, 0, 0, RET_USER_NOTIF),
     ]

@@ -124,10 +124,7 @@ def why_no_slow_disk() -> str:
         return f"no numbers of system calls for {platform.machine()}"
     with SlowDisk() as disk:
         disk.make(error=errno.EIO)
-        script = (
-            "import os, tempfile; file = tempfile.TemporaryFile(); "
-            "os.pwritev(file.fileno(), [b'1'], 0, os.RWF_DSYNC)"
-        )
+        script = "import os, tempfile; file = tempfile.TemporaryFile(); os.fdatasync(file)"
         command = [str(LAUNCH), "--notify", str(disk.theirs.fileno()), sys.executable, "-c", script]
         trial = subprocess.Popen(
             [sys.executable, *command],
@@ -138,6 +135,6 @@ def why_no_slow_disk() -> str:
         )
         disk.start()
         output = trial.communicate()[1]
-    return (
-        "" if "Input/output error" in output else output.strip().rpartition("\n")[2] or "no effect"
-    )
+    reason = output.strip().rpartition("\n")[2]
+    assert "[Errno" in reason, f"the filter does not work, though the kernel accepts it: {output}"
+    return "" if "Input/output error" in reason else reason

@@ -1,11 +1,9 @@
 """Generate certificate and key files for tests."""
 
-import ssl
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import ExtendedKeyUsageOID
@@ -18,18 +16,6 @@ LOCAL = ("localhost", "127.0.0.1", "::1")
 class PairFiles(NamedTuple):
     certificate: Path
     key: Path
-
-
-def check_strictly(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make default TLS contexts verify strictly, as they do from Python 3.13."""
-    make: Any = ssl.create_default_context
-
-    def strict(*arguments: Any, **options: Any) -> ssl.SSLContext:
-        context: ssl.SSLContext = make(*arguments, **options)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", strict)
 
 
 class Authority:

@@ -51,8 +51,6 @@ CALLS = {
 TOLERANCE = 0.05
 REQUESTS = 10
 SOURCE = str(Path(kvorum.__file__).parent)
-INLINED = {"<listcomp>", "<dictcomp>", "<setcomp>"}
-"""Comprehensions are calls only before Python 3.12."""
 
 is_node = ContextVar("is_node", default=False)
 
@@ -175,7 +173,7 @@ async def count_calls(request: Callable) -> Counter[str]:
 
     def on_event(frame, event, _argument) -> None:
         code = frame.f_code
-        is_counted = event == "call" and is_node.get() and code.co_name not in INLINED
+        is_counted = event == "call" and is_node.get()
         if is_counted and code.co_filename.startswith(SOURCE):
             calls[f"{Path(code.co_filename).stem}: {code.co_qualname}"] += 1
 

@@ -19,6 +19,7 @@ async def unreachable_app(_scope: Any, _receive: Any, _send: Any) -> None:
         (b"GET /%b HTTP/1.1\r\nHost: k\r\n\r\n" % (b"a" * 70_000), b"414 ", b"70001 bytes"),
         (b"GET /key/a HTTP/1.1\r\nHost k\r\n\r\n", b"400 Bad Request", b"Invalid HTTP/1.1"),
         (b"GET /keys?prefix=f\xc3\xbcr HTTP/1.1\r\nHost: k\r\n\r\n", b"400 ", b"percent-encoded"),
+        (b"GET /key/a HTTP/1.1\r\n\r\n", b"400 ", b"Host header"),
         (b"GET /key/a b HTTP/1.1\r\nHost: k\r\n\r\n", b"400 ", b"%20"),
         (b"GET / HTTP/1.1\r\nA: " + b"a" * 200_000, b"431 ", b"more than 131072 bytes"),
     ],

@@ -60,8 +60,10 @@ def test_an_address_of_another_machine_is_named(host: str) -> None:
     "beginning",
     [
         pytest.param(b"GET /slow HTTP/1.1\r\nhost: k", id="the head stalls"),
-        pytest.param(b"PUT / HTTP/1.1\r\ncontent-length: 9\r\n\r\n", id="no body comes"),
-        pytest.param(b"PUT / HTTP/1.1\r\ncontent-length: 9\r\n\r\nhalf", id="half a body comes"),
+        pytest.param(b"PUT / HTTP/1.1\r\nhost: k\r\ncontent-length: 9\r\n\r\n", id="no body comes"),
+        pytest.param(
+            b"PUT / HTTP/1.1\r\nhost: k\r\ncontent-length: 9\r\n\r\nhalf", id="half a body comes"
+        ),
     ],
 )
 @on_memory_network

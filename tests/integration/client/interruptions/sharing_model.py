@@ -31,7 +31,7 @@ SHARED = {
 
 
 async def acquire_elsewhere(app: Application, shared: Any) -> Any:
-    """Acquire as ``wait_for`` does on Python 3.11, or in a pool. Return the acquired object."""
+    """Acquire in a task of its own, or in a pool. Return the acquired object."""
     if isinstance(app.client, AsyncClient):
         return await asyncio.create_task(shared.acquire())
     with ThreadPoolExecutor(1) as pool:

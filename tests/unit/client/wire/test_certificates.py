@@ -14,7 +14,7 @@ from kvorum.client import AsyncClient
 from kvorum.client.state import tls_context
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, entered, first_of, settled
-from tests.support.net.certificates import Authority, PairFiles, check_strictly
+from tests.support.net.certificates import Authority, PairFiles
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
@@ -91,11 +91,10 @@ async def test_a_name_may_end_with_a_dot(
 
 
 async def test_a_certificate_of_an_ordinary_recipe_is_trusted(
-    kind: str, node: EchoServer, authority: Authority, monkeypatch: pytest.MonkeyPatch
+    kind: str, node: EchoServer, authority: Authority
 ) -> None:
     context = server_context(authority, authority.ordinary())
     node.socket = context.wrap_socket(node.socket, server_side=True)
-    check_strictly(monkeypatch)
     cert, key = authority.user("alice")
     url = node.url.replace("http:", "https:")
     client = client_of(kind, url, ca_file=authority.ca, cert_file=cert, key_file=key)

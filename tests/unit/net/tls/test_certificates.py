@@ -11,7 +11,7 @@ from cryptography.x509.oid import ExtensionOID
 
 from kvorum.errors import StartError
 from kvorum.net.tls.certificates import Certificates, Files
-from tests.support.net.certificates import Authority, PairFiles, check_strictly
+from tests.support.net.certificates import Authority, PairFiles
 
 DAY_S = 86_400
 
@@ -285,9 +285,8 @@ async def test_a_node_certificate_must_be_signed_by_a_peer_ca(
 
 
 def test_nodes_trust_certificates_of_ordinary_recipes(
-    authority: Authority, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    authority: Authority, caplog: pytest.LogCaptureFixture
 ) -> None:
-    check_strictly(monkeypatch)
     Certificates(files(authority.ordinary(), authority.ca)._replace(mutual=True), [("h2",)])
     assert caplog.messages == []
 
