@@ -7,6 +7,7 @@ import logging
 import sys
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
+from multiprocessing import get_context
 
 from tests.faults.mutants.catalogue import MUTANTS
 from tests.faults.mutants.hunt import Verdict, hunt
@@ -17,7 +18,8 @@ CHECK_WIDTH = 90
 
 def verdicts(names: Sequence[str]) -> Iterator[Verdict]:
     """Hunt the mutants in parallel and yield their verdicts in order of completion."""
-    with ProcessPoolExecutor(PROCESSES, initializer=_quiet) as pool:
+    # Only a forked process has the functions of a package's ``__main__``.
+    with ProcessPoolExecutor(PROCESSES, get_context("fork"), _quiet) as pool:
         try:
             for future in as_completed([pool.submit(hunt_named, name) for name in names]):
                 yield future.result()
