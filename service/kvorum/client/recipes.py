@@ -8,6 +8,7 @@ import logging
 import math
 import os
 import re
+from annotationlib import Format
 from collections.abc import Callable
 from contextvars import ContextVar
 from copy import copy, deepcopy
@@ -88,7 +89,8 @@ def takes_argument(function: Callable[..., object]) -> bool:
     """Return whether a function's first parameter is positional and has no default."""
     if not callable(function):
         raise TypeError(f"pass the job's function without calling it, not {function!r}")
-    first = list(signature(function).parameters.values())[:1]
+    parameters = signature(function, annotation_format=Format.FORWARDREF).parameters
+    first = list(parameters.values())[:1]
     return any(
         parameter.kind < parameter.KEYWORD_ONLY and parameter.default is parameter.empty
         for parameter in first

@@ -85,6 +85,7 @@ class Server:
             "KVORUM_ENDPOINT": client._executor.router.current,
             "GUNICORN_CMD_ARGS": f"--bind 127.0.0.1:{self._port} --no-control-socket",
             "UWSGI_HTTP_SOCKET": f"127.0.0.1:{self._port}",
+            "UWSGI_BINARY_PATH": sys.executable,  # A reload would leave the virtual environment.
             "FLASK_RUN_PORT": str(self._port),
             "UVICORN_PORT": str(self._port),
             "UVICORN_TIMEOUT_WORKER_HEALTHCHECK": "60",  # Its 5 s are too few on a busy machine.

@@ -77,8 +77,7 @@ async def pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None
     except OSError:
         pass  # One end is gone, and closing notifies the other.
     finally:
-        if not sink.is_closing():  # In Python 3.11.2, a second close() breaks abort().
-            sink.close()
+        sink.close()
 
 
 async def end_proxy(server: asyncio.Server, writers: Sequence[asyncio.StreamWriter]) -> None:

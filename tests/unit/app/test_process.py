@@ -110,7 +110,7 @@ def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.Monkey
     frozen: list[bool] = []
 
     def run_once(_settings: Settings, _agent: RestoreAgent) -> int | None:
-        # Python 3.12 counts immortal objects as frozen, so gc.get_freeze_count() is never 0.
+        # Python counts immortal objects as frozen, so gc.get_freeze_count() is never 0.
         frozen.append(not any(one is codes for one in gc.get_objects()))
         gc.freeze()
         return codes.pop(0)

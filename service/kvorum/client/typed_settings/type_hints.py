@@ -97,7 +97,9 @@ def variants_of(annotation: Any) -> Iterator[Variant]:
     elif origin in (Union, UnionType, Final, Required, NotRequired):
         for part in arguments or (Any,):
             yield from variants_of(part)
-    elif origin is dataclasses.InitVar or isinstance(origin, dataclasses.InitVar | TypeVar):
+    elif isinstance(origin, TypeVar):
+        yield from variants_of(_implied_by(origin))
+    elif origin is dataclasses.InitVar or isinstance(origin, dataclasses.InitVar):
         yield from variants_of(origin.type if isinstance(origin, dataclasses.InitVar) else Any)
     elif inner := getattr(origin, "__value__", None) or getattr(origin, "__supertype__", None):
         variables = getattr(origin, "__type_params__", ())  # A `type` statement or a NewType.
@@ -106,6 +108,15 @@ def variants_of(annotation: Any) -> Iterator[Variant]:
         yield from variants_of(_substituted(inner, bound))
     else:
         yield Variant(annotation, origin, arguments)
+
+
+def _implied_by(variable: TypeVar) -> Any:
+    """Return the annotation for which a type variable stands if it has no argument."""
+    if variable.has_default():
+        return variable.__default__
+    if variable.__constraints__:
+        return Union[variable.__constraints__]  # noqa: UP007  # The members are a tuple.
+    return variable.__bound__ or Any
 
 
 def annotated(annotation: Any, metadata: Collection[Any]) -> Any:

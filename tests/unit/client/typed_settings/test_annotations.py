@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import InitVar, dataclass, field, make_dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import attrs
 import pydantic
@@ -96,8 +96,6 @@ def test_a_source_leaves_a_class_with_local_types_usable() -> None:
 
 # --- Generic aliases -------------------------------------------------------------------------
 
-T = TypeVar("T")
-U = TypeVar("U")
 type Named[T] = dict[str, T]
 type Same[T] = T
 type Swapped[T, U] = tuple[U, T]
