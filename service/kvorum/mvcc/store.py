@@ -714,7 +714,7 @@ class Store(StoreReads):
         self.size_bytes -= charge_of(key, old)
         del shard[key]
         if not shard:
-            self._shards[crc & MASK] = {}  # An emptied dict does not shrink.
+            shard.clear()  # It shrinks the dict. A new one would not be frozen by gc.freeze().
         self._keys.remove(key)
         self._history.add(Event(revision, key, None, old), self.time_ms, change)
         return old
@@ -746,7 +746,7 @@ class Store(StoreReads):
             shard = shards[crc & MASK]
             records.append(shard.pop(key))
             if not shard:
-                shards[crc & MASK] = {}  # An emptied dict does not shrink.
+                shard.clear()
         return records
 
     def hide_changes(self) -> None:

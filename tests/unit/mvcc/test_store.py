@@ -1,6 +1,7 @@
 """Current and past revisions, versions and sizes in the store."""
 
 import gc
+import sys
 import tracemalloc
 from collections.abc import Sequence
 
@@ -504,3 +505,12 @@ def test_a_part_ends_when_its_values_are_many_bytes(store: Store) -> None:
         for shown in (None, 10)
     }
     assert {shown: len(part.items) for shown, part in parts.items()} == {None: 2, 10: 4}
+
+
+def test_an_emptied_shard_shrinks_and_stays_the_same_object(store: Store) -> None:
+    """A node freezes its shards at the start, and a full collection would scan a new one."""
+    shards = list(store._shards)
+    store.put(b"key", b"1")
+    store.delete(b"key")
+    assert all(now is before for now, before in zip(store._shards, shards, strict=True))
+    assert {sys.getsizeof(shard) for shard in shards} == {sys.getsizeof({})}
