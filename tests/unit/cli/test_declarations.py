@@ -1,6 +1,7 @@
 """A handler names the class from which its parser is built, so mypy checks the right arguments."""
 
 import inspect
+from annotationlib import Format
 from argparse import ArgumentParser
 from collections.abc import Iterator
 from typing import get_args, get_type_hints
@@ -25,7 +26,8 @@ def commands_of(group: Commands) -> Iterator[Command]:
 )
 def test_a_handler_takes_the_arguments_of_its_command(command: Command) -> None:
     lazy_names = {"CommandArguments": CommandArguments, "Console": Console}
-    hints = get_type_hints(inspect.unwrap(load(command._run)), localns=lazy_names)
+    handler = inspect.unwrap(load(command._run))
+    hints = get_type_hints(handler, localns=lazy_names, format=Format.FORWARDREF)
     annotation = hints.get("arguments", hints.get("_arguments"))
     assert command.arguments in (annotation, *get_args(annotation))  # run_version accepts None.
 
