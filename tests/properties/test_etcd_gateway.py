@@ -5,6 +5,7 @@ import json
 from base64 import b64encode, urlsafe_b64encode
 from contextlib import suppress
 
+import pytest
 from google.protobuf import json_format
 from hypothesis import given
 from hypothesis import strategies as st
@@ -46,6 +47,7 @@ def test_requests_are_read_back(requests, has_proto_names, separator):
     assert list(map(pb.TxnRequest.FromString, encoded)) == requests
 
 
+@pytest.mark.filterwarnings("error")  # protobuf warns if the gateway passes on a + or a /.
 @given(st.binary(), st.sampled_from([b64encode, urlsafe_b64encode]), st.booleans())
 def test_each_form_of_base64_gives_the_same_key(key, encode, is_padded):
     text = encode(key).decode()
