@@ -58,7 +58,14 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
       && venv/bin/pip install --quiet --no-deps --only-binary :all: --require-hashes -r compiler.lock; \
     }
 
-COPY pyproject.toml setup.py README.md LICENSE ./
+COPY pyproject.toml setup.py README.md SECURITY.md LICENSE ./
+# The manual, which the console shows.
+COPY tools/console_manual.py tools/
+COPY deploy/README.md deploy/
+COPY deploy/helm/kvorum/README.md deploy/helm/kvorum/
+COPY deploy/kind/README.md deploy/kind/
+COPY deploy/systemd/README.md deploy/systemd/
+COPY docs docs
 COPY service service
 ARG SOURCE_DATE_EPOCH=0
 ARG REVISION=unknown

@@ -241,7 +241,7 @@ COMPILE_LEVEL := 0
 # This builds in a copy of the source, so that other tests can run meanwhile.
 compiled-package: setup
 	@rm -rf $(COMPILED_DIR) && mkdir -p $(COMPILED_DIR)/source
-	@cp -R pyproject.toml setup.py README.md LICENSE service $(COMPILED_DIR)/source
+	@cp -R pyproject.toml setup.py README.md SECURITY.md LICENSE deploy docs service tools $(COMPILED_DIR)/source
 	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=$(COMPILE_LEVEL) $(BIN)/uv build --quiet --wheel --no-build-isolation \
 	  --python $(BIN)/python --out-dir $(COMPILED_DIR) $(COMPILED_DIR)/source
 	@$(BIN)/python -m zipfile -e $(COMPILED_DIR)/*.whl $(COMPILED_DIR) && rm -rf $(COMPILED_DIR)/source
@@ -250,7 +250,7 @@ types:
 	$(BIN)/mypy service tests/simulator tools bench examples/shop.py
 
 # tools/generate_*.py, in the order in which they must run.
-GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs settings dashboards runbooks
+GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs settings dashboards
 
 rules:
 	$(BIN)/ruff check .

@@ -1,7 +1,8 @@
-"""Add the commit to a development version, and compile the hot modules if KVORUM_COMPILE=1.
+"""Add the console's copy of the manual, the commit of a development version, and compiled modules.
 
-``make wheels`` sets the variable. Python imports a compiled extension in preference to the source
-file beside it. Other builds are pure Python, which behaves the same but is slower.
+The hot modules are compiled if KVORUM_COMPILE=1, which ``make wheels`` sets. Python imports a
+compiled extension in preference to the source file beside it. Other builds are pure Python, which
+behaves the same but is slower.
 """
 
 import os
@@ -45,6 +46,9 @@ def extensions() -> list[Extension]:
         extension.extra_compile_args.append("-Wno-misleading-indentation")
     return made
 
+
+if not Path("PKG-INFO").exists():  # An sdist has the copy instead of the manual.
+    runpy.run_path("tools/console_manual.py", run_name="__main__")
 
 setup(
     ext_modules=extensions(),

@@ -1,4 +1,4 @@
-"""Create or update `.venv` from the lock files. Do nothing if it is up to date.
+"""Create or update `.venv` from the lock files, and the console's copy of the manual.
 
 Without arguments, install the runtime dependencies (requirements-runtime.lock). With ``all``, add
 the test and lint dependencies (requirements.lock) in place, so running nodes are not disturbed. The
@@ -19,6 +19,7 @@ import hashlib
 import importlib.util
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -301,6 +302,7 @@ def ensure(*, everything: bool) -> None:
 def main() -> int:
     try:
         ensure(everything=sys.argv[1:] == ["all"])
+        runpy.run_path(str(ROOT / "tools" / "console_manual.py"), run_name="__main__")
     except SetupError as error:
         say(str(error))
         return 1

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tools.generate_runbooks import runbooks_json
+from tools import console_manual
 from tools.generated_files import ROOT
 
 SOURCE = ROOT / "console"
@@ -21,7 +21,6 @@ BUILT = ROOT / "service" / "kvorum" / "rest" / "console_files"
 COPIED = ("index.html", "icon.svg")
 BUNDLED = ("preact", "@preact/signals", "@preact/signals-core")
 LICENCES = "LICENSES.txt"
-RUNBOOKS = "runbooks.json"
 
 SIZE_MAX = 66_000
 """The limit on the total gzipped size of the files that a browser loads at startup, in bytes."""
@@ -44,7 +43,6 @@ def build(target: Path) -> None:
     subprocess.run([*esbuild, *style], cwd=SOURCE, check=True)
     for name in COPIED:
         shutil.copyfile(SOURCE / "src" / name, target / name)
-    (target / RUNBOOKS).write_text(runbooks_json(), encoding="utf-8")
     (target / LICENCES).write_text(licences(), encoding="utf-8")
 
 
@@ -58,12 +56,13 @@ def licences() -> str:
 
 
 def size(directory: Path) -> int:
-    files = (path for path in directory.iterdir() if path.name not in (LICENCES, RUNBOOKS))
+    files = (path for path in directory.iterdir() if path.name != LICENCES)
     return sum(len(gzip.compress(path.read_bytes(), mtime=0)) for path in files)
 
 
 def contents(directory: Path) -> dict[str, bytes]:
-    return {path.name: path.read_bytes() for path in directory.iterdir()}
+    files = (path for path in directory.iterdir() if path != console_manual.COPY)
+    return {path.name: path.read_bytes() for path in files}
 
 
 def main(arguments: list[str]) -> int:
@@ -89,6 +88,7 @@ def main(arguments: list[str]) -> int:
         BUILT.mkdir()
         for path in built.iterdir():
             shutil.copyfile(path, BUILT / path.name)
+    console_manual.update_copy()
     print(f"wrote {BUILT.relative_to(ROOT)}: {total / 1000:.1f} kB gzipped")
     return 0
 

@@ -10,7 +10,7 @@ revision=unknown
 epoch=${SOURCE_DATE_EPOCH:-}
 if git rev-parse --git-dir >/dev/null 2>&1; then
   revision=$(git rev-parse HEAD)
-  [ -z "$(git status --porcelain -- service pyproject.toml setup.py requirements-runtime.lock Dockerfile)" ] ||
+  [ -z "$(git status --porcelain -- service docs pyproject.toml setup.py requirements-runtime.lock Dockerfile)" ] ||
     revision+=-dirty
   epoch=${epoch:-$(git log -1 --format=%ct)}
 fi

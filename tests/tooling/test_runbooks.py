@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.generate_runbooks import console_pages
+from tools.console_manual import console_pages
 from tools.release.markdown import relink
 from tools.release.site import navigation, site_files
 

@@ -9,9 +9,6 @@ from collections.abc import Mapping
 from enum import Flag, auto
 from pathlib import PurePosixPath
 
-MANUAL_COPY = "service/kvorum/rest/console_files/runbooks.json"
-"""The console's copy of the manual, which changes with every page."""
-
 
 class Reads(Flag):
     """The groups of files that a step reads, besides those that all steps do."""
@@ -26,8 +23,6 @@ class Reads(Flag):
 def group_of(name: str) -> Reads:
     """Return the group of a file, given its path in the repository."""
     path = PurePosixPath(name)
-    if name == MANUAL_COPY:
-        return Reads.DOCS
     if name.startswith("service/"):
         return Reads.COMMON
     if name.startswith("docs/") or path.suffix == ".md":

@@ -12,6 +12,8 @@ from tools.release.markdown import relink
 PACKAGES = ("kvorum", "kvorum-client")
 PROJECTS = ("pyproject.toml", "client/pyproject.toml")
 SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "service", "client")
+MANUAL = ("tools/console_manual.py", "SECURITY.md", "deploy", "docs")
+"""What setup.py needs to write the console's copy of the manual."""
 INSTALL_SERVER = """\
 ## Install
 
@@ -49,7 +51,7 @@ def copy_sources(copy: Path, source_url: str) -> None:
 
     Their READMEs get instructions for pip, and lose their relative links.
     """
-    listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard", *SOURCES)
+    listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard", *SOURCES, *MANUAL)
     for name in listed.split("\0"):
         if (ROOT / name).is_file():  # A development build may have uncommitted deletions.
             (copy / name).parent.mkdir(parents=True, exist_ok=True)

@@ -22,9 +22,11 @@ from tests.deploy.image.dockerfile import (
     instructions,
     last_stage,
 )
+from tools.console_manual import runbooks_json
 
 ROOT = Path(__file__).resolve().parents[3]
 BIN = Path(sys.executable).parent
+MANUAL = "kvorum/rest/console_files/runbooks.json"
 DOCKERFILE = (ROOT / "Dockerfile").read_text()
 INSTRUCTIONS = instructions(DOCKERFILE)
 IGNORED = [
@@ -140,7 +142,9 @@ def test_dockerignore_excludes_the_right_paths(path: str, ignored: bool) -> None
 def test_the_wheel_made_of_what_is_copied_has_every_file_of_the_package(wheel: Path) -> None:
     with zipfile.ZipFile(wheel) as archive:
         inside = {name for name in archive.namelist() if name.startswith("kvorum/")}
-    assert inside == {name.removeprefix("service/") for name in sent("service/kvorum")}
+        manual = archive.read(MANUAL).decode()
+    assert inside == {MANUAL, *(name.removeprefix("service/") for name in sent("service/kvorum"))}
+    assert manual == runbooks_json()
 
 
 def test_the_wheel_runs_outside_the_checkout(wheel: Path, tmp_path: Path) -> None:

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from tools import generate_runbooks
 from tools.gate import runner
 from tools.gate.__main__ import exclusive, run_gate
 from tools.gate.checkout import Checkout, GateError
@@ -125,7 +124,6 @@ def test_a_run_of_other_steps_still_reports_a_failure(repository):
     ("name", "repeated"),
     [
         ("CONTRIBUTING.md", ["first"]),
-        (generate_runbooks.COPY.relative_to(generate_runbooks.ROOT).as_posix(), ["first"]),
         ("service/kvorum/rest/console_files/console.js", ["first", "second"]),
         ("tests/deploy/test_chart.py", ["first"]),
         ("deploy/values.yaml", ["first", "second"]),
