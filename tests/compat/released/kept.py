@@ -7,13 +7,13 @@ from compileall import compile_dir
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kvorum.mvcc.format_level import RETENTION_LEVEL
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL
 
 HERE = Path(__file__).parent
-LAST_RELEASE = HERE / "0.14.0"
-LAST_COMMIT = "1ed7813e"
+LAST_RELEASE = HERE / "0.15.0"
+LAST_COMMIT = "924570f3"
 """The commit of the last release, which also names the directory in each of its archives."""
-LAST_LEVEL = RETENTION_LEVEL
+LAST_LEVEL = CHANGESETS_LEVEL
 
 
 class Released(NamedTuple):

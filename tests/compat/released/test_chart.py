@@ -1,6 +1,7 @@
 """The last release's chart can be upgraded with the values that it was installed with."""
 
 import shutil
+from base64 import b64encode
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,6 @@ from tests.deploy.chart.helm import (
     CHART,
     NAMESPACE,
     Manifest,
-    Refused,
     helm,
     manifests,
     one,
@@ -63,48 +63,51 @@ def reusing(released: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return chart
 
 
-def running(released: Path, values: dict[str, object]) -> list[Manifest]:
-    """Return the settings and the Secrets of an installed release."""
-    found = manifests(template(values | {"allowOfflineSecrets": True}, chart=released))
-    return [one(found, "ConfigMap", "prod-kvorum"), *(x for x in found if x["kind"] == "Secret")]
+def running(released: Path, values: dict[str, object]) -> Manifest:
+    """Return the settings of an installed release."""
+    return one(manifests(template(values, chart=released)), "ConfigMap", "prod-kvorum")
 
 
-def test_a_secured_release_is_upgraded_in_one_step(released: Path, reusing: Path) -> None:
-    values = {"auth.enabled": True, "tls.mode": "generated", "tls.peers": "required"}
-    objects = running(released, values)
-    reused, reset = (live(values, *objects, chart=chart) for chart in (reusing, CHART))
+@pytest.mark.parametrize(
+    "values",
+    [{}, {"auth.enabled": False}, {"tls.mode": "generated", "tls.peers": "required"}],
+    ids=["default", "open", "tls"],
+)
+def test_a_release_is_upgraded_in_one_step(
+    released: Path, reusing: Path, values: dict[str, object]
+) -> None:
+    settings = running(released, values)
+    reused, reset = (live(values, settings, chart=chart) for chart in (reusing, CHART))
 
-    assert reused == reset
-    for secret in objects[1:]:
-        kept = one(reset, "Secret", secret["metadata"]["name"])  # Helm 3 needs it to roll back.
-        assert (kept["type"], kept["data"]) == (secret["type"], secret["data"])
-        assert kept["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
-        assert f"'secretName': '{secret['metadata']['name']}'" in str(one(reset, "StatefulSet"))
-
-
-def test_a_release_with_an_open_peer_port_gets_its_secret_in_two_steps(released: Path) -> None:
-    objects = running(released, {"auth.enabled": True})
-
-    with pytest.raises(Refused, match=r"Upgrade with auth\.peers=optional"):
-        live({}, *objects)
-    assert live({}, one(live({"auth.peers": "optional"}, *objects), "ConfigMap", "prod-kvorum"))
+    assert one(reused, "ConfigMap", "prod-kvorum") == one(reset, "ConfigMap", "prod-kvorum")
 
 
-def test_an_open_release_is_upgraded_only_after_a_choice(released: Path, reusing: Path) -> None:
-    objects = running(released, {})
+def test_the_secrets_that_chart_0_14_rendered_are_kept(released: Path, reusing: Path) -> None:
+    """Helm owns them through all upgrades, and cannot roll back from a revision without them."""
+    values = {"tls.mode": "generated", "tls.peers": "required"}
+    names = ("prod-kvorum-users", "prod-kvorum-tls")
+    upgraded = live(values, *map(_owned_secret, names), chart=released)
+    settings = one(upgraded, "ConfigMap", "prod-kvorum")
+    secrets = [one(upgraded, "Secret", name) for name in names]
 
-    for chart, values in ((CHART, {}), (reusing, {}), (reusing, {"auth.stage": "optional"})):
-        with pytest.raises(Refused, match=r"To keep it open, set auth\.enabled=false"):
-            live(values, *objects, chart=chart)
-    chosen = one(live({"auth.enabled": False}, *objects), "ConfigMap", "prod-kvorum")
-    assert live({}, chosen, chart=reusing)
-    assert live({"auth.stage": "optional", "auth.peers": "optional"}, *objects)
+    for chart in (reusing, CHART):
+        found = live(values, settings, *secrets, chart=chart)
+        for name in names:
+            kept, first = one(found, "Secret", name), _owned_secret(name)
+            assert (kept["type"], kept["data"]) == (first["type"], first["data"])
+            assert kept["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
+            assert f"'secretName': '{name}'" in str(one(found, "StatefulSet"))
 
 
-def test_the_pods_of_the_release_find_the_file_that_they_require(released: Path) -> None:
-    found = render(CHART, released / "ci" / "single-values.yaml")
-
-    assert found["ConfigMap/prod-kvorum-desired"]["data"]["restore"] == ""
+def _owned_secret(name: str) -> Manifest:
+    labels = {"app.kubernetes.io/instance": "prod"}
+    return {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
+        "type": "Opaque",
+        "data": {"root": b64encode(name.encode()).decode()},
+    }
 
 
 def _environment(manifest: Manifest) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from kvorum.mvcc.format_level import RETENTION_LEVEL
 from tests.compat.released.answers import all_keys, ask
 from tests.compat.released.kept import HERE, LAST_RELEASE, read, unpack
 from tests.support.backup.following import await_revision, exported, following, offline
+from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.processes.ports import shipped_ports
 from tests.support.sampling import sampled
@@ -65,6 +66,15 @@ def assert_retains_history(node: NodeProcess, expected: Any) -> None:
         assert compacted >= expected["history"][0]["revision"], "only retention has these changes"
 
 
+def assert_has_changesets(node: NodeProcess, expected: Any) -> None:
+    """Compare the changesets of the deployments, which are recorded from 0.15.0 on."""
+    if "changesets" in expected:
+        arguments = ("history", "--prefix", "deploy/", "--changesets", "-o", "json")
+        found = CommandLine(node.url)(*arguments).json["changesets"]
+        for now, then in zip(found, expected["changesets"]["changesets"], strict=True):
+            assert {name: now[name] for name in then} == then
+
+
 def ranges(target: Path) -> Any:
     return offline("snapshot", "status", str(target), "-o", "json").json["ranges"]
 
@@ -110,6 +120,7 @@ def test_a_released_backup_is_continued_without_a_new_full_backup(
             assert_has_keys(node, expected)
             assert_has_history(node, expected)
             assert_retains_history(node, expected)
+            assert_has_changesets(node, expected)
         with (
             Client(cluster.endpoints.split(",")) as client,
             following(tmp_path / "log", cluster.endpoints, target, "--full-every", "3650d") as job,

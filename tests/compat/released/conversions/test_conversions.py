@@ -44,11 +44,30 @@ CORRECTED: dict[str, Table] = {
     },
 }
 
+COLLECTIONS = ('"[1, 2]"', "[]", "[1.10, 2]", '["a", "7"]')
+OBJECTS = ('{"host": 1.10}', '{"HOST": "a", "port": "7"}')
+
+NOT_CONVERTED = {
+    "int, seconds": ("1.0", "1E3"),
+    "list[str], split_text": COLLECTIONS,
+    "list[str] | None, split_text": (*COLLECTIONS, "null"),
+    "dict[str, str], json.loads": OBJECTS,
+    "dataclass, json.loads": OBJECTS,
+}
+"""The stored values that the attrs converter of each type raises on."""
+
+
+def has_become_an_error(form: str, name: str, value: str, result: str) -> bool:
+    """Return whether an earlier release has made this cell an error."""
+    is_not_converted = form == "attrs-with-converter" and value in NOT_CONVERTED.get(name, ())
+    return is_not_converted or result == "(default)"
+
 
 @pytest.mark.parametrize("form", FORMS)
 def test_a_field_gets_the_recorded_value(form: str) -> None:
     expected = recorded(form) | CORRECTED.get(form, {})
     for (name, value), result in expected.items():
-        if any(each.rejects(form, name, value, result) for each in BREAKS):
+        cell = form, name, value, result
+        if has_become_an_error(*cell) or any(each.rejects(*cell) for each in BREAKS):
             expected[name, value] = REJECTED
     assert results(form) == expected
