@@ -52,7 +52,7 @@ class Unauthenticated(InvalidRequest):
     """Authentication is enabled, and the credentials are missing or invalid."""
 
 
-class UsersCountNow(Unauthenticated):
+class AuthEnabledMeanwhile(Unauthenticated):
     """Authentication was enabled while the request was in progress.
 
     Its credentials were never checked, so a retry may succeed.

@@ -8,6 +8,6 @@ the stream of changes, and its decisions are functions of the target's file name
 - ``choice``: which files a restore needs, or why it must fail.
 
 ``feed``, ``follower`` and ``archive`` carry the decisions out. They reach the world only through a
-``Cluster``, a ``Target``, a ``Clock`` and a ``Log``, which tests replace. ``process`` runs the
-follower's steps on threads.
+``FollowedCluster``, a ``Target``, a ``Clock`` and a ``Log``, which tests replace. ``process`` runs
+the follower's steps on threads.
 """

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import TOLERANCE_MS
 from kvorum.backup.files import File, Start, TimelineOrigin, series_name, time_text
-from kvorum.backup.ports import MARKS, Clock, Cluster, Log, read_marks
+from kvorum.backup.ports import MARKS, Clock, FollowedCluster, Log, read_marks
 from kvorum.backup.timelines import Timeline, identify, origin_of
 from kvorum.client.errors import ClientError, Compacted, FutureRevision
 from kvorum.mvcc.changes import BatchHead, Frame, Received, decode_frame, encode_frame
@@ -60,7 +60,7 @@ class Feed:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: FollowedCluster,
         catalog: Catalog,
         template: File,
         *,

@@ -22,7 +22,7 @@ from kvorum.backup.choice import described
 from kvorum.backup.feed import Feed, Position, touches_mark
 from kvorum.backup.files import File
 from kvorum.backup.location import PREFIX, Names
-from kvorum.backup.ports import RESTORABLE_KEY, Clock, Cluster, Log
+from kvorum.backup.ports import RESTORABLE_KEY, Clock, FollowedCluster, Log
 from kvorum.backup.single import LAST_KEY, record_of
 from kvorum.backup.targets import Target, VerifyingStream, store_download
 from kvorum.backup.timelines import MERGED_SEGMENTS, Timeline, expired, mergeable, tips_of
@@ -65,7 +65,7 @@ class Follower:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: FollowedCluster,
         target: Target,
         options: FollowOptions,
         *,

@@ -45,7 +45,7 @@ class Log(Reporter, Protocol):
         """Log a step of a continuous backup."""
 
 
-class Cluster(Protocol):
+class FollowedCluster(Protocol):
     """Methods raise ClientError or ToolError."""
 
     def changes(self, after: int | None, users_index: int | None) -> tuple[BatchHead, memoryview]:
@@ -68,7 +68,7 @@ class _StoredMark(Struct):
     time: int = 0
 
 
-def read_marks(cluster: Cluster) -> Marks:
+def read_marks(cluster: FollowedCluster) -> Marks:
     """Read what backup processes have written into a cluster, and ignore what they cannot have."""
     marks, records = [], []
     for key, value, created in sorted(cluster.records(), key=lambda record: record[2]):

@@ -9,11 +9,11 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange, SentKeys, count_of
 from kvorum.bulk.formats.entries import Entry, InvalidEntry, Skipped
 from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.history.past_states import OtherAuthors
+from kvorum.bulk.key_changes import KeyChange, SentKeys, count_of
 from kvorum.bulk.planning.lookups import first_overlap, leased_count
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions

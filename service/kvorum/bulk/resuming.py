@@ -12,9 +12,9 @@ from hashlib import sha256
 from itertools import takewhile
 from pathlib import Path
 
-from kvorum.bulk.change_set import Value
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import changes_of_changeset, revert_preview
+from kvorum.bulk.key_changes import Value
 from kvorum.bulk.writing.import_batches import ImportState, Job, load_state
 from kvorum.client.errors import Compacted, InvalidRequest
 from kvorum.client.tool_client import ToolClient

@@ -252,8 +252,8 @@ class Once:
     """
 
     def __init__(self, name: str, tick: Tick, unsettled: dict[object, list[str]]) -> None:
-        calls.claim_path(calls.Kind.LOCK, name)  # Rejects an invalid name.
-        self.key = f"{calls.queue_key(calls.Kind.LOCK, name)}:once"
+        calls.claim_path(calls.QueueKind.LOCK, name)  # Rejects an invalid name.
+        self.key = f"{calls.queue_key(calls.QueueKind.LOCK, name)}:once"
         self._name = name
         self._tick = _stored_tick(tick)
         self._unsettled = unsettled

@@ -23,7 +23,7 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
-from kvorum.client.typed_settings.fields import Cluster, Fields, Validation, current_validation
+from kvorum.client.typed_settings.fields import Fields, RangeReader, Validation, current_validation
 
 _log = logging.getLogger("kvorum.client")
 _configuring = threading.RLock()
@@ -131,6 +131,6 @@ class _Source(NamedTuple):
         except ClientError as error:
             return cached.get(self.prefix, error) if is_outage(error) else error
 
-    def _read(self, cluster: Cluster | None) -> list[KeyValue]:
+    def _read(self, cluster: RangeReader | None) -> list[KeyValue]:
         with Client.from_env() if cluster is None else nullcontext(cluster) as reader:
             return list(reader.range(prefix=self.prefix))

@@ -29,7 +29,7 @@ from kvorum.raft.types import NodeId
 from kvorum.util.addresses import peer_address
 
 
-class Cluster:
+class ClusterService:
     """The ``Cluster`` service for one caller. As in etcd, its response headers have revision 0.
 
     ``etcd_address_of`` returns the address at which a member serves etcd's API, or "".

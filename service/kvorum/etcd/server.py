@@ -8,7 +8,7 @@ from typing import Final
 from kvorum.errors import KvorumError
 from kvorum.etcd.api import Callers, Headers, failure
 from kvorum.etcd.auth import Auth, Logins
-from kvorum.etcd.cluster import Cluster
+from kvorum.etcd.cluster import ClusterService
 from kvorum.etcd.concurrency import Concurrency, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
 from kvorum.etcd.keep_alive import KeepAlives
@@ -157,7 +157,7 @@ def services(
         Health(own).handlers(),
         Logins(auth, headers).handlers(),
         per_caller(lambda node: Auth(node, headers).handlers()),
-        per_caller(lambda node: Cluster(node, headers, etcd_address_of).handlers()),
+        per_caller(lambda node: ClusterService(node, headers, etcd_address_of).handlers()),
         per_caller(lambda node: Maintenance(node, own, headers).handlers()),
     )
     return _merge(gate.wrap(key_handlers, prepare), gate.wrap(others))

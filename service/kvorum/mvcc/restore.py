@@ -33,7 +33,6 @@ from kvorum.mvcc.snapshot import (
     EventRow,
     FingerprintBlock,
     Head,
-    Kind,
     LabelBlock,
     LeaseBlock,
     OutcomeBlock,
@@ -44,6 +43,7 @@ from kvorum.mvcc.snapshot import (
     ResultBlock,
     RetainedBlock,
     RetainedRow,
+    RowKind,
     RunBlock,
     TableBlock,
     UsersBlock,
@@ -63,8 +63,8 @@ from kvorum.mvcc.types import (
     prefix_range,
 )
 
-_PRESENT: Final = Kind.PRESENT
-_REPLACED: Final = Kind.REPLACED
+_PRESENT: Final = RowKind.PRESENT
+_REPLACED: Final = RowKind.REPLACED
 
 
 class StoreRestore:
@@ -147,7 +147,7 @@ class StoreRestore:
             self._newest = (1, 0)
 
     def _record_of(
-        self, key: bytes, revision: int, kind: Kind, stored: Record | None
+        self, key: bytes, revision: int, kind: RowKind, stored: Record | None
     ) -> Record | None:
         """Return the record that an event wrote, and remember it if a later event must follow."""
         present = self._store.get(key)

@@ -103,7 +103,7 @@ OutcomeRow = tuple[str, Status, str, _Count, _Count, _Count, _Count]
 """An outcome's fields up to ``changed``, and the index of the log entry that produced it."""
 
 
-class Kind(IntEnum):
+class RowKind(IntEnum):
     """How an event is encoded. The numbers are part of the snapshot format."""
 
     DELETED = 0
@@ -111,9 +111,9 @@ class Kind(IntEnum):
     REPLACED = 2
 
 
-_DELETED, _PRESENT, _REPLACED = Kind  # Cached, because enum member lookup is slow.
+_DELETED, _PRESENT, _REPLACED = RowKind  # Cached, because enum member lookup is slow.
 
-EventRow = tuple[_Count, _Count, bytes, Kind, Record | None, Record | None]
+EventRow = tuple[_Count, _Count, bytes, RowKind, Record | None, Record | None]
 """An encoded event: revision, time_ms, key, kind, record and previous record."""
 RetainedRow = tuple[_Count, _Count, _Count, Attribution | None, bytes, Record | None]
 """A retained change: revision, ordinal, time_ms, attribution, key and previous record."""

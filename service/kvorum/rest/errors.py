@@ -160,7 +160,7 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     errors.TooLarge: TOO_LARGE,
     errors.Overloaded: OVERLOADED,
     errors.Rejected: REJECTED,
-    errors.UsersCountNow: REJECTED,
+    errors.AuthEnabledMeanwhile: REJECTED,
     errors.NoLeader: NO_LEADER,
     OutcomeUnknown: OUTCOME_UNKNOWN,
     errors.Full: FULL,
@@ -264,7 +264,7 @@ def _translate(error: Exception) -> RequestFailed:
         )
     if isinstance(error, errors.AttemptTooOld):
         headers.append((b"kvorum-index", b"%d" % error.index))
-    elif isinstance(error, errors.UsersCountNow):
+    elif isinstance(error, errors.AuthEnabledMeanwhile):
         headers += RETRY_SOON
     elif isinstance(error, errors.Unauthenticated):
         headers.append((b"www-authenticate", b"Bearer"))

@@ -37,7 +37,7 @@ SHORT_LIFETIME_S: Final = 12 * 3600
 """A credential with a shorter lifetime is usually meant to expire, so it raises no alert."""
 
 
-class Kind(StrEnum):
+class IssueKind(StrEnum):
     """The machine-readable type of a health issue."""
 
     UNREACHABLE = "unreachable", "warning", "member-down"
@@ -83,8 +83,8 @@ class Kind(StrEnum):
 class HealthIssue(Struct, frozen=True):
     """A health issue. ``member`` names the member that it concerns, or is "" for the cluster.
 
-    A :class:`Kind` determines the severity and the runbook's path. An issue that was decoded from
-    a response brings its own, because it may be of a kind from a newer release.
+    An :class:`IssueKind` determines the severity and the runbook's path. An issue that was decoded
+    from a response brings its own, because it may be of a kind from a newer release.
     """
 
     kind: str
@@ -94,12 +94,12 @@ class HealthIssue(Struct, frozen=True):
     runbook: str = ""
 
     def __post_init__(self) -> None:
-        if isinstance(self.kind, Kind):
+        if isinstance(self.kind, IssueKind):
             force_setattr(self, "severity", self.kind.severity)
             force_setattr(self, "runbook", f"docs/runbooks/{self.kind.runbook}.md")
 
 
-LIMIT_KINDS: Final = (Kind.NEAR_LIMIT, Kind.MEMORY_FULL, Kind.MEMORY_NEARLY_FULL)
+LIMIT_KINDS: Final = (IssueKind.NEAR_LIMIT, IssueKind.MEMORY_FULL, IssueKind.MEMORY_NEARLY_FULL)
 _SHOWN_KEY_BYTES: Final = 200
 
 
@@ -182,7 +182,7 @@ def _no_leader(voters: Sequence[MemberStatusItem]) -> HealthIssue:
             "no leader is known, and most voters do not respond. This node cannot tell whether "
             "they are down or have a leader without it, so check them"
         )
-    return HealthIssue(Kind.NO_LEADER, text)
+    return HealthIssue(IssueKind.NO_LEADER, text)
 
 
 def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
@@ -190,7 +190,7 @@ def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
         text = (
             f"nodes run different releases: {', '.join(sorted(set(releases), key=_release_order))}"
         )
-        yield HealthIssue(Kind.VERSIONS, text)
+        yield HealthIssue(IssueKind.VERSIONS, text)
 
 
 def _release_order(release: str) -> tuple[list[int], bool, str]:
@@ -202,7 +202,7 @@ def _release_order(release: str) -> tuple[list[int], bool, str]:
 def check_duplicates(members: Iterable[str]) -> Iterator[HealthIssue]:
     for member in members:
         text = f"two processes run as {member}, from copies of one data directory: stop the copy"
-        yield HealthIssue(Kind.DUPLICATE, text, member)
+        yield HealthIssue(IssueKind.DUPLICATE, text, member)
 
 
 def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:
@@ -212,13 +212,13 @@ def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:
             f"{', '.join(sorted(are_open))}: the open peer port bypasses authentication; "
             "set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE without a '-' line"
         )
-        yield HealthIssue(Kind.OPEN_PEERS, text)
+        yield HealthIssue(IssueKind.OPEN_PEERS, text)
 
 
 def check_limits(member: str, issues: Iterable[LimitIssue]) -> Iterator[HealthIssue]:
     """Report a member's limits. A kind from a newer release counts as ``NEAR_LIMIT``."""
     for issue in issues:
-        kind = Kind(issue.kind) if issue.kind in LIMIT_KINDS else Kind.NEAR_LIMIT
+        kind = IssueKind(issue.kind) if issue.kind in LIMIT_KINDS else IssueKind.NEAR_LIMIT
         yield HealthIssue(kind, f"{member}: {issue.describe()}", member)
 
 
@@ -238,21 +238,21 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
             f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
             "with `etcdctl alarm disarm`), or the leader has a smaller QUOTA_BYTES"
         )
-        yield HealthIssue(Kind.FULL, text)
+        yield HealthIssue(IssueKind.FULL, text)
     elif store.is_full:
         usual = "delete keys, or raise QUOTA_BYTES on all nodes"
         advice = advice_for_space(usual, reserved_bytes, store.quota_bytes)
-        yield HealthIssue(Kind.FULL, f"the store is full ({used}): {advice}")
+        yield HealthIssue(IssueKind.FULL, f"the store is full ({used}): {advice}")
     elif _fill(store) > _NEARLY_FULL:
         if reserved_bytes:
             used += f", of which retention budgets reserve {size_text(reserved_bytes)}"
-        yield HealthIssue(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
+        yield HealthIssue(IssueKind.NEARLY_FULL, f"the store is nearly full: {used}")
 
 
 def check_budgets(store: MemberStoreItem | None) -> Iterator[HealthIssue]:
     """Yield a notice if retention budgets reserve more than half of a store's quota."""
     if store and (text := large_budgets_warning(store.reserved_bytes, store.quota_bytes)):
-        yield HealthIssue(Kind.LARGE_BUDGETS, text)
+        yield HealthIssue(IssueKind.LARGE_BUDGETS, text)
 
 
 def old_log_notice(member: str) -> HealthIssue:
@@ -262,11 +262,11 @@ def old_log_notice(member: str) -> HealthIssue:
         "it was an old copy, as below a missing mount, the writes after the snapshot are missing. "
         "Check at once that the log's disk is mounted, and see docs/runbooks/quarantined.md"
     )
-    return HealthIssue(Kind.OLD_LOG, text, member)
+    return HealthIssue(IssueKind.OLD_LOG, text, member)
 
 
 def stopped_serving(member: str, why: str) -> HealthIssue:
-    return HealthIssue(Kind.NOT_SERVING, f"{member} stopped serving: {why}", member)
+    return HealthIssue(IssueKind.NOT_SERVING, f"{member} stopped serving: {why}", member)
 
 
 def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
@@ -276,19 +276,25 @@ def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
             case Health.NOT_SERVING:
                 yield stopped_serving(name, member.refusal or "")
             case Health.SILENT:
-                yield HealthIssue(Kind.SILENT, f"{name} is not responding to its peers", name)
+                yield HealthIssue(IssueKind.SILENT, f"{name} is not responding to its peers", name)
             case Health.CUT_OFF:
                 text = f"{name} has no contact with the leader, so it rejects requests"
-                yield HealthIssue(Kind.CUT_OFF, text, name)
+                yield HealthIssue(IssueKind.CUT_OFF, text, name)
             case Health.DISK_STALLED:
-                yield HealthIssue(Kind.DISK_STALLED, f"the disk of {name} is stalled", name)
+                yield HealthIssue(IssueKind.DISK_STALLED, f"the disk of {name} is stalled", name)
             case Health.LAGGING:
-                yield HealthIssue(Kind.LAGGING, f"{name} is {member.lag} entries behind", name)
+                yield HealthIssue(IssueKind.LAGGING, f"{name} is {member.lag} entries behind", name)
         if member.mismatches:
-            yield HealthIssue(Kind.MISMATCH, f"{name} found that nodes hold different data", name)
+            yield HealthIssue(
+                IssueKind.MISMATCH, f"{name} found that nodes hold different data", name
+            )
         free_bytes, size_bytes = member.disk_free_bytes, member.disk_size_bytes
         if free_bytes is not None and size_bytes and free_bytes < DISK_LOW * size_bytes:
-            kind = Kind.DISK_FULL if free_bytes < _DISK_FULL * size_bytes else Kind.DISK_NEARLY_FULL
+            kind = (
+                IssueKind.DISK_FULL
+                if free_bytes < _DISK_FULL * size_bytes
+                else IssueKind.DISK_NEARLY_FULL
+            )
             free = f"{size_text(free_bytes)} of {size_text(size_bytes)} free"
             yield HealthIssue(kind, f"{name} is running out of disk space or inodes: {free}", name)
 
@@ -300,12 +306,12 @@ def check_links(members: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
         is_out, is_back = other.id in member.unreachable, member.id in other.unreachable
         if is_out and is_back:
             yield HealthIssue(
-                Kind.BROKEN_LINK, f"{first} and {second} cannot connect to each other"
+                IssueKind.BROKEN_LINK, f"{first} and {second} cannot connect to each other"
             )
         elif is_out:
-            yield HealthIssue(Kind.BROKEN_LINK, f"{first} cannot connect to {second}")
+            yield HealthIssue(IssueKind.BROKEN_LINK, f"{first} cannot connect to {second}")
         elif is_back:
-            yield HealthIssue(Kind.BROKEN_LINK, f"{second} cannot connect to {first}")
+            yield HealthIssue(IssueKind.BROKEN_LINK, f"{second} cannot connect to {first}")
 
 
 def check_margin(
@@ -323,11 +329,13 @@ def check_margin(
             return
         if any(voter.unreachable for voter in voters):
             text += ", and not all links work: one more failure could stop the cluster"
-            yield HealthIssue(Kind.NO_MARGIN, text)
+            yield HealthIssue(IssueKind.NO_MARGIN, text)
         elif margin is not None or healthy <= needed:
-            yield HealthIssue(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
+            yield HealthIssue(
+                IssueKind.NO_MARGIN, f"{text}: one more failure would stop the cluster"
+            )
     elif Health.DISK_STALLED in states:  # It still responds, so the leader does not step down.
-        yield HealthIssue(Kind.NO_MARGIN, f"{text}: no write can be committed")
+        yield HealthIssue(IssueKind.NO_MARGIN, f"{text}: no write can be committed")
 
 
 def check_placement(
@@ -355,7 +363,7 @@ def check_placement(
                 text = (
                     f"losing {domain} {place} {verb} stop the cluster: it runs {', '.join(names)}"
                 )
-                yield HealthIssue(Kind.PLACEMENT, text)
+                yield HealthIssue(IssueKind.PLACEMENT, text)
 
 
 # --- The quota that retention budgets reserve ------------------------------------------------
@@ -453,7 +461,7 @@ def check_credentials(
         distinct.setdefault((credential.kind, credential.user, credential.id), credential)
     texts = [found.describe(names_token=may_view(found.user)) for found in distinct.values()]
     for text in dict.fromkeys(texts[:NOTICES_MAX]):
-        yield HealthIssue(Kind.CREDENTIAL_EXPIRES, text)
+        yield HealthIssue(IssueKind.CREDENTIAL_EXPIRES, text)
     if len(texts) > NOTICES_MAX:
         text = "more credentials are about to expire: see `kvorum token list` and the nodes' logs"
-        yield HealthIssue(Kind.CREDENTIAL_EXPIRES, text)
+        yield HealthIssue(IssueKind.CREDENTIAL_EXPIRES, text)

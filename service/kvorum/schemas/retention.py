@@ -9,7 +9,7 @@ from typing import Annotated, Final
 
 from msgspec import Struct
 
-from kvorum.schemas.health_issues import HealthIssue, Kind
+from kvorum.schemas.health_issues import HealthIssue, IssueKind
 from kvorum.schemas.member_status import doc
 from kvorum.util.shell import in_backticks, positional
 from kvorum.util.sizes import size_text
@@ -90,4 +90,4 @@ def check_retention(
                 f"{size_text(item.bytes_max)}. If that budget is still too small, raise it with "
                 f"{in_backticks(*command)}, or move frequently written keys out of the prefix"
             )
-            yield HealthIssue(Kind.SHORT_HISTORY, text)
+            yield HealthIssue(IssueKind.SHORT_HISTORY, text)

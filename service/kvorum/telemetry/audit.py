@@ -31,7 +31,7 @@ from kvorum.util.text import printable_json
 TEXT_CHARACTERS_MAX: Final = 4096
 
 
-class Kind(StrEnum):
+class AuditKind(StrEnum):
     WRITES = "writes"
     READS = "reads"
     ADMINISTRATION = "administration"
@@ -54,7 +54,7 @@ class Event(Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=Tru
         trace_id: The trace of the request, if it was sampled.
     """
 
-    kind: Kind
+    kind: AuditKind
     operation: str
     asked: str = ""
     user: str = ""
@@ -94,7 +94,7 @@ def _truncate(text: str) -> str:
 
 WAITING_BYTES_MAX = 8 << 20
 """The size of each buffer: one for reads and writes, and one for all other events."""
-_FREQUENT = (Kind.WRITES, Kind.READS)
+_FREQUENT = (AuditKind.WRITES, AuditKind.READS)
 _PIECE_BYTES = 64 << 10
 _PAUSE_S = 0.1
 _LOSS_LOG_INTERVAL_S = 30.0
@@ -180,7 +180,7 @@ class AuditLog:
         encoded = printable_json(encoded.decode()).encode()
         line = b"%b%b%b,%b\n" % (head, self._node, lost, encoded[1:])
         buffer = self._frequent if event.kind in _FREQUENT else self._others
-        share = 2 if event.kind is Kind.READS else 1
+        share = 2 if event.kind is AuditKind.READS else 1
         if buffer.waiting_bytes + len(line) > self._bytes_max // share:
             self._lost += 1
             self._metrics.lost.inc()

@@ -25,7 +25,14 @@ from opentelemetry.proto.trace.v1 import trace_pb2 as otlp
 from opentelemetry.sdk.trace import SpanLimits
 
 from kvorum.telemetry.otlp import ExportFailed, OtlpClient
-from kvorum.telemetry.spans import LINKS_MAX, Attributes, Kind, Span, SpanContext, TracingOptions
+from kvorum.telemetry.spans import (
+    LINKS_MAX,
+    Attributes,
+    Span,
+    SpanContext,
+    SpanKind,
+    TracingOptions,
+)
 from kvorum.util.logs import Throttle
 from kvorum.version import VERSION
 
@@ -42,7 +49,7 @@ class SpanRecord(Struct, eq=False):
     name: str
     context: SpanContext
     parent_id: int
-    kind: Kind
+    kind: SpanKind
     start_ns: int
     attributes: dict[str, str | int]
     links: tuple[SpanContext, ...] = ()
@@ -70,7 +77,7 @@ class SpanRecord(Struct, eq=False):
 
 
 _ERROR_TYPE: Final = "error.type"
-_KINDS: Final = {kind: otlp.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in Kind}
+_KINDS: Final = {kind: otlp.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in SpanKind}
 _LOCAL: Final = otlp.SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK
 _REMOTE: Final = _LOCAL | otlp.SPAN_FLAGS_CONTEXT_IS_REMOTE_MASK
 _TRACER: Final = {
@@ -310,7 +317,7 @@ class _Admission(NamedTuple):
 
     def start(self, name: str, attributes: Attributes) -> SpanRecord:
         tracing, parent = self.tracing, self.parent
-        span = tracing.start(name, parent, time_ns(), kind=Kind.SERVER, attributes=attributes)
+        span = tracing.start(name, parent, time_ns(), kind=SpanKind.SERVER, attributes=attributes)
         span.trace_state = self.trace_state
         return span
 
@@ -363,7 +370,7 @@ class Tracing:
         parent: SpanContext,
         at_ns: int,
         *,
-        kind: Kind = Kind.INTERNAL,
+        kind: SpanKind = SpanKind.INTERNAL,
         links: Sequence[SpanContext] = (),
         attributes: Attributes | None = None,
     ) -> SpanRecord:

@@ -50,7 +50,7 @@ def parse_traceparent(text: str) -> SpanContext | None:
     return SpanContext(trace_id, span_id, is_remote=True) if trace_id and span_id else None
 
 
-class Kind(Enum):
+class SpanKind(Enum):
     """The role of a span in a remote call, like OpenTelemetry's ``SpanKind``."""
 
     INTERNAL = "internal"
@@ -93,7 +93,7 @@ class Spans(Protocol):
         parent: SpanContext,
         at_ns: int,
         *,
-        kind: Kind = Kind.INTERNAL,
+        kind: SpanKind = SpanKind.INTERNAL,
         links: Sequence[SpanContext] = (),
         attributes: Attributes | None = None,
     ) -> Span: ...

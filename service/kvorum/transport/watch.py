@@ -11,13 +11,13 @@ from contextlib import closing
 from typing import Any, NamedTuple
 
 from kvorum.errors import (
+    AuthEnabledMeanwhile,
     Compacted,
     InvalidRequest,
     Overloaded,
     PermissionDenied,
     Rejected,
     Unauthenticated,
-    UsersCountNow,
     WatchEnded,
 )
 from kvorum.mvcc.types import Event, KeyRange, Record, prefix_range, single_key
@@ -246,7 +246,7 @@ def _call_error(error: InvalidRequest | Rejected) -> CallFailed:
             metadata = ((OLDEST_REVISION_METADATA, str(error.oldest_revision)),)
         case Overloaded():
             status = Status.RESOURCE_EXHAUSTED
-        case Rejected() | UsersCountNow():
+        case Rejected() | AuthEnabledMeanwhile():
             status = Status.UNAVAILABLE
         case Unauthenticated():
             status = Status.UNAUTHENTICATED

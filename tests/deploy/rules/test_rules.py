@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.schemas.health_issues import HealthIssue, Kind
+from kvorum.schemas.health_issues import HealthIssue, IssueKind
 from tests.deploy.chart.helm import one, render
 from tests.deploy.rules.rule_file import (
     MADE_BY_PROMETHEUS,
@@ -190,7 +190,7 @@ def test_every_runbook_is_of_an_alert_or_a_finding_and_in_the_index() -> None:
     index = (RUNBOOKS / "README.md").read_text(encoding="utf-8")
     pages = {path.name for path in RUNBOOKS.glob("*.md")} - {"README.md"}
     alerts = {rule.runbook for rule in RULE_LIST}
-    findings = {Path(HealthIssue(kind, "").runbook).name for kind in Kind}
+    findings = {Path(HealthIssue(kind, "").runbook).name for kind in IssueKind}
     assert pages == alerts | findings | {"quarantine-reference.md"}
     assert all(f"]({page})" in index for page in pages)
 

@@ -15,7 +15,7 @@ from kvorum.client.wire.retry import Cause
 from kvorum.errors import DataDirectoryError
 from kvorum.node.integrity.peers import REPORT_S
 from kvorum.raft.membership import address_of
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import IssueKind
 from tests.faults.accidents.machine import (
     keys_in_directory,
     keys_of,
@@ -137,7 +137,7 @@ class Operator:
         """Stop the copies if two processes run as a member, or one may be from a rehearsal."""
         running = [clone for clone in self._site.clones if clone.process is not None]
         kinds = {issue.kind for issue in overview.issues}
-        if not running or kinds.isdisjoint({Kind.DUPLICATE, Kind.LOST_WRITES}):
+        if not running or kinds.isdisjoint({IssueKind.DUPLICATE, IssueKind.LOST_WRITES}):
             return False
         self._note("stop the copy")
         for clone in running:
@@ -146,7 +146,7 @@ class Operator:
         return True
 
     async def _start_nodes(self, overview):
-        is_reported = any(issue.kind == Kind.UNREACHABLE for issue in overview.issues)
+        is_reported = any(issue.kind == IssueKind.UNREACHABLE for issue in overview.issues)
         down = [machine for machine in self._site.machines if machine.node is None]
         if not (is_reported and down):
             return False
@@ -200,7 +200,7 @@ class Operator:
     # --- No majority is left ---
 
     async def _recover(self, overview):
-        texts = [issue.text for issue in overview.issues if issue.kind == Kind.NEEDS_RECOVERY]
+        texts = [issue.text for issue in overview.issues if issue.kind == IssueKind.NEEDS_RECOVERY]
         if texts and self._restart_with_volumes(overview):
             return True
         for follow in (self._follow_harmless_steps, self._follow_recovery):
@@ -338,7 +338,7 @@ class Operator:
     async def _rescue_lost_writes(self, overview):
         """Follow the runbook that the report of lost writes refers to."""
         for issue in overview.issues:
-            if issue.kind == Kind.LOST_WRITES:
+            if issue.kind == IssueKind.LOST_WRITES:
                 await self._rescue(self._named("NAMES (?:each )?holds? ", issue.text))
 
     def _has_all_served_writes(self, holder):

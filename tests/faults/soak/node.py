@@ -19,7 +19,7 @@ from typing import Any
 
 from kvorum.cli.main import main
 from kvorum.mvcc.leases import Leases
-from kvorum.mvcc.snapshot import Kind
+from kvorum.mvcc.snapshot import RowKind
 from kvorum.node.status.load.accounts import SOURCES_MAX, TopK
 from kvorum.node.status.load.exchange import LoadExchange
 
@@ -50,7 +50,7 @@ def _bounded_caches() -> list[Any]:
 
 
 def _is_snapshot_row(value: object) -> bool:
-    return type(value) is tuple and len(value) == 6 and type(value[3]) is Kind
+    return type(value) is tuple and len(value) == 6 and type(value[3]) is RowKind
 
 
 def write_census(file: Path) -> None:

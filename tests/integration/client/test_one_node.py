@@ -24,7 +24,7 @@ from kvorum.client.errors import (
     ValueMismatch,
 )
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 from tests.support.client.scripted import entered, first_of, is_set, listed, settled
 
 
@@ -226,7 +226,7 @@ async def test_an_acquire_that_arrives_after_its_withdrawal_holds_nothing(
     """This happens when a node stalls until after the caller has given up."""
     name = area + "late"
     async with entered(client.lease(10)) as lease:
-        plan = ClaimPlan(Kind.LOCK, name, ttl_s=10, lease=lease.id, clock=lease_clock)
+        plan = ClaimPlan(QueueKind.LOCK, name, ttl_s=10, lease=lease.id, clock=lease_clock)
         late = next(plan.acquire(None, None))
         assert isinstance(late, CallStep)
         await settled(client._executor.run_flow(plan.withdrawal()))
@@ -240,7 +240,7 @@ async def test_an_acquire_with_a_new_lease_and_no_response_is_withdrawn_for_good
     client: Any, area: str, was_applied: bool
 ) -> None:
     name = area + "late"
-    plan = ClaimPlan(Kind.LOCK, name, ttl_s=60, lease="", clock=lease_clock)
+    plan = ClaimPlan(QueueKind.LOCK, name, ttl_s=60, lease="", clock=lease_clock)
     late = next(plan.acquire(None, None))
     assert isinstance(late, CallStep)
     if was_applied:

@@ -20,7 +20,7 @@ from kvorum.app.options import open_tracing
 from kvorum.settings import load_settings
 from kvorum.telemetry.metrics.process import SpanMetrics
 from kvorum.telemetry.otel import SpanEncoder, SpanRecord
-from kvorum.telemetry.spans import Kind, SpanContext
+from kvorum.telemetry.spans import SpanContext, SpanKind
 from kvorum.version import VERSION
 from tests.support.net.certificates import Authority
 from tests.support.processes.nodes import NodeProcess
@@ -154,9 +154,9 @@ def test_a_real_node_with_mutual_tls(compare, protocol: str, tmp_path: Path) -> 
         )
 
 
-@pytest.mark.parametrize("kind", Kind)
+@pytest.mark.parametrize("kind", SpanKind)
 @pytest.mark.parametrize("is_remote", [False, True])
-def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind, is_remote: bool) -> None:
+def test_spans_are_encoded_as_the_sdk_encodes_them(kind: SpanKind, is_remote: bool) -> None:
     def context(span_id: int, state: str = "") -> trace.SpanContext:
         parsed = trace.TraceState.from_header([state])
         return trace.SpanContext(PARENT.trace_id, span_id, is_remote, trace.TraceFlags(1), parsed)

@@ -10,7 +10,7 @@ import pytest
 from grpc import aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
-from kvorum.errors import PermissionDenied, Unauthenticated, UsersCountNow
+from kvorum.errors import AuthEnabledMeanwhile, PermissionDenied, Unauthenticated
 from kvorum.net.http2.calls import Handlers
 from kvorum.net.http2.server import Server
 from kvorum.transport.pb import kvorum_pb2 as pb
@@ -307,7 +307,7 @@ async def test_credentials_reach_the_authenticator_and_errors_keep_their_codes(
     for error, code in (
         (Unauthenticated("who?"), grpc.StatusCode.UNAUTHENTICATED),
         (PermissionDenied("not yours"), grpc.StatusCode.PERMISSION_DENIED),
-        (UsersCountNow("come again"), grpc.StatusCode.UNAVAILABLE),
+        (AuthEnabledMeanwhile("come again"), grpc.StatusCode.UNAVAILABLE),
     ):
         node.refusal = error
         assert (await watch_error(stub, Request(prefix=b"")))[:2] == (code, str(error))

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from kvorum.telemetry.spans import Admission, Attributes, Kind, Span, SpanContext
+from kvorum.telemetry.spans import Admission, Attributes, Span, SpanContext, SpanKind
 
 TRACE = 0xABC
 
@@ -17,7 +17,7 @@ class Recorded:
         context: SpanContext,
         parent: SpanContext,
         start_ns: int,
-        kind: Kind = Kind.INTERNAL,
+        kind: SpanKind = SpanKind.INTERNAL,
     ) -> None:
         self.name = name
         self.context = context
@@ -99,7 +99,7 @@ class RecordedSpans:
         parent: SpanContext,
         at_ns: int,
         *,
-        kind: Kind = Kind.INTERNAL,
+        kind: SpanKind = SpanKind.INTERNAL,
         links: Sequence[SpanContext] = (),
         attributes: Attributes | None = None,
     ) -> Span:
@@ -109,7 +109,7 @@ class RecordedSpans:
         return span
 
     def _made(
-        self, name: str, parent: SpanContext, at_ns: int, kind: Kind = Kind.INTERNAL
+        self, name: str, parent: SpanContext, at_ns: int, kind: SpanKind = SpanKind.INTERNAL
     ) -> Recorded:
         span = Recorded(name, self._new_context(), parent, at_ns, kind)
         self.made.append(span)

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from kvorum.bulk.change_set import is_same
+from kvorum.bulk.key_changes import is_same
 from kvorum.bulk.recovery.lost_writes import select
 from kvorum.bulk.recovery.merging import RESTORE_GAP
 from kvorum.cli.changes.exporting import merge_notes

@@ -40,7 +40,7 @@ from kvorum.net.http2.calls import CallFailed, Status
         (errors.Conflict("a is b"), Status.FAILED_PRECONDITION, "etcdserver: a is b"),
         (errors.InvalidRequest("a is b"), Status.INVALID_ARGUMENT, "etcdserver: a is b"),
         (  # Clients retry even writes after this, unlike after UNAVAILABLE.
-            errors.UsersCountNow("x"),
+            errors.AuthEnabledMeanwhile("x"),
             Status.UNAUTHENTICATED,
             "etcdserver: invalid auth token",
         ),

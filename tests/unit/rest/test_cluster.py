@@ -10,7 +10,7 @@ from kvorum.raft.membership import Change, Membership
 from kvorum.raft.types import NodeId
 from kvorum.rest.controllers.cluster import find_member
 from kvorum.rest.errors import RequestFailed
-from kvorum.schemas.health_issues import HealthIssue, Kind
+from kvorum.schemas.health_issues import HealthIssue, IssueKind
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
 from tests.support.rest.routes import assert_documented
@@ -336,7 +336,7 @@ async def test_status_describes_this_node_and_lists_the_others(app: ASGIApp) -> 
 
 
 async def test_findings_name_their_runbooks(app: ASGIApp, service: FakeService) -> None:
-    service.told.findings = (HealthIssue(Kind.NO_LEADER, "no leader is known"),)
+    service.told.findings = (HealthIssue(IssueKind.NO_LEADER, "no leader is known"),)
     found = (await call(app, "GET", b"/cluster/status")).json["findings"]
     assert found == [
         {

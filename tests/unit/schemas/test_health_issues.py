@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.schemas.health_issues import (
     HealthIssue,
-    Kind,
+    IssueKind,
     check_cluster,
     check_margin,
     check_members,
@@ -37,19 +37,19 @@ def store(size_bytes: int, quota_bytes: int, *, is_full: bool = False) -> Member
 @pytest.mark.parametrize(
     ("free", "size", "kinds"),
     [
-        *((15, 100, []), (14, 100, [Kind.DISK_NEARLY_FULL]), (4, 100, [Kind.DISK_FULL])),
-        *((0, 100, [Kind.DISK_FULL]), (0, 0, []), (0, None, []), (None, None, [])),
+        *((15, 100, []), (14, 100, [IssueKind.DISK_NEARLY_FULL]), (4, 100, [IssueKind.DISK_FULL])),
+        *((0, 100, [IssueKind.DISK_FULL]), (0, 0, []), (0, None, []), (None, None, [])),
     ],
 )
 def test_a_disk_is_an_issue_at_the_thresholds_of_the_alert(
-    free: int | None, size: int | None, kinds: list[Kind]
+    free: int | None, size: int | None, kinds: list[IssueKind]
 ) -> None:
     found = check_members([member(1, disk_free_bytes=free, disk_size_bytes=size)])
     assert [issue.kind for issue in found] == kinds
 
 
-@pytest.mark.parametrize("kind", Kind)
-def test_every_issue_has_a_runbook(kind: Kind) -> None:
+@pytest.mark.parametrize("kind", IssueKind)
+def test_every_issue_has_a_runbook(kind: IssueKind) -> None:
     assert (ROOT / HealthIssue(kind, "").runbook).is_file()
 
 
@@ -69,16 +69,17 @@ def test_writes_are_said_to_fail_only_if_no_majority_is_out_of_sight(
 ) -> None:
     voters = [member(number, **STATES[state]) for number, state in enumerate(states, 2)]
     issue = next(check_cluster(voters, has_leader=False))
-    assert issue.kind is Kind.NO_LEADER
+    assert issue.kind is IssueKind.NO_LEADER
     assert ("writes fail" if is_certain else "cannot tell") in issue.text
 
 
 def test_the_worst_come_first_and_keep_their_order() -> None:
     found = [
-        HealthIssue(kind, "") for kind in (Kind.SILENT, Kind.FULL, Kind.VERSIONS, Kind.NO_LEADER)
+        HealthIssue(kind, "")
+        for kind in (IssueKind.SILENT, IssueKind.FULL, IssueKind.VERSIONS, IssueKind.NO_LEADER)
     ]
     kinds = [issue.kind for issue in worst_first(found)]
-    assert kinds == [Kind.FULL, Kind.NO_LEADER, Kind.SILENT, Kind.VERSIONS]
+    assert kinds == [IssueKind.FULL, IssueKind.NO_LEADER, IssueKind.SILENT, IssueKind.VERSIONS]
 
 
 @pytest.mark.parametrize(
@@ -96,14 +97,14 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
 )
 def test_a_quorum_margin_of_zero_is_reported(healths: list[str], is_reported: bool) -> None:
     seen = [member(number, **STATES[each]) for number, each in enumerate(healths)]
-    assert [issue.kind for issue in check_margin(seen)] == [Kind.NO_MARGIN] * is_reported
+    assert [issue.kind for issue in check_margin(seen)] == [IssueKind.NO_MARGIN] * is_reported
 
 
 def test_the_fullest_store_counts() -> None:
     roomy, tight, full = store(10, 100), store(90, 100), store(5, 100, is_full=True)
     assert list(check_stores([roomy, store(10**9, 0)])) == []
-    assert [issue.kind for issue in check_stores([roomy, tight])] == [Kind.NEARLY_FULL]
-    assert [issue.kind for issue in check_stores([tight, full])] == [Kind.FULL]
+    assert [issue.kind for issue in check_stores([roomy, tight])] == [IssueKind.NEARLY_FULL]
+    assert [issue.kind for issue in check_stores([tight, full])] == [IssueKind.FULL]
 
 
 def test_a_voter_that_is_not_serving_still_counts_toward_the_quorum() -> None:
@@ -167,5 +168,7 @@ def test_a_machine_or_zone_that_can_cost_the_quorum_is_reported(
         )
         for number, (machine, zone, *rest) in enumerate(each.split("/") for each in places.split())
     ]
-    found = [each for each in check_cluster(seen, has_leader=True) if each.kind is Kind.PLACEMENT]
+    found = [
+        each for each in check_cluster(seen, has_leader=True) if each.kind is IssueKind.PLACEMENT
+    ]
     assert [" ".join(issue.text.split()[1:3]) for issue in found] == expected

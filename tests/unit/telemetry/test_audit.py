@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.telemetry.audit import TEXT_CHARACTERS_MAX, AuditLog, Event, Kind
+from kvorum.telemetry.audit import TEXT_CHARACTERS_MAX, AuditKind, AuditLog, Event
 from kvorum.telemetry.metrics.process import AuditMetrics
 from tests.support.wait import eventually
 
 
-def event(key: str, kind: Kind = Kind.WRITES) -> Event:
+def event(key: str, kind: AuditKind = AuditKind.WRITES) -> Event:
     return Event(kind=kind, operation="put", user="ann", keys=(key,), status="success")
 
 
@@ -55,7 +55,7 @@ def test_long_texts_are_truncated(tmp_path: Path) -> None:
     file, long = tmp_path / "audit.jsonl", "\x01" * 1_000_000
     log = AuditLog(str(file), "n", AuditMetrics(CollectorRegistry()))
     rejection = Event(
-        kind=Kind.REFUSALS,
+        kind=AuditKind.REFUSALS,
         operation="ask",
         subject=long,
         roles=(long,),
@@ -131,7 +131,7 @@ def test_a_full_disk_does_not_block_and_dropped_lines_are_counted(tmp_path: Path
         if metrics.lost.value:
             break
     assert metrics.lost.value == 1
-    log.tell(event("rare", Kind.LOGINS))
+    log.tell(event("rare", AuditKind.LOGINS))
     assert metrics.lost.value == 1, "writes do not push out what is rare"
     log.close()
 
@@ -141,7 +141,7 @@ def test_lines_that_wait_at_the_end_are_counted(caplog: pytest.LogCaptureFixture
     log.tell(event("a"))
     eventually("the first line cannot be written", lambda: "cannot be written" in caplog.text)
     log.tell(event("b"))
-    log.tell(event("c", Kind.LOGINS))
+    log.tell(event("c", AuditKind.LOGINS))
     log.close()
     assert "lines lost: 3" in caplog.text
 

@@ -22,9 +22,9 @@ from kvorum.telemetry.otel import (
 from kvorum.telemetry.spans import (
     LINKS_MAX,
     CollectorOptions,
-    Kind,
     SamplerName,
     SpanContext,
+    SpanKind,
     parse_traceparent,
 )
 from kvorum.version import VERSION
@@ -137,7 +137,7 @@ def test_a_collector_receives_every_field() -> None:
         request = admission.start("PUT /key/{key}", {"http.route": "/key/{key}"})
         links, attributes = [SpanContext(7, 8)], {"kvorum.index": 3}
         child = tracing.start(
-            "child", request.context, 100, kind=Kind.CLIENT, links=links, attributes=attributes
+            "child", request.context, 100, kind=SpanKind.CLIENT, links=links, attributes=attributes
         )
         child.link(SpanContext(9, 10))
         child.end(200, "timeout")
@@ -226,7 +226,7 @@ def test_contexts_between_nodes() -> None:
 
 
 def ended_span() -> SpanRecord:
-    return SpanRecord(print, "span", PARENT, 0, Kind.INTERNAL, 1, {}, end_ns=2)
+    return SpanRecord(print, "span", PARENT, 0, SpanKind.INTERNAL, 1, {}, end_ns=2)
 
 
 def test_the_limits_of_opentelemetry_apply(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,8 +9,8 @@ from heapq import heappop, heappush, merge
 from itertools import chain, groupby, islice, takewhile
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.formats.spool import Spool, Spooled
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.selection import Scope, Selection, Span, named
 from kvorum.client.errors import Compacted, InvalidRequest, PermissionDenied
 from kvorum.client.model import Author, KeyValue

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Raw
 
-from kvorum.bulk.change_set import Kind, kind_of
+from kvorum.bulk.key_changes import ChangeKind, kind_of
 from kvorum.util.text import ELLIPSIS, common_prefix, counted
 
 WIDTH = 60
@@ -44,7 +44,7 @@ class Difference(NamedTuple):
     new: str | None
 
     @property
-    def kind(self) -> Kind:
+    def kind(self) -> ChangeKind:
         return kind_of(self.old, self.new)
 
 

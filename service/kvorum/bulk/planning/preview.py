@@ -9,9 +9,9 @@ import sqlite3
 import weakref
 from collections.abc import Callable, Iterator
 
-from kvorum.bulk.change_set import KeyChange, Value, changes_between, is_same
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import OtherAuthors
+from kvorum.bulk.key_changes import KeyChange, Value, changes_between, is_same
 from kvorum.bulk.planning.lookups import leased_count
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, batches
 from kvorum.client.tool_client import ToolClient

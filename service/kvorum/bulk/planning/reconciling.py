@@ -25,8 +25,8 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange, is_same
 from kvorum.bulk.formats.spool import Spool, Spooled
+from kvorum.bulk.key_changes import KeyChange, is_same
 from kvorum.bulk.planning.lookups import stored_keys
 from kvorum.bulk.planning.space import Space, growth_bytes
 from kvorum.bulk.selection import Selection

@@ -9,8 +9,8 @@ transactions, and not only at its end. This module repeats the accounting of
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange, Value
 from kvorum.bulk.formats.spool import Spooled
+from kvorum.bulk.key_changes import KeyChange, Value
 from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.schemas.health_issues import FULL_MIN
 from kvorum.util.sizes import size_text

@@ -34,7 +34,7 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange, is_same
+from kvorum.bulk.key_changes import KeyChange, is_same
 from kvorum.client.model import KeyValue
 from kvorum.schemas.restore_origin import RestoreOrigin
 

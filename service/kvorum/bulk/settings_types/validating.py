@@ -9,7 +9,7 @@ from typing import Any, get_origin
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.formats.spool import Spooled
 from kvorum.client.model import KeyValue
-from kvorum.client.typed_settings.fields import Checked, Cluster, Fields, summary
+from kvorum.client.typed_settings.fields import Checked, Fields, RangeReader, summary
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
@@ -40,7 +40,7 @@ def validate_each(
     prefix: str,
     stored: Iterable[KeyValue],
     entries: Collection[Entry | Spooled],
-    cluster: Cluster | None = None,
+    cluster: RangeReader | None = None,
 ) -> list[str]:
     """Return the warnings for ``entries`` on top of ``stored``, or raise ``ToolError``.
 
@@ -90,7 +90,7 @@ def _fields(
     prefix: str,
     stored: Iterable[KeyValue],
     entries: Iterable[Entry | Spooled],
-    cluster: Cluster | None,
+    cluster: RangeReader | None,
 ) -> Fields:
     fields = Fields(prefix, stored, cluster)
     if fields.prefix != prefix:

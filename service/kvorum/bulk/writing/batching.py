@@ -4,8 +4,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange, Value
 from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.key_changes import KeyChange, Value
 from kvorum.bulk.writing.journal import StepRejected, changing_nothing
 from kvorum.client.errors import Full, InvalidRequest, PermissionDenied, Refused, TooLarge
 from kvorum.client.model import JSON_TYPE

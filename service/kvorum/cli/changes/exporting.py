@@ -20,7 +20,7 @@ from kvorum.bulk.formats.source import format_of
 from kvorum.bulk.recovery.lost_writes import Selection, cluster_side, select, source_side
 from kvorum.bulk.recovery.merging import Merge, exact_key
 from kvorum.bulk.selection import Scope
-from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
+from kvorum.cli.changes.previews import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.errors import as_failure
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.backups import BackupSelection

@@ -4,7 +4,6 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress, islice
 
-from kvorum.bulk.change_set import KINDS
 from kvorum.bulk.history.past_states import (
     ChangeHistory,
     DatedChange,
@@ -15,8 +14,9 @@ from kvorum.bulk.history.past_states import (
     summarize,
     summarize_changesets,
 )
+from kvorum.bulk.key_changes import KINDS
 from kvorum.bulk.selection import Scope, Selection, Span
-from kvorum.cli.changes.change_set import change_fields, describe, describe_unchanged, shows_values
+from kvorum.cli.changes.previews import change_fields, describe, describe_unchanged, shows_values
 from kvorum.cli.keys.commands import own_ranges, prefix_hint
 from kvorum.cli.output import columns, counted, json_block_from_list, printable, shortened
 from kvorum.cli.parsers.changes import HistoryArguments

@@ -4,11 +4,11 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from kvorum.bulk.change_set import SentKeys
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
+from kvorum.bulk.key_changes import SentKeys
 from kvorum.bulk.settings_types.validating import load_type
-from kvorum.cli.changes.change_set import change_counts, change_fields, change_lines, shows_values
+from kvorum.cli.changes.previews import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts

@@ -5,10 +5,10 @@ import ssl
 from dataclasses import replace
 from typing import Final
 
-from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.writing.journal import Journal
-from kvorum.cli.changes.change_set import change_fields, change_lines, confirm
+from kvorum.cli.changes.previews import change_fields, change_lines, confirm
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite

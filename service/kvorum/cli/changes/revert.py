@@ -3,11 +3,11 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from kvorum.bulk.change_set import KINDS, KeyChange, SentKeys
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import author_name, revert_preview
+from kvorum.bulk.key_changes import KINDS, KeyChange, SentKeys
 from kvorum.bulk.writing.batching import OPERATIONS_MAX
-from kvorum.cli.changes.change_set import change_fields, confirm, show_preview, shows_values
+from kvorum.cli.changes.previews import change_fields, confirm, show_preview, shows_values
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite

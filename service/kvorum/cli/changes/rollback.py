@@ -18,8 +18,8 @@ from kvorum.bulk.history.past_states import (
 from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.bulk.writing.journal import Journal
-from kvorum.cli.changes.change_set import change_counts, change_fields, confirm, show_preview
 from kvorum.cli.changes.history import retention_advice
+from kvorum.cli.changes.previews import change_counts, change_fields, confirm, show_preview
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts

@@ -51,7 +51,7 @@ _HINT = (
 
 
 @dataclass
-class Cluster:
+class MembershipClient:
     """A client for membership requests that raises :class:`ToolError` for every error.
 
     Each request uses new connections, so behind a Service it may reach a different node. All of
@@ -194,8 +194,8 @@ def _is_local(address: str) -> bool:
 # --- Commands --------------------------------------------------------------------------------
 
 
-def _cluster_of(arguments: ClientArguments) -> Cluster:
-    return Cluster(options_of(arguments.connection), arguments.connection.timeout_s)
+def _cluster_of(arguments: ClientArguments) -> MembershipClient:
+    return MembershipClient(options_of(arguments.connection), arguments.connection.timeout_s)
 
 
 def _result(body: bytes, text: str) -> Result:
@@ -242,7 +242,7 @@ def run_remove(arguments: RemoveArguments, console: Console) -> Result:
     return _result(body, f"removed {arguments.id}: {_voters_text(members)}")
 
 
-def _margins_if_removed(cluster: Cluster) -> dict[str, int | None]:
+def _margins_if_removed(cluster: MembershipClient) -> dict[str, int | None]:
     """Return how many voters could fail after the removal of each member, by its ID."""
     try:
         status = cluster.send(status_call())

@@ -26,7 +26,7 @@ from kvorum.schemas.health_issues import (
     HEALTHY,
     Health,
     HealthIssue,
-    Kind,
+    IssueKind,
     check_members,
     health_of,
     worst_first,
@@ -143,12 +143,12 @@ def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
         own = [
             issue
             for issue in status.findings
-            if issue.member == status.node_id or issue.kind == Kind.LOST_WRITES
+            if issue.member == status.node_id or issue.kind == IssueKind.LOST_WRITES
         ]
         replaced = {(issue.kind, issue.member) for issue in own}
         found = [issue for issue in found if (issue.kind, issue.member) not in replaced] + own
     silent = {row.name for row in rows if row.state is Health.SILENT}
-    found = [issue for issue in found if issue.kind != Kind.SILENT or issue.member in silent]
+    found = [issue for issue in found if issue.kind != IssueKind.SILENT or issue.member in silent]
     known = {(issue.kind, issue.member) for issue in found}
     queried = [row.report for row in rows if row.report and row.status]
     return found + [
@@ -163,7 +163,7 @@ def _recovery_from_others(rows: Sequence[Row], view: ClusterStatus) -> list[Heal
     """
 
     def advice_of(status: ClusterStatus) -> list[HealthIssue]:
-        issues = (issue for issue in status.findings if issue.kind == Kind.NEEDS_RECOVERY)
+        issues = (issue for issue in status.findings if issue.kind == IssueKind.NEEDS_RECOVERY)
         return [issue for issue in issues if not issue.member]
 
     if view.leader or advice_of(view):
@@ -181,14 +181,14 @@ def _check_endpoints(endpoints: Sequence[Endpoint], rows: Sequence[Row]) -> Iter
             text = "no endpoint can be reached: pass their CA certificate with --cacert"
         elif causes == {Cause.UNREACHABLE}:
             text = "no endpoint can be reached: is a node running there?"
-        yield HealthIssue(Kind.UNREACHABLE, text)
+        yield HealthIssue(IssueKind.UNREACHABLE, text)
     clusters = sorted({status.cluster_id for status in statuses})
     if len(clusters) == 1:  # A cluster that was created again has the ID of its predecessor.
         uids = {status.cluster_uid for status in statuses}
         clusters = sorted(f"{clusters[0]}:{uid}" for uid in uids if uid)
     if len(clusters) > 1:
         text = f"the endpoints belong to several clusters: {', '.join(clusters)}"
-        yield HealthIssue(Kind.SEVERAL_CLUSTERS, text)
+        yield HealthIssue(IssueKind.SEVERAL_CLUSTERS, text)
     names = {row.endpoint.url: row.name for row in rows if row.endpoint and row.member}
     for endpoint in endpoints:
         if endpoint.status is None:
@@ -198,7 +198,7 @@ def _check_endpoints(endpoints: Sequence[Endpoint], rows: Sequence[Row]) -> Iter
             )
             where = f"{name} ({where})" if name else where
             is_running = _state_of_failed(endpoint) is Health.NOT_SERVING
-            kind = Kind.NOT_SERVING if is_running else Kind.UNREACHABLE
+            kind = IssueKind.NOT_SERVING if is_running else IssueKind.UNREACHABLE
             yield HealthIssue(kind, endpoint_failure(where, endpoint.error, endpoint.cause))
 
 
@@ -215,9 +215,9 @@ class Overview(Struct, frozen=True):
         view = _best_informed(endpoints)
         rows = rows_of(endpoints, view)
         found = [*_check_endpoints(endpoints, rows), *(_reported(rows, view) if view else ())]
-        issues = worst_first(issue for issue in found if issue.kind != Kind.OPEN_PEERS)
+        issues = worst_first(issue for issue in found if issue.kind != IssueKind.OPEN_PEERS)
         # An open peer port is shown as a note, which does not change the exit code.
-        warnings = [issue.text for issue in found if issue.kind == Kind.OPEN_PEERS]
+        warnings = [issue.text for issue in found if issue.kind == IssueKind.OPEN_PEERS]
         return cls(view, rows, issues, [*(_notes(view, rows) if view else ()), *warnings])
 
     @property
@@ -253,7 +253,7 @@ def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
         yield "with a single voter, data is not replicated and is lost if its disk fails"
     # A voter that an unfinished restore has switched is in another cluster, which ``view`` lacks.
     others = (notice for row in rows if row.status for notice in row.status.notices)
-    restores = (notice for notice in others if notice.kind == Kind.RESTORED)
+    restores = (notice for notice in others if notice.kind == IssueKind.RESTORED)
     yield from dict.fromkeys(notice.text for notice in (*view.notices, *restores))
 
 
@@ -294,7 +294,7 @@ def headline(overview: Overview) -> str:
     health = f"{healthy} of {voters} voters healthy"
     if view.leader:
         health += f", {overview.margin} may fail"
-        if overview.margin and any(issue.kind == Kind.PLACEMENT for issue in overview.issues):
+        if overview.margin and any(issue.kind == IssueKind.PLACEMENT for issue in overview.issues):
             health += ", but several can fail together"
     return f"{start}; {health}" if voters else start
 

@@ -47,7 +47,7 @@ from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, P
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.calls import Kind, grant_lease, queue_key, revoke_lease
+from kvorum.client.wire.calls import QueueKind, grant_lease, queue_key, revoke_lease
 from kvorum.util.reporting import InvalidOption, ToolError
 
 
@@ -302,7 +302,7 @@ def _show_holder(client: ToolClient, arguments: LockArguments) -> Result:
 def _semaphore_entries(client: ToolClient, name: str) -> list[Claim]:
     """Return the holders and waiters of the semaphore with this name, in order."""
     try:
-        return semaphore_queue(client.range(prefix=f"{queue_key(Kind.SEMAPHORE, name)}/"))
+        return semaphore_queue(client.range(prefix=f"{queue_key(QueueKind.SEMAPHORE, name)}/"))
     except PermissionDenied:  # The grant covers only the lock.
         return []
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
 
-from kvorum.cli.cluster.members import Cluster
+from kvorum.cli.cluster.members import MembershipClient
 from kvorum.cli.cluster.view import status_call
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers.rollouts import BeforeArguments, NodeSetArguments, StepArguments
@@ -43,7 +43,7 @@ class LeaderView:
     """
 
     def __init__(self, options: ClientOptions, rest_port: int) -> None:
-        self._cluster = Cluster(options)
+        self._cluster = MembershipClient(options)
         self._rest_port = rest_port
 
     def change[T](self, call: Call[T]) -> T:
@@ -87,7 +87,7 @@ class LeaderView:
     def drain(self, address: str, member: str, seconds: float) -> None:
         self._direct(address, "must be drained").send(calls.drain_member(member, seconds))
 
-    def _direct(self, address: str, why: str) -> Cluster:
+    def _direct(self, address: str, why: str) -> MembershipClient:
         """Return a client for only the node with this peer address."""
         options = self._cluster.options
         if "socket_file" in options:
@@ -98,7 +98,7 @@ class LeaderView:
         where = f"{address.rpartition(':')[0]}:{self._rest_port}"
         schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in options["endpoints"])
         endpoints = [f"{scheme}://{where}" for scheme in schemes]
-        return Cluster(options | {"endpoints": endpoints}, _DIRECT_S, self._cluster.known)
+        return MembershipClient(options | {"endpoints": endpoints}, _DIRECT_S, self._cluster.known)
 
 
 @dataclass

@@ -37,7 +37,7 @@ from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.request import to_seconds
 from kvorum.client.txn import Comparison
 from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 from kvorum.client.wire.feeds import LeaderFeed, Pager
 from kvorum.client.wire.retry import WRITE_RETRY_WINDOW_S
 
@@ -105,7 +105,7 @@ class _Held:
     start while the last one is being released, and shares no state with it.
     """
 
-    _kind = Kind.LOCK
+    _kind = QueueKind.LOCK
     _limit = 1
 
     def __init__(
@@ -240,7 +240,7 @@ class _Held:
                 f"this object stands for one acquisition of {self._description}: release it, and "
                 "acquire again through the object that the client returned"
             )
-        own = [] if self._kind is Kind.SEMAPHORE else self._acquisitions.own(caller)
+        own = [] if self._kind is QueueKind.SEMAPHORE else self._acquisitions.own(caller)
         if own and (self._acquisitions.is_in_block(own[-1]) or not may_be_pooled()):
             raise RuntimeError(f"this task already holds {self._description}: release it first")
         if own:  # A pool may have acquired it for another caller, which will release it.
@@ -413,7 +413,7 @@ class Semaphore(_Held):
     arrival, but several holders are valid at a time, so it cannot fence another resource.
     """
 
-    _kind = Kind.SEMAPHORE
+    _kind = QueueKind.SEMAPHORE
 
     def __init__(self, executor: Executor, name: str, limit: int, **options: Any) -> None:
         if type(limit) is not int or limit < 1:
@@ -441,7 +441,7 @@ class Leadership(_Held):
     ``lost`` and ``token`` work as in :class:`Lock`.
     """
 
-    _kind = Kind.ELECTION
+    _kind = QueueKind.ELECTION
 
     async def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
@@ -457,7 +457,7 @@ class Leadership(_Held):
 class Locks(Namespace):
     """Operations on locks by name, available as ``client.locks``."""
 
-    _queue_kind = Kind.LOCK
+    _queue_kind = QueueKind.LOCK
 
     async def show(self, name: str, *, timeout_s: Duration | None = None) -> ClaimQueue:
         """Return the current holder and the waiters, in order."""
@@ -476,7 +476,7 @@ class Locks(Namespace):
 class Elections(Locks):
     """Operations on elections by name, available as ``client.elections``."""
 
-    _queue_kind = Kind.ELECTION
+    _queue_kind = QueueKind.ELECTION
 
     def observe(
         self, name: str, *, timeout_s: Duration | None = None, outage_s: Duration | None = None

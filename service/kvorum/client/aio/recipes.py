@@ -34,7 +34,7 @@ from kvorum.client.model import MISSING, Duration, Json, Written
 from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import Call, frozen_value, to_seconds
 from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 
 JOB_GRACE_S = 2.0
 """How long a job may take to return after it was asked to stop."""
@@ -209,7 +209,7 @@ class _Candidacy(Leadership):
     ) -> None:
         super().__init__(executor, name, lease=None, wait_s=None, on_lost=None, **options)
         self.plan = ClaimPlan(
-            Kind.ELECTION,
+            QueueKind.ELECTION,
             name,
             ttl_s=self._ttl_s,
             lease="",

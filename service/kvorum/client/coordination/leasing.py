@@ -33,7 +33,7 @@ from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Una
 from kvorum.client.model import Claim, Json, KeyValue, LeaseInfo
 from kvorum.client.request import Call
 from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 from kvorum.client.wire.feeds import WatchFeed
 from kvorum.client.wire.retry import Pause, seconds_text
 from kvorum.schemas.conventions import lease_id_for
@@ -160,7 +160,7 @@ def _ignore_rejection(error: ClientError) -> int:
 class QueueEntry(NamedTuple):
     """The identity of a lease's entry in the queue of a lock, semaphore or election."""
 
-    kind: Kind
+    kind: QueueKind
     name: str
     lease: str
 
@@ -179,7 +179,7 @@ class ClaimPlan:
 
     def __init__(
         self,
-        kind: Kind,
+        kind: QueueKind,
         name: str,
         *,
         ttl_s: float,

@@ -33,7 +33,7 @@ from kvorum.client.model import Change, Claim, Json, KeyValue, Page
 from kvorum.client.request import Call
 from kvorum.client.txn import Put, key, put
 from kvorum.client.wire import calls, history_calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, WatchFeed, WatchOptions
 from kvorum.client.wire.retry import Pause
 
@@ -77,7 +77,7 @@ class SemaphorePlan(ClaimPlan):
 
     def __init__(self, name: str, limit: int, *, ttl_s: float, clock: Callable[[], float]) -> None:
         super().__init__(
-            Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock, grants_first=True
+            QueueKind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock, grants_first=True
         )
         self._limit = limit
         self._front = limit + _FRONT  # The most older entries that a waiter counts itself.

@@ -38,7 +38,7 @@ from kvorum.client.sync.runtime import current_caller, may_be_pooled, wait_for
 from kvorum.client.sync.streams import Items, Stream
 from kvorum.client.txn import Comparison
 from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 from kvorum.client.wire.feeds import LeaderFeed, Pager
 from kvorum.client.wire.retry import WRITE_RETRY_WINDOW_S
 
@@ -106,7 +106,7 @@ class _Held:
     start while the last one is being released, and shares no state with it.
     """
 
-    _kind = Kind.LOCK
+    _kind = QueueKind.LOCK
     _limit = 1
 
     def __init__(
@@ -241,7 +241,7 @@ class _Held:
                 f"this object stands for one acquisition of {self._description}: release it, and "
                 "acquire again through the object that the client returned"
             )
-        own = [] if self._kind is Kind.SEMAPHORE else self._acquisitions.own(caller)
+        own = [] if self._kind is QueueKind.SEMAPHORE else self._acquisitions.own(caller)
         if own and (self._acquisitions.is_in_block(own[-1]) or not may_be_pooled()):
             raise RuntimeError(f"this thread already holds {self._description}: release it first")
         if own:  # A pool may have acquired it for another caller, which will release it.
@@ -412,7 +412,7 @@ class Semaphore(_Held):
     arrival, but several holders are valid at a time, so it cannot fence another resource.
     """
 
-    _kind = Kind.SEMAPHORE
+    _kind = QueueKind.SEMAPHORE
 
     def __init__(self, executor: Executor, name: str, limit: int, **options: Any) -> None:
         if type(limit) is not int or limit < 1:
@@ -440,7 +440,7 @@ class Leadership(_Held):
     ``lost`` and ``token`` work as in :class:`Lock`.
     """
 
-    _kind = Kind.ELECTION
+    _kind = QueueKind.ELECTION
 
     def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
@@ -456,7 +456,7 @@ class Leadership(_Held):
 class Locks(Namespace):
     """Operations on locks by name, available as ``client.locks``."""
 
-    _queue_kind = Kind.LOCK
+    _queue_kind = QueueKind.LOCK
 
     def show(self, name: str, *, timeout_s: Duration | None = None) -> ClaimQueue:
         """Return the current holder and the waiters, in order."""
@@ -475,7 +475,7 @@ class Locks(Namespace):
 class Elections(Locks):
     """Operations on elections by name, available as ``client.elections``."""
 
-    _queue_kind = Kind.ELECTION
+    _queue_kind = QueueKind.ELECTION
 
     def observe(
         self, name: str, *, timeout_s: Duration | None = None, outage_s: Duration | None = None

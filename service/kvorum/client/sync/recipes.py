@@ -35,7 +35,7 @@ from kvorum.client.sync.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.sync.lifecycle import Recipe, Worker
 from kvorum.client.sync.runtime import delays_exit, wait_for
 from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 
 JOB_GRACE_S = 2.0
 """How long a job may take to return after it was asked to stop."""
@@ -208,7 +208,7 @@ class _Candidacy(Leadership):
     ) -> None:
         super().__init__(executor, name, lease=None, wait_s=None, on_lost=None, **options)
         self.plan = ClaimPlan(
-            Kind.ELECTION,
+            QueueKind.ELECTION,
             name,
             ttl_s=self._ttl_s,
             lease="",

@@ -42,7 +42,7 @@ def _parse(item: KeyValue) -> _Stored:
     return _Stored(item.raw, item.raw)
 
 
-class Cluster(Protocol):
+class RangeReader(Protocol):
     """A client, as far as a source needs one."""
 
     def range(self, *, prefix: str) -> Iterable[KeyValue]: ...
@@ -144,7 +144,7 @@ class Fields:
     """
 
     def __init__(
-        self, prefix: str, items: Iterable[KeyValue] = (), cluster: Cluster | None = None
+        self, prefix: str, items: Iterable[KeyValue] = (), cluster: RangeReader | None = None
     ) -> None:
         self.cluster = cluster
         prefix = to_text(prefix, "prefix")

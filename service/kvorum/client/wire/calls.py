@@ -493,7 +493,7 @@ def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
 # --- Locks and elections ---------------------------------------------------------------------
 
 
-class Kind(Enum):
+class QueueKind(Enum):
     """What a queue belongs to. The value is the first path segment; semaphores have no routes."""
 
     LOCK = "locks"
@@ -518,23 +518,23 @@ class _Names(Struct):
     more: bool = False
 
 
-def claim_path(kind: Kind, name: str) -> str:
+def claim_path(kind: QueueKind, name: str) -> str:
     return f"/{kind.value}/{quoted(name, 'name')}"
 
 
-def queue_key(kind: Kind, name: str) -> str:
+def queue_key(kind: QueueKind, name: str) -> str:
     """Return the common start of the keys that belong to a name. Waiters are below it, after "/".
 
     Permissions on these keys are what allows a user to use the name. A semaphore shares the
     permission of locks, but is not listed as one, because ":" is always escaped in a lock's name.
     """
-    if kind is Kind.SEMAPHORE:
-        return f"{queue_key(Kind.LOCK, name)}:semaphore"
+    if kind is QueueKind.SEMAPHORE:
+        return f"{queue_key(QueueKind.LOCK, name)}:semaphore"
     return f"_{kind.value}/{quote(to_text(name, 'name'), safe='')}"
 
 
 def acquire(
-    kind: Kind, name: str, lease: str, *, value: Json = None, wait_s: float, queue: bool
+    kind: QueueKind, name: str, lease: str, *, value: Json = None, wait_s: float, queue: bool
 ) -> Call[Claim]:
     """Build a request to acquire a lock or leadership, waiting up to ``wait_s`` (at most 60).
 
@@ -545,14 +545,14 @@ def acquire(
 
 
 def acquire_with_new_lease(
-    kind: Kind, name: str, ttl_s: float, *, value: Json, queue: bool
+    kind: QueueKind, name: str, ttl_s: float, *, value: Json, queue: bool
 ) -> Call[Claim]:
     """Build a request that grants a lease and acquires with it, without waiting for the holder."""
     return _acquire(kind, name, {"ttlSeconds": ttl_s}, value, 0.0, queue=queue)
 
 
 def _acquire(
-    kind: Kind, name: str, lease: dict[str, object], value: Json, wait_s: float, *, queue: bool
+    kind: QueueKind, name: str, lease: dict[str, object], value: Json, wait_s: float, *, queue: bool
 ) -> Call[Claim]:
     body = {**lease, "value": Raw(json_text(value)), "waitSeconds": wait_s, "queue": queue}
     operation, path, read = f"{kind.noun}_acquire", claim_path(kind, name), reader(Claim)
@@ -565,7 +565,7 @@ def _taken(error: ClientError) -> Claim:
     raise error
 
 
-def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
+def show_queue(kind: QueueKind, name: str) -> Call[ClaimQueue]:
     """Build a read of the holder and the first waiters."""
 
     def read(response: Response) -> ClaimQueue:
@@ -577,7 +577,7 @@ def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
     return Call(f"{kind.noun}_show", "GET", claim_path(kind, name), read, (("limit", "1000"),))
 
 
-def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
+def list_queues(kind: QueueKind, after: str, limit: int) -> Call[Page[str]]:
     """Build the read of one page of lock or election names that sort after ``after``."""
 
     def read(response: Response) -> Page[str]:
@@ -587,7 +587,7 @@ def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
     return Call(f"{kind.noun}_list", "GET", f"/{kind.value}", read, _after(after, limit))
 
 
-def release(kind: Kind, name: str, lease: str) -> Call[bool]:
+def release(kind: QueueKind, name: str, lease: str) -> Call[bool]:
     """Build a request that removes ``lease`` as holder or waiter of a lock or election.
 
     Its result is whether the lease was either.
@@ -599,7 +599,7 @@ def release(kind: Kind, name: str, lease: str) -> Call[bool]:
 def proclaim(name: str, lease: str, value: Json) -> Call[Claim]:
     """Build an update of the leader's value. It raises ``Conflict`` unless ``lease`` leads."""
     body = {"lease": lease, "value": Raw(json_text(value))}
-    path = claim_path(Kind.ELECTION, name)
+    path = claim_path(QueueKind.ELECTION, name)
     return write_call("election_proclaim", "PUT", path, reader(Claim), body)
 
 

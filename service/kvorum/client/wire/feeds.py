@@ -23,7 +23,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Change, Claim, Event, Observation, Page
 from kvorum.client.request import Call, Query, Response, WireKeyValue, flag, from_json, selector
-from kvorum.client.wire.calls import Kind, claim_path
+from kvorum.client.wire.calls import QueueKind, claim_path
 
 # --- Resumable streams -----------------------------------------------------------------------
 
@@ -171,7 +171,7 @@ class LeaderFeed:
     """The feed of an election's leader. It drops the duplicate that each reconnect delivers."""
 
     def __init__(self, name: str) -> None:
-        self._path = f"{claim_path(Kind.ELECTION, name)}/observe"
+        self._path = f"{claim_path(QueueKind.ELECTION, name)}/observe"
         self._last: Observation | None = None
 
     def call(self) -> Call[Response]:

@@ -15,7 +15,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.errors import Conflict, InvalidRequest, TooLarge, UserChangeRefused, UsersCountNow
+from kvorum.errors import (
+    AuthEnabledMeanwhile,
+    Conflict,
+    InvalidRequest,
+    TooLarge,
+    UserChangeRefused,
+)
 from kvorum.mvcc.auth import (
     FIXED_ROLES,
     ROOT,
@@ -693,7 +699,7 @@ def _reason_to_cancel(watch: Watch) -> EndReason | None:
     previous = ADDRESS.set(watch.address)
     try:
         watch.permissions.check_keys(Access.READ, watch.selector.keys)
-    except UsersCountNow:
+    except AuthEnabledMeanwhile:
         return "stopping"  # the client reconnects and authenticates
     except InvalidRequest:
         return "forbidden"

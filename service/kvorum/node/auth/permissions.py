@@ -9,7 +9,13 @@ from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from typing import Final, NoReturn
 
-from kvorum.errors import Forbidden, PermissionDenied, Rejected, Unauthenticated, UsersCountNow
+from kvorum.errors import (
+    AuthEnabledMeanwhile,
+    Forbidden,
+    PermissionDenied,
+    Rejected,
+    Unauthenticated,
+)
 from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, Counters, User, UsersTable
 from kvorum.mvcc.commands import (
@@ -456,7 +462,7 @@ class AnonymousPermissions(Permissions):
     """The permissions of a client without credentials: all keys, until authentication is required.
 
     A request that was admitted before this node saw the mode change may have carried credentials
-    that were ignored. It gets a retryable ``UsersCountNow`` instead of ``Unauthenticated``.
+    that were ignored. It gets a retryable ``AuthEnabledMeanwhile`` instead of ``Unauthenticated``.
     """
 
     __slots__ = ("_machine", "_mode", "_replay")
@@ -515,7 +521,7 @@ class AnonymousPermissions(Permissions):
     def _reject(self) -> NoReturn:
         if self._machine.users.mode is self._mode:
             raise Unauthenticated(CREDENTIALS_REQUIRED)
-        raise UsersCountNow("the authentication mode has just changed; retry the request")
+        raise AuthEnabledMeanwhile("the authentication mode has just changed; retry the request")
 
 
 def _reaches_users(role: str, action: Action) -> bool:

@@ -43,9 +43,9 @@ from kvorum.raft.types import Entry, EntryId, Index, NodeId, Role, Term, Ticket
 from kvorum.telemetry.spans import (
     LINKS_MAX,
     Attributes,
-    Kind,
     Span,
     SpanContext,
+    SpanKind,
     Spans,
     Subject,
     TraceNote,
@@ -105,7 +105,7 @@ class ReplicationTraces:
         if entry not in waiting and sum(map(len, self._waiting.values())) < OPEN_MAX:
             named = {"kvorum.peer": self._name_of(peer)}
             span = self._spans.start(
-                "kvorum.replicate", append, at_ns, kind=Kind.CLIENT, attributes=named
+                "kvorum.replicate", append, at_ns, kind=SpanKind.CLIENT, attributes=named
             )
             waiting[entry] = _Open(at_ns, span)
             self._waiting[peer] = waiting
@@ -221,7 +221,7 @@ class EntryTraces:
         if max(len(self._entries), len(self._unsaved), len(waiting)) >= OPEN_MAX:
             return
         span = self._spans.start(
-            "kvorum.follow", context, at_ns, kind=Kind.SERVER, attributes=_place(entry)
+            "kvorum.follow", context, at_ns, kind=SpanKind.SERVER, attributes=_place(entry)
         )
         traced = TracedEntry(at_ns, span, entry)
         self._replace(traced)
@@ -389,7 +389,7 @@ class ConfirmTraces:
 
     def asked(self, peer: NodeId, ticket: Ticket, context: SpanContext, at_ns: int) -> None:
         if len(self._open) < OPEN_MAX and (peer, ticket) not in self._open:
-            span = self._spans.start("kvorum.confirm", context, at_ns, kind=Kind.SERVER)
+            span = self._spans.start("kvorum.confirm", context, at_ns, kind=SpanKind.SERVER)
             self._open[peer, ticket] = _Open(at_ns, span)
 
     def answered(self, peer: NodeId, ticket: Ticket, index: Index | None, at_ns: int) -> None:

@@ -21,7 +21,7 @@ from kvorum.node.access import Permissions, needs_of, retention_action
 from kvorum.node.kv.txn_results import Get, Transaction, branch_taken
 from kvorum.node.types import ADDRESS, Action
 from kvorum.node.waiters import Waiter, observe
-from kvorum.telemetry.audit import Event, Kind
+from kvorum.telemetry.audit import AuditKind, Event
 
 KEYS_MAX: Final = 16
 """The number of keys or tokens that one event lists."""
@@ -66,7 +66,7 @@ class _Source(NamedTuple):
     trace_id: str
 
     def event(
-        self, kind: Kind, operation: str, user: str, via: str, error: BaseException | None
+        self, kind: AuditKind, operation: str, user: str, via: str, error: BaseException | None
     ) -> Event:
         """Build the event for a request that succeeded, or ended with ``error``."""
         status, reason = _status_of(error)
@@ -116,7 +116,9 @@ class Auditor:
 
         def done(error: BaseException | None) -> None:
             if not isinstance(error, PermissionDenied):  # AuthAuditor has logged that.
-                event = self._event(Kind.ADMINISTRATION, action.operation, self._source(), error)
+                event = self._event(
+                    AuditKind.ADMINISTRATION, action.operation, self._source(), error
+                )
                 self._audit.record(replace(event, subject=action.subject))
 
         return on_exit(done)
@@ -166,11 +168,11 @@ class Auditor:
     ) -> None:
         if self.has_reads and not isinstance(error, CancelledError):  # Then nothing was returned.
             texts = tuple(map(_range_text, keys))
-            self._audit.record(self._event(Kind.READS, operation, source, error, texts))
+            self._audit.record(self._event(AuditKind.READS, operation, source, error, texts))
 
     def _event(
         self,
-        kind: Kind,
+        kind: AuditKind,
         operation: str,
         source: _Source,
         error: BaseException | None,
@@ -190,7 +192,7 @@ class AuthAuditor:
         """Log a request without valid credentials, under the identity that it claimed."""
         if (audit := self._audit) is not None:
             source = _Source(address, audit.trace_id())
-            audit.record(source.event(Kind.REFUSALS, "signIn", user, via, error))
+            audit.record(source.event(AuditKind.REFUSALS, "signIn", user, via, error))
 
     def login(self, user: str, address: str, token: str, error: BaseException | None) -> None:
         """Add a login attempt to the audit log. ``token`` is the requested token's id, if any.
@@ -201,7 +203,7 @@ class AuthAuditor:
         via = f"token {token}" if may_exist else "password"
         if (audit := self._audit) is not None:
             source = _Source(address, audit.trace_id())
-            audit.record(source.event(Kind.LOGINS, "login", user, via, error))
+            audit.record(source.event(AuditKind.LOGINS, "login", user, via, error))
 
     def permission_denied(self, permissions: Permissions, reason: str, action: Action) -> None:
         """Log that a user lacks the permission for ``action``."""
@@ -213,7 +215,7 @@ class AuthAuditor:
         if address is None and (audit.has_reads or action.operation != "read"):
             return
         source, error = _Source(address or "", audit.trace_id()), PermissionDenied(reason)
-        event = source.event(Kind.REFUSALS, "ask", permissions.user, permissions.via, error)
+        event = source.event(AuditKind.REFUSALS, "ask", permissions.user, permissions.via, error)
         event = replace(_with_action(event, action), operation="ask", asked=action.operation)
         if action.change is not None:
             changed = _with_change(event, action.change)
@@ -261,10 +263,10 @@ def _leases_of(command: Command) -> str:
     return command.lease if isinstance(command, _LeaseCommand) else ""
 
 
-def _kind_of(command: Command) -> Kind:
+def _kind_of(command: Command) -> AuditKind:
     if isinstance(command, _AdminCommand):
-        return Kind.ADMINISTRATION
-    return Kind.READS if isinstance(command, _Renewal) else Kind.WRITES
+        return AuditKind.ADMINISTRATION
+    return AuditKind.READS if isinstance(command, _Renewal) else AuditKind.WRITES
 
 
 def _written_keys(command: Command) -> tuple[str, ...]:

@@ -16,7 +16,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.limits.admission import LockWaiters, WriteAdmission
 from kvorum.node.limits.memory import MemoryGuard
 from kvorum.node.options import QUEUE_LENGTH_MAX
-from kvorum.schemas.health_issues import Kind, LimitIssue, advice_for_space
+from kvorum.schemas.health_issues import IssueKind, LimitIssue, advice_for_space
 from kvorum.telemetry.metrics.process import LimitSample
 from kvorum.util.logs import Throttle
 from kvorum.util.sizes import size_text
@@ -98,9 +98,9 @@ class LimitMonitor:
             return
         if is_rejecting:
             text = f"{memory.describe()}; large reads and growing writes are rejected"
-            yield "memory", LimitIssue(Kind.MEMORY_FULL, text)
+            yield "memory", LimitIssue(IssueKind.MEMORY_FULL, text)
         elif memory.use.share >= NEAR:
-            yield "memory", LimitIssue(Kind.MEMORY_NEARLY_FULL, memory.describe())
+            yield "memory", LimitIssue(IssueKind.MEMORY_NEARLY_FULL, memory.describe())
 
     def _has_rejected(self, name: str, rejections: int) -> bool:
         now_s = self._context.clock.monotonic_s()
@@ -134,7 +134,7 @@ class LimitMonitor:
             f"recent writes use {size_text(used)} of {size_text(limit)} of history "
             "(HISTORY_RECENT_BYTES_MAX)"
         )
-        return LimitIssue(Kind.NEAR_LIMIT, text, key, prefix if key is None else None)
+        return LimitIssue(IssueKind.NEAR_LIMIT, text, key, prefix if key is None else None)
 
 
 def _issue_of(limit: SharedLimit, *, has_rejected: bool) -> LimitIssue | None:
@@ -146,10 +146,10 @@ def _issue_of(limit: SharedLimit, *, has_rejected: bool) -> LimitIssue | None:
     else:
         return None
     if found is None:
-        return LimitIssue(Kind.NEAR_LIMIT, text)
+        return LimitIssue(IssueKind.NEAR_LIMIT, text)
     holder, held = found
     text += f"; the largest holder is {holder.describe()}, with at least {held}"
-    return LimitIssue(Kind.NEAR_LIMIT, text, prefix=holder.prefix or None)
+    return LimitIssue(IssueKind.NEAR_LIMIT, text, prefix=holder.prefix or None)
 
 
 def largest_in_history(store: StoreReads) -> tuple[bytes | None, bytes | None]:

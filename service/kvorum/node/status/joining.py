@@ -18,7 +18,7 @@ from kvorum.node.restrictions import Cause
 from kvorum.node.status.repairs import KnownNode, check_recovery
 from kvorum.raft.membership import address_of, majority
 from kvorum.raft.types import NodeId
-from kvorum.schemas.health_issues import HealthIssue, Kind
+from kvorum.schemas.health_issues import HealthIssue, IssueKind
 from kvorum.schemas.member_status import MemberStatusItem
 
 _CANNOT_VOTE: Final = "has not joined the cluster yet, so it cannot vote"
@@ -39,11 +39,11 @@ class Stalemate(Struct, frozen=True):
     def explain(self, issues: Iterable[HealthIssue]) -> Iterator[HealthIssue]:
         """Replace the health issues that assume that every running voter can vote."""
         for issue in issues:
-            if issue.kind == Kind.NO_LEADER:
-                yield HealthIssue(Kind.NO_LEADER, f"no leader is known: {self.text}")
-            elif issue.kind == Kind.NOT_SERVING and issue.text.endswith(_CANNOT_VOTE):
+            if issue.kind == IssueKind.NO_LEADER:
+                yield HealthIssue(IssueKind.NO_LEADER, f"no leader is known: {self.text}")
+            elif issue.kind == IssueKind.NOT_SERVING and issue.text.endswith(_CANNOT_VOTE):
                 yield replace(issue, text=f"{issue.member} {_CANNOT_VOTE}")
-            elif issue.kind != Kind.NO_MARGIN:
+            elif issue.kind != IssueKind.NO_MARGIN:
                 yield issue
 
 

@@ -48,7 +48,7 @@ from kvorum.schemas import health_issues
 from kvorum.schemas.health_issues import (
     ExpiringCredential,
     HealthIssue,
-    Kind,
+    IssueKind,
     LimitIssue,
     check_credentials,
     worst_first,
@@ -479,7 +479,7 @@ class Overviews:
             if report.repair is not None:
                 yield from check_repair(member.name or member.id, *report.repair)
         restores = dict.fromkeys(report.restore_notice for _, report in reports)
-        yield from (HealthIssue(Kind.RESTORED, text) for text in restores if text)
+        yield from (HealthIssue(IssueKind.RESTORED, text) for text in restores if text)
         expiring = [found for _, report in reports for found in report.expiring]
         yield from check_credentials(expiring, self._may_list_tokens)
 
@@ -492,14 +492,14 @@ class Overviews:
         heard: dict[str, Condition],
     ) -> Iterator[HealthIssue]:
         for text in sorted({lost_writes, *(report.lost_writes for _, report in reports)} - {""}):
-            yield HealthIssue(Kind.LOST_WRITES, f"{text}; see {RUNBOOK}")
+            yield HealthIssue(IssueKind.LOST_WRITES, f"{text}; see {RUNBOOK}")
         if own.quarantine and not members:
             yield health_issues.stopped_serving(own.name, own.quarantine)
             yield from check_without_log(own, heard.values())
         if self._reports.own.is_stranded():
             yield from check_without_members(own)
         if why := self._reports.own.why_not_admitted():
-            yield HealthIssue(Kind.NOT_SERVING, f"{own.name} is empty: {why}", own.name)
+            yield HealthIssue(IssueKind.NOT_SERVING, f"{own.name} is empty: {why}", own.name)
         if self._reports.own.is_left_out():
             yield from check_without_data(own, heard.values())
         # A connected member is as it reports itself, whatever a clone of it says in handshakes.
@@ -583,12 +583,12 @@ def _newest_leader(own: MemberReport, latest: Iterable[tuple[MemberReport, int]]
     return leader
 
 
-def _kinds_unknown_to(own: Condition, heard: dict[str, Condition]) -> set[Kind]:
+def _kinds_unknown_to(own: Condition, heard: dict[str, Condition]) -> set[IssueKind]:
     """Return the issues that a quarantined node sees only because it ignores its peers."""
     if not own.quarantine:
         return set()
     has_majority = any(peer.has_quorum for peer in heard.values())
-    return {Kind.SILENT, Kind.NO_LEADER} if has_majority else {Kind.SILENT}
+    return {IssueKind.SILENT, IssueKind.NO_LEADER} if has_majority else {IssueKind.SILENT}
 
 
 def _why_rejected(condition: Condition) -> str:

@@ -20,7 +20,7 @@ from kvorum.node.integrity.quarantine_rules import NO_BACKUP, REPLACE, RESCUE, k
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
 from kvorum.raft.types import ORIGIN, EntryId, NodeId
-from kvorum.schemas.health_issues import HealthIssue, Kind
+from kvorum.schemas.health_issues import HealthIssue, IssueKind
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.sizes import duration_text
 
@@ -47,7 +47,7 @@ def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
     if age_s < NOTICE_S:
         ago = duration_text(age_s)
         text = f"{name} was repaired {ago} ago: check its disk and memory. The cause: {reason}"
-        yield HealthIssue(Kind.REPAIRED, text, name)
+        yield HealthIssue(IssueKind.REPAIRED, text, name)
 
 
 class KnownNode(Struct, frozen=True):
@@ -205,13 +205,13 @@ def check_recovery(nodes: Sequence[KnownNode]) -> Iterator[HealthIssue]:
     for node in nodes:
         if node.condition is not None and node.condition.is_unknown:
             text = f"{node.name} needs an operator: {node.condition.quarantine}; see {RUNBOOK}"
-            yield HealthIssue(Kind.NEEDS_RECOVERY, text)
+            yield HealthIssue(IssueKind.NEEDS_RECOVERY, text)
     # Joint consensus needs a majority of the previous voters too (§4.3).
     previous = [node.in_previous_configuration() for node in nodes]
     for configuration in (nodes, previous):
         if (recovery := plan_recovery(configuration)) is not None:
             text = f"{_situation(configuration)}. {_advice(recovery, configuration)}; see {RUNBOOK}"
-            yield HealthIssue(Kind.NEEDS_RECOVERY, text)
+            yield HealthIssue(IssueKind.NEEDS_RECOVERY, text)
             return
 
 
@@ -222,7 +222,7 @@ def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[
             f"no working majority has called {own.name}, so it cannot be repaired. {_FIRST}. If "
             f"they serve without it, {RESCUE}. {_LAST_RESORT}; see {RUNBOOK}"
         )
-        yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+        yield HealthIssue(IssueKind.NEEDS_RECOVERY, text, own.name)
 
 
 def check_without_members(own: Condition) -> Iterator[HealthIssue]:
@@ -234,7 +234,7 @@ def check_without_members(own: Condition) -> Iterator[HealthIssue]:
         f"{own.name} has a log that names no members, and hears no leader. {_FIRST}. If they serve "
         f"without it, {RESCUE}. Only if no majority is left: {_KEEP_ALL}; see {RUNBOOK}"
     )
-    yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+    yield HealthIssue(IssueKind.NEEDS_RECOVERY, text, own.name)
 
 
 def check_without_data(own: Condition, heard: Collection[Condition]) -> Iterator[HealthIssue]:
@@ -244,7 +244,7 @@ def check_without_data(own: Condition, heard: Collection[Condition]) -> Iterator
             f"{own.name} has no data of its cluster, and neither has any node that it reaches. "
             f"{_FIRST}. {_LAST_RESORT}; see {RUNBOOK}"
         )
-        yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+        yield HealthIssue(IssueKind.NEEDS_RECOVERY, text, own.name)
 
 
 def explain_missing_cluster(cluster_id: str) -> str:

@@ -21,7 +21,7 @@ from prometheus_client.registry import Collector
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.util.text import printable
 
-Kind = Literal["counter", "gauge", "histogram"]
+MetricKind = Literal["counter", "gauge", "histogram"]
 
 
 class Label(Struct, frozen=True):
@@ -35,7 +35,7 @@ class Family(Struct, frozen=True):
     """A metric family. ``name`` is as used in queries, but without the suffixes of a histogram."""
 
     name: str
-    kind: Kind
+    kind: MetricKind
     text: str
     labels: tuple[Label, ...] = ()
 
@@ -90,7 +90,7 @@ class Topic(Collector):
         return tuple(family for family, _ in self._read)
 
     def add(
-        self, kind: Kind, name: str, text: str, read: Callable[[], Series], *labels: Label
+        self, kind: MetricKind, name: str, text: str, read: Callable[[], Series], *labels: Label
     ) -> None:
         """Declare a metric family whose series ``read`` returns at each scrape."""
         self._read.append((Family(name, kind, text, labels), read))

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.formats.entries import INCOMPLETE, Entry
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.planning.space import growth_bytes
 from kvorum.bulk.writing.import_batches import SUFFIX, ImportState, job_of, save_state
 from kvorum.cli.arguments import parse

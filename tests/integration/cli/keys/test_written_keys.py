@@ -50,7 +50,7 @@ def test_a_large_import_asks_only_about_its_own_folders(
     kvorum: CommandLine, own: str, form: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = []
-    monkeypatch.setattr("kvorum.bulk.change_set.NAMED_KEYS_MAX", 3)
+    monkeypatch.setattr("kvorum.bulk.key_changes.NAMED_KEYS_MAX", 3)
     monkeypatch.setattr(importing, "show_verdicts", lambda *_, **write: asked.append(write))
     names = [own + form.format(number) for number in range(20)] + [f"{own}big/last/rate"]
     kvorum("import", "-", "--format", "json", stdin=json.dumps(dict.fromkeys(names, 1)).encode())

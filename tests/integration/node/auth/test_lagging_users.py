@@ -8,13 +8,13 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import (
+    AuthEnabledMeanwhile,
     NoLeader,
     OutcomeUnknown,
     PermissionDenied,
     Rejected,
     Unauthenticated,
     UserChangeRefused,
-    UsersCountNow,
     WatchEnded,
 )
 from kvorum.mvcc.commands import (
@@ -293,7 +293,7 @@ async def test_a_lagging_node_makes_root_retry_after_the_switch_to_optional_mode
         looking = asyncio.ensure_future(early.users.users())
         await bench.asked()
         cluster.network.release()
-        with pytest.raises(UsersCountNow):
+        with pytest.raises(AuthEnabledMeanwhile):
             await looking
         assert await (await bench.service(ROOT, follower)).users.users()
         with pytest.raises(Unauthenticated, match="send a token"):

@@ -14,7 +14,7 @@ from kvorum.errors import Rejected, Stopped
 from kvorum.mvcc.types import single_key
 from kvorum.node.restrictions import Cause
 from kvorum.raft.types import Entry, HardState, NodeId
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import IssueKind
 from tests.integration.node.clients import value, write
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -64,7 +64,7 @@ async def test_a_follower_with_a_stalled_disk_is_unready_and_reported() -> None:
         assert cluster[hangs].applied == cluster[leader].applied
         await asyncio.sleep(1)  # The last responses are now stale.
         found = (await cluster[leader].service.overviews.collect()).findings
-        assert [each.kind for each in found] == [Kind.NO_MARGIN, Kind.DISK_STALLED]
+        assert [each.kind for each in found] == [IssueKind.NO_MARGIN, IssueKind.DISK_STALLED]
         assert found[1].text == f"the disk of {hangs} is stalled"
         cluster.disks[hangs].sync_s = (0.001, 0.001)
         await cluster.until(lambda: cluster[hangs].service.is_ready()[0], timeout_s=70)

@@ -16,7 +16,7 @@ from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
-from kvorum.telemetry.audit import Event, Kind
+from kvorum.telemetry.audit import AuditKind, Event
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
 from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -50,7 +50,11 @@ async def test_a_denied_request_is_one_audit_event() -> None:
             with pytest.raises(PermissionDenied):
                 await _done(call(ann))
             [event] = events
-            assert (event.kind, event.operation, event.status) == (Kind.REFUSALS, "ask", "refused")
+            assert (event.kind, event.operation, event.status) == (
+                AuditKind.REFUSALS,
+                "ask",
+                "refused",
+            )
             assert (event.asked, event.subject or "".join(event.keys)) == (asked, subject)
             assert (event.user, event.address) == ("ann", ANN.address)
 
@@ -64,7 +68,7 @@ async def test_reading_the_raft_log_is_audited() -> None:
         events.clear()
         assert root.cluster_log(1, 1).entries
         [event] = events
-        assert (event.kind, event.operation, event.user) == (Kind.READS, "clusterLog", "root")
+        assert (event.kind, event.operation, event.user) == (AuditKind.READS, "clusterLog", "root")
 
 
 class _Waiter:
@@ -108,7 +112,7 @@ async def test_an_invalid_request_is_audited_under_its_operation() -> None:
         with pytest.raises(InvalidRequest):
             service.drain_member(NodeId("n9"), 1)
         [event] = events
-        assert (event.kind, event.operation) == (Kind.ADMINISTRATION, "drain")
+        assert (event.kind, event.operation) == (AuditKind.ADMINISTRATION, "drain")
         assert (event.subject, event.status) == ("n9", "refused")
 
 
@@ -139,14 +143,14 @@ async def test_a_login_without_a_token_is_no_success() -> None:
         await auth.internal.users.set_password("eve", PASSWORD)
         await auth.login("eve", PASSWORD, address="10.0.0.8")
         made = events[-1]
-        assert (made.kind, made.status, made.address) == (Kind.LOGINS, "success", "10.0.0.8")
+        assert (made.kind, made.status, made.address) == (AuditKind.LOGINS, "success", "10.0.0.8")
         others = bench.cluster.others(bench.leader)
         bench.cluster.crash(*others)
         events.clear()
         with pytest.raises((Rejected, OutcomeUnknown)):
             await auth.login("eve", PASSWORD)
         [event] = events
-        assert (event.kind, event.operation, event.user) == (Kind.LOGINS, "login", "eve")
+        assert (event.kind, event.operation, event.user) == (AuditKind.LOGINS, "login", "eve")
         assert event.status in {"refused", "unknown"}
         await bench.cluster.start(*others)
 
@@ -181,7 +185,7 @@ async def test_creating_the_initial_users_is_audited() -> None:
         await member.auth.bootstrap.users.set_up(users)
         [event] = events
         assert (event.kind, event.operation, event.status) == (
-            Kind.ADMINISTRATION,
+            AuditKind.ADMINISTRATION,
             "setUp",
             "success",
         )
@@ -217,7 +221,7 @@ async def test_a_watch_ended_by_a_revocation_is_audited_with_its_address() -> No
         await bench.change(RevokePermission("jobs", JOBS.keys))
         with pytest.raises(WatchEnded):
             await watch.next(1)
-        [event] = (event for event in events if event.kind is Kind.REFUSALS)
+        [event] = (event for event in events if event.kind is AuditKind.REFUSALS)
         assert (event.user, event.address) == ("ann", ANN.address)
         assert (event.asked, event.keys) == ("read", ("jobs/ … jobs0",))
 
@@ -232,6 +236,6 @@ async def test_increments_are_authorized_and_audited() -> None:
         with pytest.raises(PermissionDenied):
             await ann.increment("2", b"other", 2)
         await bench.cluster.until(lambda: len(events) == 2)
-        [done] = (event for event in events if event.kind is Kind.WRITES)
+        [done] = (event for event in events if event.kind is AuditKind.WRITES)
         assert (done.operation, done.user, done.keys) == ("increment", "ann", ("jobs/count",))
         assert (done.status, done.revision) == ("success", outcome.revision)

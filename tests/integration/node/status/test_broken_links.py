@@ -16,7 +16,7 @@ from kvorum.node.consensus.connectivity import FRESH_S
 from kvorum.node.status.overview import Overview
 from kvorum.raft.membership import Promote, Remove
 from kvorum.raft.types import NodeId
-from kvorum.schemas.health_issues import Health, Kind, health_of
+from kvorum.schemas.health_issues import Health, IssueKind, health_of
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -85,7 +85,7 @@ async def status(cluster: NodeCluster, node: NodeId) -> Overview:
     return await cluster[node].service.overviews.collect()
 
 
-def issues(overview: Overview, kind: Kind) -> list[str]:
+def issues(overview: Overview, kind: IssueKind) -> list[str]:
     return [issue.text for issue in overview.findings if issue.kind is kind]
 
 
@@ -103,12 +103,12 @@ async def agreed_margin(size: int, pattern: Pattern) -> int:
         overviews = [await status(cluster, node) for node in nodes]
         leader = next((node for node in nodes if cluster[node].leadership.is_leader), None)
         if leader is None:
-            assert all(issues(each, Kind.NO_LEADER) and each.margin < 0 for each in overviews)
+            assert all(issues(each, IssueKind.NO_LEADER) and each.margin < 0 for each in overviews)
             return -1
         expected = overviews[nodes.index(leader)]
         assert cluster[leader].sample("kvorum_quorum_margin") == expected.margin
         assert bool(expected.findings) == bool(pattern)
-        assert bool(issues(expected, Kind.NO_MARGIN)) == (expected.margin == 0)
+        assert bool(issues(expected, IssueKind.NO_MARGIN)) == (expected.margin == 0)
         for place in reached_from(nodes.index(leader), size, pattern):
             seen = overviews[place]
             assert seen.margin == cluster[nodes[place]].service.margin() == expected.margin
@@ -177,7 +177,7 @@ async def test_every_node_names_the_link_until_it_is_repaired() -> None:
     async with cluster_with(3, [(0, 2)]) as (cluster, (leader, other, cut)):
         for node in cluster.ids:
             seen = await status(cluster, node)
-            assert issues(seen, Kind.BROKEN_LINK) == [f"{leader} cannot connect to {cut}"]
+            assert issues(seen, IssueKind.BROKEN_LINK) == [f"{leader} cannot connect to {cut}"]
             health = {each.id: health_of(each) for each in seen.members}
             assert health == {leader: Health.OK, other: Health.OK, cut: Health.CUT_OFF}
         cluster.network.heal()

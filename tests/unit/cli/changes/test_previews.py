@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.planning import differences
-from kvorum.cli.changes.change_set import DIFFERENCES_MAX, describe
+from kvorum.cli.changes.previews import DIFFERENCES_MAX, describe
 from kvorum.cli.shell_commands import Invocation
 
 PADDING = {"padding": "x" * 80}

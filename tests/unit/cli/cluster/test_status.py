@@ -13,7 +13,7 @@ from kvorum.cli.cluster.view import Endpoint
 from kvorum.cli.parsers.common import load
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.wire.retry import Cause
-from kvorum.schemas.health_issues import Health, HealthIssue, Kind
+from kvorum.schemas.health_issues import Health, HealthIssue, IssueKind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from tests.support.cli.command_line import Terminal
 from tests.support.cli.statuses import STORE, THREE, dead, member, node, silent
@@ -139,7 +139,7 @@ class TestEndpoints:
         assert {state for _, state in states(*ALL)} == {Health.OK}
 
     def test_all_are_unreachable(self) -> None:
-        assert kinds(dead(1), dead(2)) == [Kind.UNREACHABLE] * 3
+        assert kinds(dead(1), dead(2)) == [IssueKind.UNREACHABLE] * 3
         assert code(dead(1), dead(2)) is Exit.UNAVAILABLE
 
     def test_a_node_that_rejects_the_request_is_running_and_says_why(self) -> None:
@@ -172,12 +172,12 @@ class TestEndpoints:
         assert code(node(1), dead(4)) is Exit.CONFLICT
 
     def test_two_clusters(self) -> None:
-        assert kinds(node(1), node(3, cluster_id="c2")) == [Kind.SEVERAL_CLUSTERS]
+        assert kinds(node(1), node(3, cluster_id="c2")) == [IssueKind.SEVERAL_CLUSTERS]
         assert len(states(node(1), node(3, cluster_id="c2"))) == 4
 
     def test_a_cluster_and_its_predecessor_count_as_several(self) -> None:
         new = node(1, cluster_uid="new")
-        assert kinds(new, node(2, cluster_uid="old")) == [Kind.SEVERAL_CLUSTERS]
+        assert kinds(new, node(2, cluster_uid="old")) == [IssueKind.SEVERAL_CLUSTERS]
         assert kinds(new, node(2)) == []  # A node may not have applied the UID yet.
 
     def test_a_former_leader_does_not_count(self) -> None:
@@ -197,29 +197,30 @@ class TestIssues:
         assert "writes fail" not in text
 
     def test_without_a_leader_the_recovery_advice_of_any_node_is_shown(self) -> None:
-        advice, members = HealthIssue(Kind.NEEDS_RECOVERY, "recover"), [silent(1), *THREE[1:]]
+        advice, members = HealthIssue(IssueKind.NEEDS_RECOVERY, "recover"), [silent(1), *THREE[1:]]
         advising = node(2, members, findings=(advice,))
         assert advice in Overview.of([advising, node(3, members, term=9)]).issues
         assert advice not in Overview.of([advising, node(3, term=9)]).issues
 
     def test_no_leader(self) -> None:
         alone = node(2, [silent(1), member(2), silent(3)])
-        assert kinds(alone) == [Kind.NO_LEADER, Kind.SILENT, Kind.SILENT]
+        assert kinds(alone) == [IssueKind.NO_LEADER, IssueKind.SILENT, IssueKind.SILENT]
         assert "no leader, term 3; 1 of 3 voters healthy\n" in shown(alone)
         assert code(alone) is Exit.UNAVAILABLE
 
     def test_an_issue_that_several_nodes_report_is_shown_once(self) -> None:
         def limits(used: int) -> tuple[HealthIssue, ...]:
-            return tuple(HealthIssue(Kind.NEAR_LIMIT, f"{used}", f"Node-{n}") for n in (1, 2))
+            return tuple(HealthIssue(IssueKind.NEAR_LIMIT, f"{used}", f"Node-{n}") for n in (1, 2))
 
         assert (
-            kinds(*(node(n, findings=limits(90 + n)) for n in (1, 2, 3))) == [Kind.NEAR_LIMIT] * 2
+            kinds(*(node(n, findings=limits(90 + n)) for n in (1, 2, 3)))
+            == [IssueKind.NEAR_LIMIT] * 2
         )
 
     def test_a_node_that_is_cut_off_is_silent(self) -> None:
         both = node(1, ONE_DOWN), node(3, [silent(1), silent(2), member(3)])
         assert states(*both)[2] == ("Node-3", Health.SILENT)
-        assert kinds(*both) == [Kind.NO_MARGIN, Kind.SILENT]
+        assert kinds(*both) == [IssueKind.NO_MARGIN, IssueKind.SILENT]
 
     @pytest.mark.parametrize("seen", [silent(3), silent(3, refusal="outdated")])
     def test_a_quarantined_node_appears_once_and_is_not_called_silent(
@@ -228,7 +229,7 @@ class TestIssues:
         own = node(3, [silent(1), silent(2), member(3, refusal="outdated, in its own words")])
         both = node(1, [*THREE[:2], seen]), own
         assert states(*both)[2:] == [("Node-3", Health.NOT_SERVING)]
-        assert kinds(*both) == [Kind.NO_MARGIN, Kind.NOT_SERVING]
+        assert kinds(*both) == [IssueKind.NO_MARGIN, IssueKind.NOT_SERVING]
         assert "in its own words" in shown(*both)
 
     def test_a_removed_node_is_listed_with_its_reason(self) -> None:
@@ -237,8 +238,10 @@ class TestIssues:
             assert "Node-9 stopped serving: it is not a member of the cluster" in shown(*endpoints)
 
     def test_lost_writes_that_only_one_node_knows_of_are_shown_once(self) -> None:
-        lost = (HealthIssue(Kind.LOST_WRITES, "writes were lost"),)
-        assert kinds(node(1), node(2, findings=lost), node(3, findings=lost)) == [Kind.LOST_WRITES]
+        lost = (HealthIssue(IssueKind.LOST_WRITES, "writes were lost"),)
+        assert kinds(node(1), node(2, findings=lost), node(3, findings=lost)) == [
+            IssueKind.LOST_WRITES
+        ]
 
 
 class TestLinks:
@@ -259,14 +262,17 @@ class TestLinks:
 
 class TestNotes:
     def test_warnings_about_security_and_notices_do_not_change_the_exit_code(self) -> None:
-        warning, notice = HealthIssue(Kind.OPEN_PEERS, "open"), HealthIssue(Kind.REPAIRED, "done")
+        warning, notice = (
+            HealthIssue(IssueKind.OPEN_PEERS, "open"),
+            HealthIssue(IssueKind.REPAIRED, "done"),
+        )
         overview = Overview.of([node(1, findings=(warning,), notices=(notice,))])
         assert (overview.notes, exit_of(overview)) == (["done", "open"], Exit.DONE)
 
     def test_a_quarantined_node_does_not_call_the_others_silent(self) -> None:
         own = node(3, [silent(1), silent(2, refusal="outdated"), member(3, refusal="outdated")])
         assert [state for _, state in states(own)] == [Health.UNKNOWN, *[Health.NOT_SERVING] * 2]
-        assert Kind.SILENT not in kinds(own)
+        assert IssueKind.SILENT not in kinds(own)
 
     def test_a_learner_is_no_voter(self) -> None:
         alone = node(1, [member(1), member(2, role="learner")])

@@ -3,7 +3,7 @@
 import msgspec
 
 from kvorum.cli.cluster.view import ClusterStatus
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import IssueKind
 from tests.support.cli.documented_status import documented
 
 
@@ -12,7 +12,7 @@ def status(**changes: object) -> ClusterStatus:
 
 
 def test_health_issues_of_other_releases_may_lack_a_member_or_be_of_an_unknown_kind() -> None:
-    assert [issue.kind for issue in status().findings] == [Kind.SILENT, Kind.NO_MARGIN]
+    assert [issue.kind for issue in status().findings] == [IssueKind.SILENT, IssueKind.NO_MARGIN]
     sent = {"kind": "new", "severity": "critical", "text": "look", "runbook": "docs/new.md"}
     assert msgspec.to_builtins(status(findings=[sent]).findings[0]) == sent | {"member": ""}
 

@@ -20,7 +20,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.request import Call
-from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.calls import QueueKind
 from kvorum.client.wire.retry import Pause
 from kvorum.schemas.conventions import lease_id_for
 
@@ -133,7 +133,7 @@ WAITS = Claim("l", 7, position=1)
 
 
 def plan(cluster: ScriptedCluster, lease: str = "", **options: Any) -> ClaimPlan:
-    return ClaimPlan(Kind.LOCK, "name", ttl_s=9.0, lease=lease, clock=cluster.clock, **options)
+    return ClaimPlan(QueueKind.LOCK, "name", ttl_s=9.0, lease=lease, clock=cluster.clock, **options)
 
 
 def calls_of(flow: Flow[None]) -> list[Call[Any]]:
@@ -361,7 +361,12 @@ def test_an_outage_extends_the_wait_by_less_than_a_second(
     """After ``responses`` responses, the nodes hang for the whole timeout of each call."""
     cluster = ScriptedCluster(WAITS)
     wanted = ClaimPlan(
-        Kind.LOCK, "name", ttl_s=60.0, lease=lease, clock=cluster.clock, grants_first=responses > 0
+        QueueKind.LOCK,
+        "name",
+        ttl_s=60.0,
+        lease=lease,
+        clock=cluster.clock,
+        grants_first=responses > 0,
     )
     flow = wanted.acquire(None, wait_s)
     step = next(flow)

@@ -18,7 +18,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import UserChange
 from kvorum.client.request import Call, Response
 from kvorum.client.wire import calls
-from kvorum.client.wire.calls import Kind, write_call
+from kvorum.client.wire.calls import QueueKind, write_call
 from kvorum.client.wire.retry import (
     BACKOFF_S_MAX,
     Cause,
@@ -206,8 +206,8 @@ def test_an_unknown_outcome_omits_the_nothing_applied_text_of_a_later_attempt() 
 @pytest.mark.parametrize(
     "call",
     [
-        calls.acquire(Kind.LOCK, "l", "lease", wait_s=0, queue=True),
-        calls.release(Kind.ELECTION, "e", "lease"),
+        calls.acquire(QueueKind.LOCK, "l", "lease", wait_s=0, queue=True),
+        calls.release(QueueKind.ELECTION, "e", "lease"),
         calls.keep_alive("lease"),
         calls.grant_lease(10.0, "lease"),  # as for a lock; the other one is that of client.leases
         calls.revoke_lease("lease"),

@@ -39,7 +39,7 @@ from kvorum.node.member import Member, Ports
 from kvorum.node.ports import MemoryUse, Origin
 from kvorum.node.status.overview import Overviews
 from kvorum.raft.membership import Membership
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import IssueKind
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.node.fakes import OTHER, SELF, FakeClock, ManualLog, RecordingPeers, options
 from tests.support.node.memory_snapshots import MemorySnapshots
@@ -246,7 +246,9 @@ async def test_the_status_names_a_prefix_only_to_callers_who_may_read_it(*, may_
     overviews = Overviews(
         node.member.status.reports, node.service.members, lambda _: may_read, lambda _: True
     )
-    [issue] = [one for one in (await overviews.collect()).findings if one.kind is Kind.NEAR_LIMIT]
+    [issue] = [
+        one for one in (await overviews.collect()).findings if one.kind is IssueKind.NEAR_LIMIT
+    ]
     assert LEAKER in issue.text
     assert issue.text.endswith(r"'se\x1bcret/'" if may_read else "with at least 90")
 
@@ -330,7 +332,7 @@ async def test_the_memory_alarm_clears_with_hysteresis() -> None:
         node.use(used_mib)
         kinds = [issue.kind for issue in node.limits.issues()]
         seen.append((kinds, node.member.driver.stamps.now().history_age_s_min))
-    near, full = ([Kind.MEMORY_NEARLY_FULL], 30), ([Kind.MEMORY_FULL], 0)
+    near, full = ([IssueKind.MEMORY_NEARLY_FULL], 30), ([IssueKind.MEMORY_FULL], 0)
     assert seen == [([], 30), near, full, full, near]
 
 

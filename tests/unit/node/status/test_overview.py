@@ -21,7 +21,7 @@ from kvorum.node.status.overview import (
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.state import State
 from kvorum.raft.types import EntryId, NodeId, Role, Term
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import IssueKind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from tests.support.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
 from tests.unit.node.driver_bench import DriverBench
@@ -80,7 +80,7 @@ def by_id(overview: Overview) -> dict[str, MemberStatusItem]:
     return {each.id: each for each in overview.members}
 
 
-def kinds(overview: Overview) -> list[Kind]:
+def kinds(overview: Overview) -> list[IssueKind]:
     return [finding.kind for finding in overview.findings]
 
 
@@ -137,7 +137,7 @@ async def test_an_unresponsive_member_delays_only_one_round() -> None:
         assert (silent.answers, silent.state, silent.age_ms) == (False, "unknown", 2500)
         assert silent.recent == (RoleChangeItem("follower", 1, 11500),)
         assert (silent.release, silent.url) == ("0.3.0", "https://node2.kv.example/")
-        assert kinds(overview) == [Kind.NO_MARGIN, Kind.SILENT]
+        assert kinds(overview) == [IssueKind.NO_MARGIN, IssueKind.SILENT]
 
         cluster.clock.advance(ROUND_S)
         looking = await cluster.begin()
@@ -160,8 +160,8 @@ async def test_health_issues_are_sorted_by_severity() -> None:
     async with OverviewBench() as cluster:
         overview = await cluster.look(other=removed, third=lagging)
         assert kinds(overview) == [
-            *(Kind.NO_LEADER, Kind.FULL, Kind.MISMATCH, Kind.NO_MARGIN),
-            *(Kind.NOT_SERVING, Kind.LAGGING),
+            *(IssueKind.NO_LEADER, IssueKind.FULL, IssueKind.MISMATCH, IssueKind.NO_MARGIN),
+            *(IssueKind.NOT_SERVING, IssueKind.LAGGING),
         ]
 
 
@@ -170,8 +170,8 @@ async def test_lost_writes_and_repairs_of_peers_are_reported() -> None:
     repaired = msgspec.structs.replace(LEADER, repair=(5.0, "its log is damaged"))
     async with OverviewBench() as cluster:
         overview = await cluster.look(other=repaired, third=witness)
-        assert kinds(overview) == [Kind.LOST_WRITES]
-        assert [each.kind for each in overview.notices] == [Kind.REPAIRED]
+        assert kinds(overview) == [IssueKind.LOST_WRITES]
+        assert [each.kind for each in overview.notices] == [IssueKind.REPAIRED]
 
 
 async def test_a_quarantined_majority_needs_a_recovery() -> None:
@@ -183,14 +183,22 @@ async def test_a_quarantined_majority_needs_a_recovery() -> None:
             )
             cluster.member.integrity.suspects.on_condition(peer, condition, is_dialled=True)
         overview = await cluster.look()
-        assert kinds(overview) == [Kind.NEEDS_RECOVERY, Kind.NO_LEADER, *[Kind.NOT_SERVING] * 2]
+        assert kinds(overview) == [
+            IssueKind.NEEDS_RECOVERY,
+            IssueKind.NO_LEADER,
+            *[IssueKind.NOT_SERVING] * 2,
+        ]
         assert "(entry 8 of term 9)" in overview.findings[0].text
 
 
 async def test_a_node_with_lost_writes_says_so_and_calls_no_peer_silent() -> None:
     async with OverviewBench(away=[OTHER, THIRD]) as cluster:
         cluster.member.context.restrictions.add(Cause.LOST_WRITES, "why")
-        assert kinds(await cluster.look()) == [Kind.LOST_WRITES, Kind.NO_LEADER, Kind.NOT_SERVING]
+        assert kinds(await cluster.look()) == [
+            IssueKind.LOST_WRITES,
+            IssueKind.NO_LEADER,
+            IssueKind.NOT_SERVING,
+        ]
 
 
 async def test_a_quarantined_node_that_hears_a_majority_reports_no_missing_leader() -> None:
@@ -198,7 +206,7 @@ async def test_a_quarantined_node_that_hears_a_majority_reports_no_missing_leade
         cluster.member.context.restrictions.add(Cause.MEMORY_DAMAGED, "why")
         serving = Condition(name="n2", last_entry=EntryId(term=1, index=7), has_quorum=True)
         cluster.member.integrity.suspects.on_condition(OTHER, serving, is_dialled=True)
-        assert kinds(await cluster.look()) == [Kind.NOT_SERVING]
+        assert kinds(await cluster.look()) == [IssueKind.NOT_SERVING]
 
 
 @pytest.mark.parametrize("report", [b"{", b"[]", b'{"state": "leader"}', b"\xff"])

@@ -16,7 +16,7 @@ from kvorum.node.status.repairs import (
     plan_recovery,
 )
 from kvorum.raft.types import ORIGIN, EntryId
-from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.health_issues import IssueKind
 
 
 def node(name, *causes, last=(3, 40), has_quorum=False, has_other_directory=False, **facts):
@@ -47,7 +47,7 @@ def plan(*nodes):
 
 def advice(*nodes):
     (issue,) = check_recovery(nodes)
-    assert issue.kind == Kind.NEEDS_RECOVERY
+    assert issue.kind == IssueKind.NEEDS_RECOVERY
     return issue.text
 
 

@@ -34,7 +34,7 @@ LENGTHS_MAX = 128
 RANGES_MAX = 1000
 """The number of distinct ranges that can be watched at once, by any number of watches."""
 
-Kind = Literal["key", "prefix", "range"]
+SelectorKind = Literal["key", "prefix", "range"]
 
 
 class LookupLimits:
@@ -82,7 +82,7 @@ class LookupLimits:
             if holder is not None:
                 self.shared.remove(holder)
 
-    def kind(self, selector: Selector) -> Kind:
+    def kind(self, selector: Selector) -> SelectorKind:
         """Return how a watched range is indexed. This does not change while it has watches."""
         keys = selector.keys
         if keys == single_key(keys.start):

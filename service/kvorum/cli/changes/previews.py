@@ -1,4 +1,4 @@
-"""The rendering of a change set.
+"""The rendering of changes to keys.
 
 Values may be secrets, so they are shown only on a terminal or with --values.
 """
@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TextIO
 
-from kvorum.bulk.change_set import KINDS, KeyChange, Value
+from kvorum.bulk.key_changes import KINDS, KeyChange, Value
 from kvorum.bulk.planning.differences import WIDTH, Difference, json_differences, text_differences
 from kvorum.cli.output import LISTED_MAX, counted, printable, shortened, value_fields, value_text
 from kvorum.cli.parsers.changes import ValuesArguments

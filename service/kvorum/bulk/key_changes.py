@@ -1,4 +1,4 @@
-"""The model of a change set, which imports, the history and rollbacks share."""
+"""The difference between two states of keys, which imports, the history and rollbacks share."""
 
 from collections.abc import Iterable, Mapping
 from typing import Literal, NamedTuple, Protocol
@@ -8,8 +8,8 @@ from kvorum.util.text import common_prefix
 
 NAMED_KEYS_MAX = 1000
 
-Kind = Literal["added", "changed", "deleted"]
-KINDS: tuple[Kind, ...] = ("added", "changed", "deleted")
+ChangeKind = Literal["added", "changed", "deleted"]
+KINDS: tuple[ChangeKind, ...] = ("added", "changed", "deleted")
 
 
 class Value(Protocol):
@@ -34,7 +34,7 @@ class KeyChange(NamedTuple):
     author: str = ""
 
     @property
-    def kind(self) -> Kind:
+    def kind(self) -> ChangeKind:
         return kind_of(self.old, self.new)
 
     @property
@@ -45,7 +45,7 @@ class KeyChange(NamedTuple):
         return put(self.key, self.new.raw, content_type=self.new.content_type)
 
 
-def kind_of(old: object, new: object) -> Kind:
+def kind_of(old: object, new: object) -> ChangeKind:
     """Classify a change by its two sides. None stands for a missing one."""
     if old is None:
         return "added"
@@ -65,7 +65,7 @@ def changes_between(old: Mapping[str, Value], new: Mapping[str, Value]) -> list[
     return [change for change in pairs if not is_same(change.old, change.new)]
 
 
-def count_of(kind: Kind, changes: Iterable[KeyChange]) -> int:
+def count_of(kind: ChangeKind, changes: Iterable[KeyChange]) -> int:
     return sum(change.kind == kind for change in changes)
 
 
