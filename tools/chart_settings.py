@@ -14,7 +14,7 @@ from kvorum.settings.load import KEPT_IF_EMPTY, UNPARSED
 from kvorum.settings.model import FIELDS, UNIT, Settings
 from kvorum.util.sizes import UNITS_MS, parse_size
 
-Rule = dict[str, Any]
+type Rule = dict[str, Any]
 """The checks of one setting. All keys are optional.
 
 ========================  ==========================================================================

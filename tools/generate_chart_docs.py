@@ -25,7 +25,7 @@ BEGIN, END = "<!-- values: begin -->", "<!-- values: end -->"
 _KEY = re.compile(r"(?P<indent> *)(?P<key>[A-Za-z0-9_]+):(?: |$)")
 _COMMENT = re.compile(r" *# (?P<first>-- )?(?P<text>.*)")
 
-KeyPath = tuple[str, ...]
+type KeyPath = tuple[str, ...]
 
 
 class Value(NamedTuple):

@@ -105,7 +105,7 @@ class Watcher(asyncio.Protocol):
             self.opened.set_exception(exc or ConnectionError(f"no watch: {self._head.decode()}"))
 
 
-Send = Callable[[int], Awaitable[None]]
+type Send = Callable[[int], Awaitable[None]]
 """A function that sends the put with a sequence number and raises unless it succeeds."""
 
 
@@ -157,7 +157,7 @@ class Delivery(Struct, frozen=True):
     longest_ms: float
 
 
-Deliver = Callable[[System, int, float, float], Coroutine[None, None, Delivery]]
+type Deliver = Callable[[System, int, float, float], Coroutine[None, None, Delivery]]
 
 
 async def deliver(system: System, keys: int, per_s: float, seconds: float) -> Delivery:

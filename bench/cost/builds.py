@@ -24,8 +24,8 @@ from bench.clusters.zones import delayed
 from bench.comparison.failover import Writer, end_leader
 from bench.comparison.go_client import PODS, fill_system, generate
 
-Sample = Mapping[str, float]
-Measure = Callable[[System, float], Sample]
+type Sample = Mapping[str, float]
+type Measure = Callable[[System, float], Sample]
 _PORT_OFFSETS = (0, 200)
 
 

@@ -56,8 +56,8 @@ _WARM_UP_READS = 300
 """Enough for load accounting to sample as it does at a thousand requests per second."""
 _PROFILE_FILE = "BENCH_PROFILE_FILE"  # the variable that makes this module run a node
 
-Request = Callable[[], Awaitable[None]]
-Counts = dict[str, float]
+type Request = Callable[[], Awaitable[None]]
+type Counts = dict[str, float]
 
 
 # --- Nodes ----------------------------------------------------------------------------

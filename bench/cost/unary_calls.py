@@ -65,7 +65,7 @@ async def _grpc(port: Connection) -> None:
     await server.wait_for_termination()
 
 
-Serve = Callable[[Connection], Coroutine[None, None, None]]
+type Serve = Callable[[Connection], Coroutine[None, None, None]]
 SERVERS: dict[str, Serve] = {"kvorum.net.http2": _own, "grpc.aio": _grpc}
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from bench.interfaces.loads import Job
 from bench.interfaces.worker import Library
 
-Pairs = Sequence[tuple[str, str]]
+type Pairs = Sequence[tuple[str, str]]
 LOCK_TTL_S = 3600
 """These clients never revoke a lock's lease, and its expiry would slow etcd down in a later row."""
 _OPTIONS = {"grpc.max_receive_message_length": -1}

@@ -9,7 +9,7 @@ from bench.interfaces.worker import Library
 from bench.load.dialects import BATCH, Keys
 from kvorum.client import AsyncClient, Client, txn
 
-Pairs = Sequence[tuple[str, str]]
+type Pairs = Sequence[tuple[str, str]]
 Settings = dict[str, str]
 TIMEOUT_S = 60
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 from bench.load.dialects import Keys
 
 type Driver = Any
-Call = Callable[[int], Awaitable[None]]
+type Call = Callable[[int], Awaitable[None]]
 """One repetition of a load, which gets its sequence number."""
 
 

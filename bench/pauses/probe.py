@@ -44,7 +44,7 @@ class Span(Struct, frozen=True):
         return self.end_s - self.start_s
 
 
-Record = Callable[[Span], object]
+type Record = Callable[[Span], object]
 
 
 async def watch_loop(record: Record) -> None:

@@ -9,7 +9,9 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-Measure = Literal["per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "MiB", "µs", "count"]
+type Measure = Literal[
+    "per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "MiB", "µs", "count"
+]
 SAMPLES_MIN = 5
 """A row is published only with this many values of each system."""
 

@@ -24,7 +24,7 @@ from bench.report.targets import (
     judge,
 )
 
-Line = tuple[str, ...]
+type Line = tuple[str, ...]
 RATES: Line = (
     "load",
     "kvorum per s",

@@ -106,7 +106,7 @@ FULL_STORE_RATIOS = (
 )
 """The variant, measure and maximum ratio to etcd's result of each row with a full store."""
 
-Statistic = Callable[[Sequence[float]], float]
+type Statistic = Callable[[Sequence[float]], float]
 
 
 class Target(Struct, frozen=True):

@@ -26,7 +26,7 @@ READERS, READS_PER_S = 16, 25
 """The connections per replica, and the read rate of each."""
 WATCHERS, PUTS_PER_S = 250, 20
 _DIALECT = KvorumDialect()
-Load = Callable[[float], Coroutine[None, None, int]]
+type Load = Callable[[float], Coroutine[None, None, int]]
 """A workload that runs for the given seconds and returns the number of reads or events."""
 
 

@@ -18,7 +18,7 @@ from kvorum.mvcc.event_history import EVENT_BYTES
 
 PREFIX = "settings/"
 BATCH = 100
-Batches = Iterator[list[dict[str, Any]]]
+type Batches = Iterator[list[dict[str, Any]]]
 
 
 def _put(number: int) -> dict[str, Any]:

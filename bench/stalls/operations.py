@@ -32,7 +32,7 @@ class Rest(NamedTuple):
     port: str = "REST_ADDRESS"
 
 
-Fields = Mapping[str, Any]
+type Fields = Mapping[str, Any]
 """The fields of a gRPC request."""
 
 

@@ -40,7 +40,7 @@ _TIMEOUTS = {
     "MAX_ELECTION_TIMEOUT_MS": "6000",
 }
 """The leader must outlast its pauses, and the stalls that are to be measured."""
-_Reply = Coroutine[Any, Any, str]
+type _Reply = Coroutine[Any, Any, str]
 """Returns "" for success, or else the status, a space and the error's text."""
 
 

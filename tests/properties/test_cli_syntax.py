@@ -20,7 +20,7 @@ from kvorum.util.sizes import parse_duration_ms, parse_size, size_text
 
 # --- Transactions ----------------------------------------------------------------------------
 
-Statement = tuple[str, dict[str, Any]]
+type Statement = tuple[str, dict[str, Any]]
 """A line, and the fields that it stands for."""
 
 PROPERTIES = {

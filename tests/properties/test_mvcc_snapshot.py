@@ -91,8 +91,8 @@ STAMPS = st.one_of(
         st.sampled_from([0, 0, 20, 40]),
     ),
 )
-Batch = tuple[Stamp, list[Command]]
-Step = Batch | frozenset[str] | None
+type Batch = tuple[Stamp, list[Command]]
+type Step = Batch | frozenset[str] | None
 """A batch, the members of a membership, or nothing."""
 STEPS = st.one_of(
     st.tuples(STAMPS, st.lists(COMMANDS, min_size=1, max_size=10)),

@@ -17,7 +17,7 @@ from tests.support.storage.logs import PowerCut, cut_after, entry
 from tests.support.storage.snaps import CLUSTER, DATA, MEMBERSHIP, new_fs, opened
 
 SEGMENT_BYTES = 2048
-Terms = tuple[int, ...]
+type Terms = tuple[int, ...]
 """The term of each entry from index 1, which is also the state that snapshots store."""
 
 
@@ -39,7 +39,7 @@ class Install(Struct, frozen=True):
     terms: Terms
 
 
-Step = Append | Take | Install
+type Step = Append | Take | Install
 
 
 class Model(Struct, frozen=True):

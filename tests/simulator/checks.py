@@ -27,7 +27,7 @@ def require(holds: bool, rule: str, *facts: object) -> None:
         raise InvariantBroken(f"{rule}: {', '.join(map(str, facts))}")
 
 
-_Batch = tuple[Future[None], HardState | None, Sequence[Entry], EntryId | None]
+type _Batch = tuple[Future[None], HardState | None, Sequence[Entry], EntryId | None]
 
 
 class Durable:

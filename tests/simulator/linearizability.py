@@ -88,7 +88,7 @@ class Impossible(Exception):
     """The operation cannot produce its observed result in this state."""
 
 
-Model = Callable[[Hashable, Operation], Hashable]
+type Model = Callable[[Hashable, Operation], Hashable]
 """A function ``f(state, operation)`` that returns the next state or raises :class:`Impossible`.
 
 For an open operation, it must raise :class:`Impossible` if the operation would have no effect. It
@@ -174,7 +174,7 @@ def check(
 
 
 _EARLIER_SHOWN = 12
-_Place = tuple[Hashable, int]
+type _Place = tuple[Hashable, int]
 """A model state, and a bit set of the in-flight operations that are already linearized."""
 
 

@@ -20,7 +20,7 @@ from msgspec import Struct
 from kvorum.storage.fs import Content, File, FileStatus, Reader, Space
 from kvorum.storage.segment import SECTOR_BYTES
 
-Fault = Callable[[str, Path], None]
+type Fault = Callable[[str, Path], None]
 """A hook ``f(operation, path)`` that runs before each operation and may raise to fail it.
 
 The operations are allocate, truncate, write, read, sync, create, open, lock, rename, remove, mkdir,
@@ -30,7 +30,7 @@ applies only to reads through a ``Reader``, not to whole-file reads.
 
 DISK_BYTES = 1 << 40
 
-Keep = Callable[[], bool]
+type Keep = Callable[[], bool]
 """A function that decides whether an unsynced sector, file size or name reached the disk."""
 
 

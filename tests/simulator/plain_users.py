@@ -68,7 +68,7 @@ class _Token(Struct):
     overlap_end_ms: float = inf
 
 
-Contents = tuple[object, ...]
+type Contents = tuple[object, ...]
 """The mode, and each user's roles and password, role's permissions and token's secrets."""
 
 

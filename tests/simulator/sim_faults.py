@@ -13,7 +13,7 @@ from msgspec import Struct
 from tests.simulator.sim_cluster import SimulatedCluster
 from tests.simulator.sim_node import SimulatedMachine
 
-Action = Callable[[], None]
+type Action = Callable[[], None]
 
 
 class FaultOptions(Struct, frozen=True, kw_only=True):

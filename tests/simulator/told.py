@@ -16,7 +16,7 @@ from tests.simulator.history import WrongAnswer
 from tests.simulator.oracle import Oracle
 from tests.simulator.plain_store import in_range
 
-Item = tuple[bytes, bytes, int]
+type Item = tuple[bytes, bytes, int]
 """A key, its value and its modification revision."""
 _REVISION = attrgetter("revision")
 

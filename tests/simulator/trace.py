@@ -11,7 +11,7 @@ from tests.simulator.virtual_time import present_gate
 
 _LINE_MAX = 1000
 
-WriteLine = Callable[[str], None]
+type WriteLine = Callable[[str], None]
 
 
 class Trace:

@@ -22,7 +22,7 @@ from tools.dashboards.spec import NEUTRAL, Kind, Panel, Query, Step
 
 SOURCE = models.DataSourceRef(type_val="prometheus", uid="${datasource}")
 
-_Graphic = timeseries.Panel | stat.Panel | statetimeline.Panel | heatmap.Panel | table.Panel
+type _Graphic = timeseries.Panel | stat.Panel | statetimeline.Panel | heatmap.Panel | table.Panel
 _LINES = (Kind.GRAPH, Kind.STACK, Kind.BARS)
 _GRID = common.GraphTresholdsStyleMode
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from tools.release.common import BIN
 from tools.release.image import ENGINES, find_engine
 
-Requirement = Callable[[], str | None]
+type Requirement = Callable[[], str | None]
 """Returns what the machine lacks, or None if the requirement is met."""
 
 

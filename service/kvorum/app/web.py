@@ -31,7 +31,7 @@ _IDLE_S = 620
 """Longer than load balancers keep idle connections (600 s on Google Cloud), so that the node never
 closes one while a request is on its way."""
 
-MakeGate = Callable[[Callable[[], int]], Gate | None]
+type MakeGate = Callable[[Callable[[], int]], Gate | None]
 """Builds a port's TLS acceptor, or None without TLS, given a function that counts free slots."""
 
 

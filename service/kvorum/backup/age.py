@@ -21,7 +21,7 @@ _UNSUPPORTED = re.compile(
 """The types of plugin and post-quantum recipients, such as age1yubikey1…, and other SSH keys."""
 _UNSUPPORTED_PRIVATE = re.compile(rb"^AGE-(?:PLUGIN-[A-Z0-9]+|SECRET-KEY-PQ)-", re.MULTILINE)
 
-Keys = Sequence[Any]
+type Keys = Sequence[Any]
 """pyrage's recipients or identities. Without any, nothing is encrypted."""
 
 

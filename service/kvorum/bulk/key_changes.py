@@ -8,7 +8,7 @@ from kvorum.util.text import common_prefix
 
 NAMED_KEYS_MAX = 1000
 
-ChangeKind = Literal["added", "changed", "deleted"]
+type ChangeKind = Literal["added", "changed", "deleted"]
 KINDS: tuple[ChangeKind, ...] = ("added", "changed", "deleted")
 
 

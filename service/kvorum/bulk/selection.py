@@ -95,7 +95,7 @@ class NamedKeys:
         return f"the {len(self.names)} keys"
 
 
-Selection = Scope | Span | NamedKeys
+type Selection = Scope | Span | NamedKeys
 
 
 def named(keys: Iterable[str]) -> Selection:

@@ -26,7 +26,7 @@ UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
 
 type Run[Declared: CommandArguments] = Callable[[Declared, Console], int]
-Outcome = Result | int | None
+type Outcome = Result | int | None
 """What a handler returns: a result to print, or else its exit code. None means success."""
 
 

@@ -105,7 +105,7 @@ class Interrupted(KeyboardInterrupt):
         self.code = 128 + number
 
 
-Handler = Callable[[int, FrameType | None], None]
+type Handler = Callable[[int, FrameType | None], None]
 
 
 @contextmanager
@@ -125,7 +125,7 @@ def handling(numbers: tuple[signal.Signals, ...], handler: Handler) -> Iterator[
             signal.signal(number, previous)
 
 
-Wait = Callable[["subprocess.Popen[bytes]", Callable[[int], None]], int]
+type Wait = Callable[[subprocess.Popen[bytes], Callable[[int], None]], int]
 """A function that waits for a child, forwards signals, and returns a shell-style exit code."""
 
 

@@ -20,10 +20,10 @@ class TypedDictionary(Protocol):
     __optional_keys__: ClassVar[frozenset[str]]
 
 
-Json = None | bool | int | float | str | Sequence["Json"] | Mapping[str, "Json"] | TypedDictionary
+type Json = bool | int | float | str | Sequence[Json] | Mapping[str, Json] | TypedDictionary | None
 """A value that ``put`` stores as JSON. ``bytes`` are stored unchanged instead."""
 
-Duration = float | timedelta
+type Duration = float | timedelta
 """A number of seconds, or a ``timedelta``."""
 
 MISSING: Any = object()
@@ -194,7 +194,7 @@ class Outcome(Struct, frozen=True):
     changed: int | None = None
 
 
-Author = Literal["user", "admin", "anonymous", "expiry"]
+type Author = Literal["user", "admin", "anonymous", "expiry"]
 """Who made a change: a user, the admin socket, an unauthenticated client, or a lease's expiry."""
 
 
@@ -432,8 +432,8 @@ class Members(Struct, frozen=True, rename="camel"):
 
 # --- Users, roles and tokens -----------------------------------------------------------------
 
-Access = Literal["read", "write", "both"]
-UsersModeName = Literal["off", "optional", "on"]
+type Access = Literal["read", "write", "both"]
+type UsersModeName = Literal["off", "optional", "on"]
 
 
 class Permission(Struct, frozen=True, omit_defaults=True):

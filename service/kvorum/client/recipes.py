@@ -216,7 +216,7 @@ def _none_if_outdated(error: ClientError) -> Any:
 
 # --- once ------------------------------------------------------------------------------------
 
-Tick = int | float | str | date
+type Tick = int | float | str | date
 """The identity of one scheduled run: a number, a datetime, a date or a string."""
 
 TICKS_KEPT = 256

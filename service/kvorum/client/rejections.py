@@ -15,7 +15,7 @@ import msgspec
 
 from kvorum.util.text import printable
 
-FieldPath = tuple[str | int, ...]
+type FieldPath = tuple[str | int, ...]
 """The names and list positions that lead to a nested value."""
 
 IS_MISSING = "is missing"

@@ -27,7 +27,7 @@ from kvorum.client.values import to_builtins
 
 _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need quoting.
 
-Query = tuple[tuple[str, str], ...]
+type Query = tuple[tuple[str, str], ...]
 
 
 class Response(Struct, frozen=True):

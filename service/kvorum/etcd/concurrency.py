@@ -54,7 +54,7 @@ class Candidate(NamedTuple):
     """The revision of this request's write. Later than ``create_revision`` if the key existed."""
 
 
-Held = tuple[Candidate, int]
+type Held = tuple[Candidate, int]
 """A lock holder or election leader, and the store revision at which it was seen to be first."""
 
 

@@ -120,8 +120,8 @@ def _stream_details(failure: CallFailed) -> Mapping[str, Any]:
 
 _CONVERSION_FACTOR = 2
 """A response counts twice while it is converted, because it is also held as JSON text."""
-_Send = Callable[[bytes], Awaitable[None]]
-_More = Callable[[], Awaitable[Iterator[bytes]]] | None
+type _Send = Callable[[bytes], Awaitable[None]]
+type _More = Callable[[], Awaitable[Iterator[bytes]]] | None
 
 
 class JsonCall:

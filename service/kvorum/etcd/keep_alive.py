@@ -30,7 +30,7 @@ REQUESTS_PER_PENDING_WRITE: Final = 50
 SHARE: Final = 4
 """One stream uses at most a quarter of a limit that it shares with other clients."""
 
-_Renewed = dict[int, int | Exception]
+type _Renewed = dict[int, int | Exception]
 """The TTL in seconds or the error, by lease number."""
 
 

@@ -52,7 +52,7 @@ _NO_LEADER: Final = EtcdError.NO_LEADER.text
 
 _log = logging.getLogger("kvorum.etcd")
 
-Prepare = Callable[[], Awaitable[None]]
+type Prepare = Callable[[], Awaitable[None]]
 
 
 class WaitLimits(NamedTuple):

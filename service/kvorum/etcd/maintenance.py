@@ -327,7 +327,7 @@ def _health_response(node: KvService, service_name: str) -> pb.HealthCheckRespon
 
 # --- HTTP probes ----------------------------------------------------------------------------------
 
-Query = Mapping[str, Sequence[str]]
+type Query = Mapping[str, Sequence[str]]
 
 _CHECKS: Final = {
     "/livez": ("serializable_read",),

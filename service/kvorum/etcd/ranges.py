@@ -29,8 +29,8 @@ from kvorum.node.api import (
 CHUNK_BYTES: Final = 1 << 20
 """A ``RangeStream`` message ends at this size. Most clients reject messages above 4 MiB."""
 
-Item = tuple[bytes, Record]
-Part = tuple[KeyRange, int]
+type Item = tuple[bytes, Record]
+type Part = tuple[KeyRange, int]
 """A key range and the revision at which to read it. At revision 0 it is empty."""
 
 
@@ -144,7 +144,7 @@ class CountCache:
 
 _Request = pb.RangeRequest
 _Response = pb.RangeResponse
-_Found = Building[bool]
+type _Found = Building[bool]
 """Steps that add keys to a response, and return whether the limit left some out."""
 
 _SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](

@@ -26,7 +26,7 @@ CACHED_HANDLERS_MAX: Final = SERVICES_MAX
 """The number of callers whose handlers are cached. Each uses a few kilobytes."""
 
 
-HandlerFactory = Callable[[KvService], Handlers]
+type HandlerFactory = Callable[[KvService], Handlers]
 """Builds the handlers for one caller. It must return the same set of methods every time."""
 
 

@@ -23,7 +23,7 @@ from kvorum.net.http2.server_calls import TOO_MUCH_UNREAD
 
 type Building[_Result] = Generator[int | None, None, _Result]
 """Yields None after a slice of work, or a number of bytes to reserve."""
-Steps = Building[bytes | None]
+type Steps = Building[bytes | None]
 
 TIME_SLICE_S: Final = 0.002
 """The time to spend per loop iteration. It is exceeded only if a single slice takes longer."""

@@ -457,7 +457,7 @@ def applied(response_steps: Steps) -> Steps:
 
 # --- Required permissions -------------------------------------------------------------------------
 
-Request = pb.RangeRequest | pb.PutRequest | pb.DeleteRangeRequest | pb.TxnRequest
+type Request = pb.RangeRequest | pb.PutRequest | pb.DeleteRangeRequest | pb.TxnRequest
 
 
 def accesses(request: Request) -> Iterator[tuple[Access, KeyRange]]:

@@ -271,9 +271,9 @@ _IS_EMPTY: Final = "mvcc: watcher range is empty"
 _IS_DUPLICATE: Final = "mvcc: duplicate watch ID provided on the WatchStream"
 _IS_COMPACTED: Final = "etcdserver: mvcc: required revision has been compacted"
 
-_Caller = KvService | Exception | None
+type _Caller = KvService | Exception | None
 """The service of the caller who is creating a watch, or the error that prevents it."""
-_Request = tuple[pb.WatchRequest, _Caller]
+type _Request = tuple[pb.WatchRequest, _Caller]
 _TRANSIENT: Final = (Status.UNAVAILABLE, Status.RESOURCE_EXHAUSTED)
 
 

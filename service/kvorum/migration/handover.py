@@ -21,7 +21,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.net.http2.calls import CallFailed
 from kvorum.util.text import counted
 
-Access = Literal["read", "write", "both"]
+type Access = Literal["read", "write", "both"]
 _TYPES: Final[dict[Access, pb.Permission.Type.ValueType]] = {
     "read": pb.Permission.READ,
     "write": pb.Permission.WRITE,

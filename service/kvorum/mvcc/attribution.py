@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import Command
 from kvorum.mvcc.hashing import PRIME, REVISION_FACTOR, author_factor
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EXPIRY, Attribution, Author, AuthorKind, Outcome
 
-Run = tuple[int, int, Author]
+type Run = tuple[int, int, Author]
 """A run's first revision, its Unix time in milliseconds (0 if unstamped) and its author."""
 
 _USER_MARK: Final = "@"

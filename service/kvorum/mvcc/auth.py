@@ -180,7 +180,7 @@ class ExpiredSecret(NamedTuple):
         return f"{token} has expired; create a new one with `kvorum token create`"
 
 
-_LoginRank = tuple[int, int, int, str]
+type _LoginRank = tuple[int, int, int, str]
 """A login token's ``used_ms``, ``made_ms``, position and ID. The lowest is evicted first."""
 
 

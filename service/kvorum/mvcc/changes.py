@@ -65,7 +65,7 @@ class Received(Row, frozen=True, tag=18):
     time_ms: int  # when this batch arrived
 
 
-Frame = BatchHead | UsersBlock | Events | Received
+type Frame = BatchHead | UsersBlock | Events | Received
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)

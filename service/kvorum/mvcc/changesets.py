@@ -35,7 +35,7 @@ class Label(Row, frozen=True):
 
 UNLABELLED: Final = Label()
 
-LabelRow = tuple[int, Label]
+type LabelRow = tuple[int, Label]
 """A revision and its label."""
 
 

@@ -203,7 +203,7 @@ class RehashPassword(Row, frozen=True, tag=17):
     password_hash: str
 
 
-Change = (
+type Change = (
     SetMode
     | AddUser
     | DeleteUser
@@ -360,7 +360,7 @@ class DeleteOp(Row, frozen=True, tag=2):
     limit: int = 0  # 0 for all, which fails if there are more than DELETE_KEYS_MAX
 
 
-WriteOp = PutOp | DeleteOp
+type WriteOp = PutOp | DeleteOp
 
 DELETE_KEYS_MAX = 10_000
 """The most keys that are deleted without a pause, and so the most that a ``Txn`` may delete."""
@@ -570,7 +570,7 @@ class NestedOp(Row, frozen=True, tag=5):
     orelse: tuple[EtcdOp, ...]
 
 
-EtcdOp = PutOp | DeleteOp | UpdateOp | ReadOp | NestedOp
+type EtcdOp = PutOp | DeleteOp | UpdateOp | ReadOp | NestedOp
 
 
 class EtcdTxn(Row, frozen=True, tag=15):
@@ -621,7 +621,7 @@ class InChangeset(Row, frozen=True, tag=50):
         return self.command.after_index
 
 
-PlainCommand = (
+type PlainCommand = (
     Put
     | CompareAndSet
     | Delete
@@ -644,7 +644,7 @@ PlainCommand = (
     | RemoveRetention
     | ForgetKey
 )
-Command = PlainCommand | InChangeset
+type Command = PlainCommand | InChangeset
 KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
 """The commands that name the keys that they write."""
 

@@ -24,7 +24,7 @@ from kvorum.mvcc.types import Change, Event, KeyRange, Record
 FEW_EVENTS: Final = 16
 """The number of a revision's events that are searched linearly before an index is built."""
 
-Entry = Event | list[Event]
+type Entry = Event | list[Event]
 """The events of one revision: a single event, or a list if there are several or none."""
 _key_of: Final = attrgetter("key")
 _tombstone_of: Final = attrgetter("key", "revision")

@@ -80,7 +80,7 @@ class ChangesPage(Struct, frozen=True):
     rest: tuple[int, int] | None
 
 
-_Examined = tuple[tuple[int, int], PastEvent | None]
+type _Examined = tuple[tuple[int, int], PastEvent | None]
 """The revision and ordinal of a change, and the change if its key is selected."""
 
 

@@ -38,7 +38,7 @@ times shorter.
 Both values must be equal on all replicas.
 """
 
-Number = tuple[str, str, str]
+type Number = tuple[str, str, str]
 """The sign, digits d and exponent e of 0.d * 10**e.
 
 The digits have no leading or trailing zeros, and are empty for zero.

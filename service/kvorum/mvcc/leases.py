@@ -68,9 +68,9 @@ NEWEST_MAX: Final = 1000
 ENDED_MAX: Final = 10_000
 """Between this many and twice as many ended leases are remembered for continuous backups."""
 
-LeaseRow = tuple[str, int, int]
+type LeaseRow = tuple[str, int, int]
 """A lease as stored in a snapshot: ID, ttl_ms and deadline_ms."""
-LeasesView = FrozenMap[str, LeaseRow]
+type LeasesView = FrozenMap[str, LeaseRow]
 """A point-in-time view of the leases, which can be read once."""
 
 

@@ -98,8 +98,8 @@ BLOCK_BYTES: Final = 256 << 10
 BLOCK_ITEMS: Final = 512
 """The most items in a block, so that a block of small items takes no longer to process."""
 
-_Count = Annotated[int, Meta(ge=0)]
-OutcomeRow = tuple[str, Status, str, _Count, _Count, _Count, _Count]
+type _Count = Annotated[int, Meta(ge=0)]
+type OutcomeRow = tuple[str, Status, str, _Count, _Count, _Count, _Count]
 """An outcome's fields up to ``changed``, and the index of the log entry that produced it."""
 
 
@@ -113,9 +113,9 @@ class RowKind(IntEnum):
 
 _DELETED, _PRESENT, _REPLACED = RowKind  # Cached, because enum member lookup is slow.
 
-EventRow = tuple[_Count, _Count, bytes, RowKind, Record | None, Record | None]
+type EventRow = tuple[_Count, _Count, bytes, RowKind, Record | None, Record | None]
 """An encoded event: revision, time_ms, key, kind, record and previous record."""
-RetainedRow = tuple[_Count, _Count, _Count, Attribution | None, bytes, Record | None]
+type RetainedRow = tuple[_Count, _Count, _Count, Attribution | None, bytes, Record | None]
 """A retained change: revision, ordinal, time_ms, attribution, key and previous record."""
 
 
@@ -206,7 +206,7 @@ class PartialBlock(Row, frozen=True, tag=15):
     numbers: Sequence[_Count]
 
 
-Block = (
+type Block = (
     OutcomeBlock
     | ResultBlock
     | FingerprintBlock

@@ -557,7 +557,7 @@ def charge_of_puts(puts: Iterable[Put | PutOp]) -> int:
 ALL: Final = 1 << 63
 """The initial ``compactable_revision``: before the first batch, any revision may be compacted."""
 
-_Boxed = Any
+type _Boxed = Any
 """An ``int`` that stays one object in compiled code.
 
 mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a record or an event.

@@ -226,7 +226,7 @@ class Renewed(Row, frozen=True, tag=3):
     ttls_ms: tuple[int, ...]
 
 
-Result = Incremented | Branches | Renewed
+type Result = Incremented | Branches | Renewed
 """What a command returns besides its status. Read it with :mod:`kvorum.mvcc.results`."""
 
 

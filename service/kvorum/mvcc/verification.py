@@ -54,7 +54,7 @@ class _SomeUsers(Protocol):
     def tokens(self) -> Sequence[Token]: ...
 
 
-Records = tuple[list[bytes], list[Record]]
+type Records = tuple[list[bytes], list[Record]]
 """Consecutive keys, and their records."""
 
 

@@ -32,7 +32,7 @@ else:
 
 __all__ = ("ASGIApp", "HTTPScope", "Message", "Receive", "ReceiveMessage", "Scope", "Send")
 
-Headers = tuple[tuple[bytes, bytes], ...]
+type Headers = tuple[tuple[bytes, bytes], ...]
 
 JSON_TYPE: Final = b"application/json"
 PROBLEM_TYPE: Final = b"application/problem+json"

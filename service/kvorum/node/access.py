@@ -48,7 +48,7 @@ from kvorum.node.types import Action
 
 # --- Permissions ----------------------------------------------------------------------
 
-Need = tuple[Access, KeyRange]
+type Need = tuple[Access, KeyRange]
 """Read or write access to all keys of a range."""
 
 

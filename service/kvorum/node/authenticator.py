@@ -238,7 +238,7 @@ class LoginLimitWarning:
 
 # --- The authenticator ------------------------------------------------------------------------
 
-_CacheKey = bytes | tuple[bytes, PeerCertificate | None, bool]
+type _CacheKey = bytes | tuple[bytes, PeerCertificate | None, bool]
 """Identifies cached credentials, and whether their caller is served without them.
 
 For a token that is needed, it is the Authorization header itself.

@@ -147,7 +147,7 @@ class Move(Struct, frozen=True, tag="move", forbid_unknown_fields=True):
     address: str
 
 
-Change = AddLearner | Promote | Remove | Replace | Move
+type Change = AddLearner | Promote | Remove | Replace | Move
 
 
 class ChangeRejected(Exception):

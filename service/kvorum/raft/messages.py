@@ -191,7 +191,7 @@ class StatusNote(_Envelope, frozen=True, kw_only=True):
     report: bytes = b""
 
 
-Message = (
+type Message = (
     RequestVote
     | VoteResponse
     | AppendEntries

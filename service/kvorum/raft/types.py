@@ -89,10 +89,10 @@ class Transfer(Struct):
 
 # --- Configuration --------------------------------------------------------------------
 
-RandomTicks = Callable[[int, int], int]
+type RandomTicks = Callable[[int, int], int]
 """Returns a random integer from ``low`` to ``high``, inclusive. The core's only randomness."""
 
-RegisteredAt = Callable[[NodeId], Index | None]
+type RegisteredAt = Callable[[NodeId], Index | None]
 """Returns the index of the entry that registers a member's data directory, committed or not.
 
 It returns ``APPLIED`` once that entry is applied, and None if the log has no such entry.

@@ -642,7 +642,7 @@ class _Txn(FastRequest):
         return txn_operation(self.route, self._txn)
 
 
-Handler = Callable[[KvService, str], Coroutine[Any, Any, EncodedResponse]]
+type Handler = Callable[[KvService, str], Coroutine[Any, Any, EncodedResponse]]
 """A controller's function, which takes the caller's service and the request ID."""
 
 

@@ -41,7 +41,7 @@ from kvorum.rest.schemas import AcceptedResponse, Problem, RequestBody
 from kvorum.rest.urls import SELECT_ALL
 from kvorum.version import VERSION
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 _RESPONSES = "#/components/responses/"
 _SCHEMAS = "#/components/schemas/"

@@ -49,7 +49,7 @@ from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
 from kvorum.util.reporting import reporting
 from kvorum.util.shell import in_backticks, option
 
-Progress = Callable[[int, int], None]
+type Progress = Callable[[int, int], None]
 """A progress callback that receives the work done and its total, which may change."""
 
 REVISION_MAX = 8 * 10**15

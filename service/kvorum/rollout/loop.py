@@ -51,7 +51,7 @@ A leader needs a majority of the voters. Find out why pods are not ready, and re
 first. Only if most volumes are lost, see docs/how-to/restore-on-kubernetes.md.
 If a name cannot be resolved, the pod is missing, or the release name or namespace is wrong."""
 
-Plan = Callable[[View], Step]
+type Plan = Callable[[View], Step]
 Action = TransferLeadership | RemoveMember | AddMember | PromoteMember
 
 

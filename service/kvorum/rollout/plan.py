@@ -220,7 +220,7 @@ class Finished(Struct, frozen=True):
     message: str
 
 
-Step = TransferLeadership | RemoveMember | AddMember | PromoteMember | Wait | Abort | Finished
+type Step = TransferLeadership | RemoveMember | AddMember | PromoteMember | Wait | Abort | Finished
 
 
 _SAFE_VOTERS = 3

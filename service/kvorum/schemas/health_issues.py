@@ -24,7 +24,7 @@ DISK_LOW: Final = 0.15
 _DISK_FULL = 0.05
 """The free shares of a disk at which the alert KvorumDiskSpaceLow warns, and becomes critical."""
 
-Severity = Literal["critical", "warning", "notice"]
+type Severity = Literal["critical", "warning", "notice"]
 """An issue is critical if clients are affected, or would be by the next failure.
 
 A notice describes a past or coming event, and the cluster can be healthy despite it.

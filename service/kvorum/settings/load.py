@@ -398,7 +398,7 @@ def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
     return settings
 
 
-Conflicts = Iterator[tuple[set[str], Problem]]
+type Conflicts = Iterator[tuple[set[str], Problem]]
 """Problems between variables, each with the names of the variables involved."""
 
 

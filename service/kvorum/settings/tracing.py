@@ -41,7 +41,7 @@ _GRPC_HEADER = re.compile(r"[0-9a-z_.-]+=[\x20-\x7e]*")
 _HTTP_HEADER = re.compile(r"[0-9a-z_.!#$%&'*+^`|~-]+=[^\x00-\x1f\x7f\ud800-\udfff]*")
 
 
-FaultsIn = Callable[[Mapping[str, str]], Mapping[str, str]]
+type FaultsIn = Callable[[Mapping[str, str]], Mapping[str, str]]
 """A function that returns the problem of each invalid variable, keyed by its name."""
 
 

@@ -252,8 +252,8 @@ class _Window:
 
 # --- The port and its OS implementation ---------------------------------------------------
 
-_Buffers = Sequence[bytes] | Sequence[memoryview]
-_Write = Callable[[int, _Buffers, int], int]
+type _Buffers = Sequence[bytes] | Sequence[memoryview]
+type _Write = Callable[[int, _Buffers, int], int]
 
 TEMPORARY_SUFFIX = ".tmp"
 """The suffix of files that are still being written."""

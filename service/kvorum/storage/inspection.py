@@ -101,7 +101,7 @@ class StartPrediction(Struct, frozen=True):
     as_last_copy: Recovered | None = None
 
 
-Found = FoundSegment | FoundRecord | Damage
+type Found = FoundSegment | FoundRecord | Damage
 
 
 def read_log(fs: FileSystem, directory: Path) -> Iterator[Found]:

@@ -27,7 +27,7 @@ STEP_BYTES: Final = 1 << 20
 STEP_ENTRIES: Final = 256
 """A step ends after about this many bytes or entries."""
 
-Steps = Generator[Sequence[Entry]]
+type Steps = Generator[Sequence[Entry]]
 """Blocking steps, each of which yields the log entries that it read."""
 
 

@@ -199,7 +199,7 @@ AHEAD_BYTES = 1 << 20
 FREE_STEP_BYTES = 8 << 20
 """The bytes of a backup's file that one worker job frees."""
 
-OnInstall = Callable[[EntryId], None]
+type OnInstall = Callable[[EntryId], None]
 """Runs on the worker with a received snapshot's last entry, before a restart can find that file."""
 
 

@@ -45,11 +45,11 @@ following records that cost, about a third of their disk writes and sync time.
 _SMALL_BYTES = 64 << 10
 """Zeros follow only records up to this size. After larger ones they cost more than they save."""
 
-FreeSpace = Callable[[], object]
+type FreeSpace = Callable[[], object]
 """A blocking callback that frees disk space by removing dispensable files."""
-UseLevel = Callable[[int], None]
+type UseLevel = Callable[[int], None]
 """A blocking callback that records a new format level in the data directory."""
-Observe = Callable[[float, int, int], None]
+type Observe = Callable[[float, int, int], None]
 """A callback that receives the seconds, bytes and entries of each batch, on the worker's thread."""
 
 

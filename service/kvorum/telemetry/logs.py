@@ -21,8 +21,8 @@ import msgspec
 
 from kvorum.util.text import printable_json, takes_escapes
 
-Level = Literal["debug", "info", "warning", "error"]
-Format = Literal["auto", "human", "json"]
+type Level = Literal["debug", "info", "warning", "error"]
+type Format = Literal["auto", "human", "json"]
 
 _LIBRARY_LEVELS = {
     **dict.fromkeys(("asyncio", "grpc", "litestar", "uvicorn", "uvicorn.access"), logging.WARNING),

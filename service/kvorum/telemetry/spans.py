@@ -17,7 +17,7 @@ from kvorum.raft.types import NodeId
 
 # --- Interfaces ------------------------------------------------------------------------------
 
-Attributes = Mapping[str, str | int]
+type Attributes = Mapping[str, str | int]
 
 LINKS_MAX = 128
 """OpenTelemetry's default limit on links per span. A larger batch links only its first requests."""

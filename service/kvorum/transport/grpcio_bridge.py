@@ -208,7 +208,7 @@ class Relay(_End):
 
 # --- Call context ---------------------------------------------------------------------------------
 
-Context = aio.ServicerContext[bytes, bytes]
+type Context = aio.ServicerContext[bytes, bytes]
 
 CODES = {code.value[0]: code for code in grpc.StatusCode}
 """grpcio's status codes by number."""
@@ -223,8 +223,8 @@ def metadata_of(context: Context) -> dict[str, str]:
 # --- Metrics --------------------------------------------------------------------------------------
 
 type Handler = "grpc.RpcMethodHandler[Any, Any]"  # not generic at run time
-Continuation = Callable[[grpc.HandlerCallDetails], Awaitable["Handler | None"]]
-Behaviour = Callable[[Any, Any], Any]
+type Continuation = Callable[[grpc.HandlerCallDetails], Awaitable[Handler | None]]
+type Behaviour = Callable[[Any, Any], Any]
 
 
 class CallCounter(aio.ServerInterceptor):

@@ -107,7 +107,7 @@ class RepeatedWarnings:
         self._throttle.reset(key)
 
 
-Flush = Callable[[], None]
+type Flush = Callable[[], None]
 
 _TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY, RejectionKind.SECOND_PROCESS)
 """Rejections that resolve by themselves."""

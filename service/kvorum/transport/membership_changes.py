@@ -98,7 +98,7 @@ class StopAsRemoved(Struct, frozen=True):
     why: str
 
 
-Effect = Exclude | Include | ReportRejection | ReplaceMember | StopAsRemoved | Assignment
+type Effect = Exclude | Include | ReportRejection | ReplaceMember | StopAsRemoved | Assignment
 """An ``Assignment`` restarts the node with another member id."""
 
 

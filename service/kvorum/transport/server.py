@@ -64,7 +64,7 @@ from kvorum.transport.watch import WATCH_SERVICE, WatchService
 
 # --- Peer streams ---------------------------------------------------------------------------------
 
-Deliver = Callable[[Sequence[Message]], None]
+type Deliver = Callable[[Sequence[Message]], None]
 """Receives the messages of one frame on the event loop. It must not block or raise."""
 
 MALFORMED = "malformed"
@@ -293,10 +293,10 @@ class IncomingStreams:
 
 CLUSTER_ID_METADATA = "kvorum-cluster-id"
 
-Request = RequestVote | AppendEntries
-Response = VoteResponse | AppendResponse
-Decode = Callable[[bytes, NodeId], Request]
-_Key = tuple[NodeId, type[Response], bool]
+type Request = RequestVote | AppendEntries
+type Response = VoteResponse | AppendResponse
+type Decode = Callable[[bytes, NodeId], Request]
+type _Key = tuple[NodeId, type[Response], bool]
 
 
 class UnaryCalls:
@@ -495,7 +495,7 @@ RAFT_SERVICE = pb.DESCRIPTOR.services_by_name["RaftService"].full_name
 _SERVICES = (RAFT_SERVICE, WATCH_SERVICE)
 _WATCH_METHOD = f"/{WATCH_SERVICE}/Watch"
 _STATUS = health_pb2.HealthCheckResponse
-_Serve = Callable[[StreamServerCall], Coroutine[Any, Any, None]]
+type _Serve = Callable[[StreamServerCall], Coroutine[Any, Any, None]]
 
 
 def _counted(path: str, serve: _Serve, calls: GrpcMetrics) -> StreamHandler:

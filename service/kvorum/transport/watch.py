@@ -160,10 +160,10 @@ WATCH_SERVICE = pb.DESCRIPTOR.services_by_name["Watch"].full_name
 _AUTHORIZATION = "authorization"
 OLDEST_REVISION_METADATA = "kvorum-oldest-revision"
 
-Send = Callable[[bytes], Awaitable[None]]
+type Send = Callable[[bytes], Awaitable[None]]
 
 
-OpenWatch = Callable[[Caller, WatchRequest], Awaitable[Watch]]
+type OpenWatch = Callable[[Caller, WatchRequest], Awaitable[Watch]]
 """A function that opens a watch for a client. It raises the node service's errors."""
 
 

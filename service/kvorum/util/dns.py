@@ -50,10 +50,10 @@ LATE_RESULT_S = 10.0
 REFRESH_S = 30.0
 """The minimum interval between lookups of a name that is not in use."""
 
-AddrInfo = tuple[int, int, int, str, Any]
+type AddrInfo = tuple[int, int, int, str, Any]
 """One result of ``socket.getaddrinfo``. The first item is the address family."""
 
-Name = tuple[str, int]
+type Name = tuple[str, int]
 """A host name or an IP address, and a port."""
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from typing import Protocol
 
-Progress = Callable[[int], None]
+type Progress = Callable[[int], None]
 """A callback that receives the total amount of work done so far."""
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from jsonschema_rs import validator_for
 
-Schema = dict[str, Any]
+type Schema = dict[str, Any]
 
 _TEXT: Schema = {"type": "string", "minLength": 1}
 _DURATION: Schema = {"type": "string", "pattern": r"^([0-9]+(ms|s|m|h))+$"}

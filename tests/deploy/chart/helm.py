@@ -26,7 +26,7 @@ OWNED = {
 }
 """The settings that only the chart may set."""
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 class Refused(Exception):

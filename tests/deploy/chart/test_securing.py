@@ -12,7 +12,7 @@ from kvorum.util.reporting import ToolError
 from tests.deploy.chart.helm import Manifest, Refused, environment, one, render
 from tests.deploy.chart.live_releases import live
 
-Values = dict[str, object]
+type Values = dict[str, object]
 
 OPEN: Values = {"auth.enabled": False}
 OPTIONAL: Values = {"auth.stage": "optional", "auth.peers": "optional"}

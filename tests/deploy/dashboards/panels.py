@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[3]
 DIRECTORY = ROOT / "deploy" / "helm" / "kvorum" / "dashboards"
 FILES = sorted(DIRECTORY.glob("*.json"))
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 class Target(Struct, frozen=True):

@@ -17,7 +17,7 @@ EVENTS_S = (2701, 2920, 3307, 3599, 3600)
 """Times all over a step of 15 minutes, and at different distances from a scrape."""
 STEPS = pytest.mark.parametrize("step_s", [60, 900], ids=["hour", "day"])
 
-Series = Callable[[int], int | None]
+type Series = Callable[[int], int | None]
 """Returns the value at a second, or None if the scrape fails."""
 
 

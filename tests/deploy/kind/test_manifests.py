@@ -19,7 +19,7 @@ from tests.deploy.kind.stand_ins import KIND, ROOT
 CHART = ROOT / "deploy" / "helm" / "kvorum"
 MONITORING = KIND / "monitoring"
 FILES = ("namespaces.yaml", "monitoring/monitoring.yaml")
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 def load(path: Path) -> list[Manifest]:

@@ -95,7 +95,7 @@ class Load:
             await health.Check(health_pb2.HealthCheckRequest(), timeout=TIMEOUT_S)
 
 
-Turns = Iterator[Coroutine[Any, Any, object]]
+type Turns = Iterator[Coroutine[Any, Any, object]]
 
 
 def _transaction(node: int) -> Mapping[str, Any]:

@@ -22,7 +22,7 @@ RULES = {"groups": [{"name": "down", "rules": [{"alert": "KvorumDown", "expr": "
 """The shipped rules would take minutes to fire."""
 NUMBER = r"\d[\d.e-]*"
 
-Expected = Mapping[str, tuple[str, str]]
+type Expected = Mapping[str, tuple[str, str]]
 """Each tile's text, as a regular expression, and its colour."""
 
 HEALTHY: Expected = {

@@ -63,7 +63,7 @@ def _resource(plural: str, kind: str) -> dict[str, Any]:
 
 _MISSING = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound"}
 
-Find = Callable[[str, str, str], Manifest | None]
+type Find = Callable[[str, str, str], Manifest | None]
 """A lookup of a live object by kind, namespace and name."""
 
 

@@ -9,7 +9,7 @@ from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
 from tests.support.wait import eventually_async
 
 REST_PORT = 8081
-Members = dict[str, str]
+type Members = dict[str, str]
 """Roles by pod name, or by address for a member whose name is not known yet."""
 
 

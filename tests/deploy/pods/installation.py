@@ -16,7 +16,7 @@ from tests.deploy.pods.traffic import Tally, Traffic
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
 from tests.support.wait import eventually_async
 
-Values = Mapping[str, Any]
+type Values = Mapping[str, Any]
 SHORT_DELAYS: Values = {
     "minReadySeconds": 0,
     "preStopSeconds": 1,

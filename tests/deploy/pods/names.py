@@ -18,7 +18,7 @@ _HEADER = struct.Struct("!6H")
 _RESPONSE, _AUTHORITATIVE, _RECURSION = 0x8000, 0x0400, 0x0180
 _SOA_TYPE = 6
 
-Resolve = Callable[[str], Sequence[str] | None]
+type Resolve = Callable[[str], Sequence[str] | None]
 """A lookup from a lower-case name without a trailing dot to IPv4 addresses, or None."""
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 """A Kubernetes object, or a part of one, as parsed from YAML."""
 
 

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from tests.deploy.pods.objects import Manifest, Refused
 
-Execute = Callable[[Sequence[str]], Awaitable[int]]
+type Execute = Callable[[Sequence[str]], Awaitable[int]]
 """A function that runs a command in the container and returns its exit code."""
 
 

@@ -21,7 +21,7 @@ from tests.deploy.pods.sandbox import ROOT, VENV
 CHART = ROOT / "deploy/helm/kvorum"
 HELM = VENV / "bin/helm"
 _HOOK, _WEIGHT = "helm.sh/hook", "helm.sh/hook-weight"
-Values = Mapping[str, Any]
+type Values = Mapping[str, Any]
 
 
 def render(

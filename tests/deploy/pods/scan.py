@@ -29,9 +29,9 @@ from tests.deploy.pods.sandbox import ROOT
 from tests.support.etcd.permission_table import ROWS, is_auth_error
 from tests.support.rest.routes import ROUTES
 
-Asked = tuple[str, str]
+type Asked = tuple[str, str]
 """An HTTP method and a path."""
-Answers = dict[Asked, tuple[int, str]]
+type Answers = dict[Asked, tuple[int, str]]
 """The status and body for each request. Status 0 means that no response arrived."""
 
 _LISTENS = {"tcp": "0A", "tcp6": "0A", "udp": "07", "udp6": "07"}

@@ -16,7 +16,7 @@ from tests.deploy.pods.objects import Refused
 from tests.support.tasks import cancel_and_join
 from tests.support.wait import eventually_async
 
-Step = Callable[[Installation], Awaitable[None]]
+type Step = Callable[[Installation], Awaitable[None]]
 
 
 async def selftest(installation: Installation) -> None:

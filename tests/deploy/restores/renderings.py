@@ -9,7 +9,7 @@ from tests.deploy.chart.helm import Manifest, manifests, one, template
 DESIRED = "prod-kvorum-desired"
 SURVIVOR = 2
 
-Pairs = tuple[tuple[str, str], ...]
+type Pairs = tuple[tuple[str, str], ...]
 
 
 class Resource(NamedTuple):

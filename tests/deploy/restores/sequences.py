@@ -29,7 +29,7 @@ LONG_S = 2 * 3600.0
 _HARMLESS = ("deploy", "roll back", "all pods restart")
 """The steps that must not disturb a running command."""
 
-Step = tuple[str, Callable[[Release], object]]
+type Step = tuple[str, Callable[[Release], object]]
 
 
 def steps(release: Release, troubles_max: int) -> Iterator[Step]:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-Series = dict[str, str]
+type Series = dict[str, str]
 
 
 class Scenario(Struct, frozen=True):

@@ -63,7 +63,7 @@ class Arena(Struct):
         return rest
 
 
-Step = Callable[[Arena], Awaitable[None]]
+type Step = Callable[[Arena], Awaitable[None]]
 """A function that injects a fault, waits for what must still work, and heals it."""
 
 

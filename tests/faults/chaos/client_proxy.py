@@ -10,7 +10,7 @@ from random import Random
 
 from tests.support.tasks import cancel_and_join
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 _LENGTH = re.compile(rb"\r\ncontent-length: (\d+)", re.IGNORECASE)
 _DISCONNECTED = (OSError, asyncio.IncompleteReadError)

@@ -48,8 +48,8 @@ PEER_LINKS = {
 _THREADS = 32  # Each activity of a sync client blocks one.
 
 
-Fault = Callable[[], Awaitable[None]]
-Meanwhile = Callable[[], AbstractAsyncContextManager[None]]
+type Fault = Callable[[], Awaitable[None]]
+type Meanwhile = Callable[[], AbstractAsyncContextManager[None]]
 """Further checks or faults, which are entered before a fault and left before it is healed."""
 
 

@@ -13,7 +13,7 @@ from random import Random
 from tests.faults.chaos.arena import Arena, Scenario, Step
 from tests.support.wait import eventually_async
 
-Damage = Callable[[Path, Random], None]
+type Damage = Callable[[Path, Random], None]
 """A function that corrupts the files in a data directory."""
 
 

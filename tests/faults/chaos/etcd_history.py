@@ -82,7 +82,7 @@ def require(is_true: object, message: str) -> None:
 
 # --- The model ---------------------------------------------------------------------------------
 
-State = dict[bytes, pb.KeyValue]
+type State = dict[bytes, pb.KeyValue]
 _RESULTS = {
     pb.Compare.EQUAL: operator.eq,
     pb.Compare.NOT_EQUAL: operator.ne,

@@ -14,8 +14,8 @@ from tests.faults.chaos.rest_client import Broken, NotSent, RestResponse
 from tests.faults.chaos.workload import WorkloadOptions
 from tests.support.wait import eventually_async
 
-Member = Mapping[str, Any]
-Members = Mapping[str, Member]
+type Member = Mapping[str, Any]
+type Members = Mapping[str, Member]
 """Members by address."""
 
 

@@ -19,11 +19,11 @@ SPARE = 6
 """A node that may join."""
 MACHINES = (*NODES, SPARE)
 PEER_PORT, REST_PORT = 7000, 8000
-Link = tuple[int, int]
+type Link = tuple[int, int]
 """Sender and receiver."""
 
 
-Addresses = Mapping[int, tuple[str, int]]
+type Addresses = Mapping[int, tuple[str, int]]
 """Host and port of every node."""
 
 

@@ -40,7 +40,7 @@ class RestResponse(Struct, frozen=True):
     text: str = ""
 
 
-_Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type _Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class RestClient:

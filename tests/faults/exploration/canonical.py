@@ -16,10 +16,10 @@ from msgspec import Struct
 from kvorum.raft.membership import decode_membership
 from kvorum.raft.types import Entry, EntryKind
 
-Names = Mapping[str, str]
+type Names = Mapping[str, str]
 """A mapping from each member's ID to its new ID."""
 
-Form = object
+type Form = object
 _ATOMS = (int, float, bytes, type(None))
 
 

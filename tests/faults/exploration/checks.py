@@ -13,7 +13,7 @@ from tests.faults.exploration.local import Facts
 from tests.faults.exploration.numbering import Numbers
 from tests.simulator.checks import require
 
-Log = tuple[Entry, ...]
+type Log = tuple[Entry, ...]
 
 
 def wins_alone(leaders: Sequence[int], term: Term, node: int) -> None:

@@ -10,7 +10,7 @@ from tests.faults.exploration.local import Locals
 from tests.faults.exploration.numbering import Numbers
 from tests.faults.exploration.symmetry import Symmetry
 
-Forms = tuple[int, ...]
+type Forms = tuple[int, ...]
 """The number of a value's form under each renaming of the nodes."""
 
 

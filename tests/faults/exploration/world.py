@@ -44,7 +44,7 @@ from tests.faults.exploration.symmetry import Symmetry
 from tests.simulator.checks import InvariantBroken
 
 SIZE = 3
-State = int
+type State = int
 NODE_BITS, NET_BITS = 24, 32
 NODE_MASK, NET_MASK = (1 << NODE_BITS) - 1, (1 << NET_BITS) - 1
 

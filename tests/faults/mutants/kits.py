@@ -30,7 +30,7 @@ from tests.simulator.workloads.late_starts import LateStarts
 from tests.support.raft.chaos import Chaos, long_schedule
 from tests.support.records.scenarios import play_accidents, play_slow_cluster
 
-Kit = Callable[[int], object]
+type Kit = Callable[[int], object]
 
 STEPS = 1200
 SIMULATED_S = 30.0

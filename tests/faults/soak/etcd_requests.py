@@ -33,7 +33,7 @@ PATHS = {name: path for path, name in reversed(list(ROUTES.items()))}
 ALL = {"key": b"e/", "range_end": b"e0"}
 _PASSING = (Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED, Status.RESOURCE_EXHAUSTED)
 
-Metadata = tuple[tuple[str, str], ...]
+type Metadata = tuple[tuple[str, str], ...]
 GO_METADATA: Metadata = (
     ("user-agent", "grpc-go/1.59.0"),
     ("client-api-version", "3.5"),
@@ -42,7 +42,7 @@ GO_METADATA: Metadata = (
 )
 """What etcd's Go client sends with ``WithRequireLeader``."""
 
-Transport = Callable[[str, Message], Awaitable[Any]]
+type Transport = Callable[[str, Message], Awaitable[Any]]
 """Calls a method and returns its first response, or raises ``CallFailed``."""
 
 

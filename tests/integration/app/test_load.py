@@ -32,7 +32,7 @@ BIG_KEYS, BIG_BYTES = 200, 20_000
 PACE_S = 0.05
 """Limits the rate of an offender, to save CPU time."""
 
-Offender = Callable[[NodeProcess, str, asyncio.Event], Coroutine[Any, Any, None]]
+type Offender = Callable[[NodeProcess, str, asyncio.Event], Coroutine[Any, Any, None]]
 
 
 @pytest.fixture(scope="module")

@@ -42,7 +42,7 @@ process._free_previous_run = Garbage
 sys.exit(main(["serve"]))
 """
 
-Cause = Callable[[Release], AbstractContextManager[object]]
+type Cause = Callable[[Release], AbstractContextManager[object]]
 
 
 @pytest.fixture

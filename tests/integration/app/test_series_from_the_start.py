@@ -26,7 +26,7 @@ from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
 from tools.generate_metrics import ETCD_REQUEST_SERIES, REQUEST_SERIES
 
-Series = tuple[str, frozenset[tuple[str, str]]]
+type Series = tuple[str, frozenset[tuple[str, str]]]
 
 TRAFFIC = {
     "API: Requests by route A",

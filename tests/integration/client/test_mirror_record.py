@@ -40,7 +40,7 @@ from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually, soon
 
 V1 = ("shop", "v1")
-Tune = Callable[[str, object], None]
+type Tune = Callable[[str, object], None]
 
 
 @dataclass

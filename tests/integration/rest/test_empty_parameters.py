@@ -30,9 +30,9 @@ from tests.support.rest.routes import OPERATIONS, resolved
 from tests.support.rest.stream_client import StreamClient
 from tests.support.virtual_time import in_virtual_time
 
-Request = dict[str, Any]
+type Request = dict[str, Any]
 """The values of a request, under ``path``, ``query``, ``header`` and ``body``."""
-Place = tuple[str | int, ...]
+type Place = tuple[str | int, ...]
 """Where a value is in a request, as in ``("body", "then", 0, "put", "key")``."""
 
 # --- The parameters --------------------------------------------------------------------
@@ -309,7 +309,7 @@ async def outcome_of(operation: str, request: Request) -> Outcome:
 
 # --- What an empty value can mean ------------------------------------------------------
 
-Check = Callable[[str, Place, Request], Awaitable[None]]
+type Check = Callable[[str, Place, Request], Awaitable[None]]
 """Asserts a meaning, given the operation, the parameter, and the request in which it is empty."""
 
 

@@ -37,7 +37,7 @@ KEY, NEIGHBOUR = single_key(b"k"), single_key(b"l")
 LOCK, ELECTION = prefix_range(b"_locks/a/"), prefix_range(b"_elections/a/")
 OPERATOR, BACKUP, ROOTS = "kvorum:operator", "kvorum:backup", "root"
 
-Right = str | tuple[Access, KeyRange]
+type Right = str | tuple[Access, KeyRange]
 
 
 class Row(Struct, frozen=True):

@@ -22,7 +22,7 @@ from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.stream_client import streaming
 from tests.support.virtual_time import in_virtual_time
 
-Header = tuple[bytes, bytes]
+type Header = tuple[bytes, bytes]
 
 
 class Front:

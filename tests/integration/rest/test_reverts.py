@@ -24,7 +24,7 @@ from tests.support.rest.secured_api import Api, api_of
 from tests.support.tasks import cancel_and_join
 from tests.support.virtual_time import in_virtual_time
 
-State = dict[bytes, tuple[bytes, str]]
+type State = dict[bytes, tuple[bytes, str]]
 
 
 async def write(api: Api, *ops: WriteOp, changeset: int = 0) -> int:

@@ -88,7 +88,7 @@ schema = schemathesis.openapi.from_dict(
     openapi_document(),
     config=SchemathesisConfig(projects=ProjectsConfig(default=_project)),
 )
-AnyCase = Case[Any]
+type AnyCase = Case[Any]
 CHECKS = [
     not_a_server_error,
     status_code_conformance,

@@ -27,7 +27,7 @@ from tests.support.virtual_time import in_virtual_time
 
 PASSWORD = "correct horse battery"
 ANNS = "incorrect donkey battery"
-Header = tuple[bytes, bytes]
+type Header = tuple[bytes, bytes]
 
 
 @pytest.fixture(autouse=True)

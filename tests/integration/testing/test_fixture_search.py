@@ -16,9 +16,9 @@ REAL = "http://real.test:1"
 """With --help, the plugin starts no node, and nothing connects to this."""
 INI = "[pytest]\npython_files = check_*.py\n"
 
-Files = dict[str, str | bytes]
+type Files = dict[str, str | bytes]
 
-IsRedirected = Callable[..., bool]
+type IsRedirected = Callable[..., bool]
 
 
 @pytest.fixture

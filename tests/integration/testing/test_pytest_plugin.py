@@ -14,7 +14,7 @@ from kvorum.testing.cluster import LocalCluster
 
 PLUGIN = "kvorum.testing.pytest_plugin"
 
-RunPytest = Callable[..., str]
+type RunPytest = Callable[..., str]
 
 
 @pytest.fixture(scope="module")

@@ -34,7 +34,7 @@ RESOURCE = {"service.name": "orders kv", "service.instance.id": "kv-0", "service
 OWN_HEADERS = {"user-agent", "accept", "accept-encoding", "connection", "content-length"}
 """The headers that depend on the implementation."""
 
-Send = Callable[[OtlpReceiver, Mapping[str, str]], None]
+type Send = Callable[[OtlpReceiver, Mapping[str, str]], None]
 
 
 def send_by_sdk(_receiver: OtlpReceiver, variables: Mapping[str, str]) -> None:

@@ -23,7 +23,7 @@ from tests.support.transport.fakes import FakeOwnFacts
 from tests.support.wait import soon
 
 DEADLINE_S = 60.0
-MakeTls = Callable[..., PeerTls]
+type MakeTls = Callable[..., PeerTls]
 
 
 def free_addresses(count: int) -> list[str]:

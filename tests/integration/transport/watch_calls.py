@@ -12,7 +12,7 @@ from tests.integration.transport.harness import (
     DEADLINE_S,
 )
 
-Call = Any  # mypy cannot follow the generic call types of gRPC.
+type Call = Any  # mypy cannot follow the generic call types of gRPC.
 Request = pb.WatchRequest
 
 

@@ -17,7 +17,7 @@ from tests.simulator.sim_faults import Action, Faults
 from tests.simulator.sim_operator import Operator
 from tests.simulator.told import Write
 
-Act = Callable[[], Awaitable[object]]
+type Act = Callable[[], Awaitable[object]]
 
 
 class Workload:

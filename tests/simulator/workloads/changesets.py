@@ -39,7 +39,7 @@ _PREFIXES = (b"r/a/", b"r/b/", b"c/")
 _RECENT = 8
 _PLANNING_S = 0.005
 
-_Net = dict[bytes, tuple[Kept | None, Kept | None]]
+type _Net = dict[bytes, tuple[Kept | None, Kept | None]]
 """Each key's record before and after a changeset."""
 
 

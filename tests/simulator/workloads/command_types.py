@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from typing import get_args
+from typing import TypeAliasType, get_args
 
 from kvorum.mvcc.commands import (
     Change,
@@ -17,9 +17,16 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.raft.types import Entry, EntryKind
 
-COMMAND_TYPES = frozenset(
-    kind.__name__ for union in (Command, EtcdOp, Change) for kind in get_args(union)
-)
+
+def _class_names(union: TypeAliasType) -> Iterator[str]:
+    for member in get_args(union.__value__):
+        if isinstance(member, TypeAliasType):
+            yield from _class_names(member)
+        else:
+            yield member.__name__
+
+
+COMMAND_TYPES = frozenset({*_class_names(union) for union in (Command, EtcdOp, Change)})
 """The names of all commands, operations of transactions, and auth changes."""
 
 

@@ -11,7 +11,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.types import lease_number
 from tests.simulator.plain_store import PlainStore
 
-State = dict[bytes, pb.KeyValue]
+type State = dict[bytes, pb.KeyValue]
 
 _RELATIONS = {
     pb.Compare.EQUAL: eq,

@@ -60,7 +60,7 @@ _PREFIXES = (*_OWN, *_OWN, b"r/", b"r/a/1", b"b/", b"k", b"t/", b"visited/")
 _NAMES = 12
 _NO_LIMITS = PageLimits(1 << 30, 1 << 40)
 
-_Change = tuple[int, bytes, Kept | None, Kept | None, Attribution | None]
+type _Change = tuple[int, bytes, Kept | None, Kept | None, Attribution | None]
 """A revision, a key, its old and new record, and the time and author."""
 
 

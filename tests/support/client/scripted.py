@@ -13,10 +13,10 @@ import httpx
 
 from kvorum.client import AsyncClient, Client
 
-AnyClient = Any
+type AnyClient = Any
 """A Client or an AsyncClient: what they return goes through :func:`settled`."""
 
-Handler = Callable[[httpx.Request], httpx.Response]
+type Handler = Callable[[httpx.Request], httpx.Response]
 
 KINDS = ("sync", "async")
 ENDPOINTS = "http://a:1,http://b:2,http://c:3"
@@ -161,4 +161,4 @@ def change(revision: int, key: str = "k") -> bytes:
     return frame("change", last_id=revision, revision=revision, events=[event])
 
 
-Settled = Callable[[Any], Awaitable[Any]]
+type Settled = Callable[[Any], Awaitable[Any]]

@@ -10,7 +10,7 @@ from typing import BinaryIO
 from kvorum.etcd.pb import etcd_pb2 as pb
 
 PAGE_BYTES = 4096
-Entry = tuple[bytes, bytes]
+type Entry = tuple[bytes, bytes]
 
 
 def put(revision: int, key: bytes, value: bytes = b"v", **fields: int) -> Entry:

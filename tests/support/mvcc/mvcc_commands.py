@@ -129,7 +129,7 @@ STAMPS = st.one_of(
         st.sampled_from([0, 260, 600, 1_100]),
     ),
 )
-Batch = tuple[Stamp, list[Command]]
+type Batch = tuple[Stamp, list[Command]]
 PLAIN_PUTS = st.builds(Put, IDS, KEYS, TEXTS, content_type=st.sampled_from(["", "a/b"]))
 RUNS = st.lists(PLAIN_PUTS | PLAIN_PUTS | COMMANDS, max_size=8)
 BATCHES = st.tuples(STAMPS, st.lists(COMMANDS, max_size=8) | RUNS)

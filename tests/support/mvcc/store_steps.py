@@ -41,7 +41,7 @@ class Rebase(Struct, frozen=True):
     bump: int
 
 
-Step = Write | Tick | Compact | Evict | Rebase
+type Step = Write | Tick | Compact | Evict | Rebase
 
 
 def steps(keys: Sequence[bytes]) -> SearchStrategy[list[Step]]:

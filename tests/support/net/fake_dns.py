@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-Mode = Literal["working", "failing", "unknown name", "slow", "silent"]
+type Mode = Literal["working", "failing", "unknown name", "slow", "silent"]
 SLOW_S = 1.2
 SILENT_S = 20.0
 """How long glibc waits for two name servers."""

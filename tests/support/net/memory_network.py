@@ -14,8 +14,8 @@ from typing import Any, cast
 
 from tests.simulator.virtual_time import VirtualTimeLoop
 
-Address = tuple[str, int]
-MakeProtocol = Callable[[], asyncio.BaseProtocol]
+type Address = tuple[str, int]
+type MakeProtocol = Callable[[], asyncio.BaseProtocol]
 
 _TEST_S = 30
 """The virtual time that a test may take, so that it cannot pass by waiting for a long timeout."""

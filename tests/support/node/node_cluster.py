@@ -37,7 +37,7 @@ from tests.simulator.sim_node import NodeProcess, SimulatedMachine
 from tests.simulator.sim_transport import SimulatedTransport
 from tests.simulator.trace import Trace
 
-Wanted = Callable[[Message], bool]
+type Wanted = Callable[[Message], bool]
 
 DELAY_S = (0.0002, 0.002)
 SYNC_S = (0.0001, 0.001)

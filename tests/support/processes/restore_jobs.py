@@ -13,7 +13,7 @@ from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.processes.restore_in_place import Release
 from tests.support.wait import eventually
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 def job_template(replicas: int, pattern: str, backups: str = "/mnt") -> str:

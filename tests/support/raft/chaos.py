@@ -13,10 +13,10 @@ from tests.support.raft.changes import Changes
 from tests.support.raft.cluster import Member, Observer, RaftCluster
 from tests.support.raft.cores import ELECTION_TICKS_MAX, options
 
-Step = tuple[int, int, int]
+type Step = tuple[int, int, int]
 UNDER_WAY_MAX = 200  # older messages are lost, as in a bounded queue
 RECOVERY_TICKS_MAX = 10 * ELECTION_TICKS_MAX  # Allows for a few split votes.
-Action = Callable[[int, int], None]
+type Action = Callable[[int, int], None]
 
 
 class Recorder(Observer):

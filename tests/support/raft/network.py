@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 
-Selector = Callable[[Message], bool]
+type Selector = Callable[[Message], bool]
 
 
 def every(_message: Message) -> bool:

@@ -26,7 +26,7 @@ class Until(NamedTuple):
     time_s: float = math.inf
 
 
-Process = Generator[float | Until, None, Any]
+type Process = Generator[float | Until, None, Any]
 
 
 class Outage(Exception):

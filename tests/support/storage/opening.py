@@ -13,7 +13,7 @@ from tests.support.storage.logs import entry, state
 from tests.support.storage.snaps import DATA, at, taken
 
 WAL_PATH = DATA / "wal"
-Opened = Storage[list[bytes]]
+type Opened = Storage[list[bytes]]
 
 
 def directory(fs: FileSystem, path: Path = DATA) -> DataDirectory:

@@ -21,7 +21,7 @@ from opentelemetry.proto.trace.v1 import trace_pb2
 from tests.support.net.certificates import PairFiles
 from tests.support.wait import eventually
 
-Value = str | int | float | bool
+type Value = str | int | float | bool
 PROTOCOLS = ("grpc", "http/protobuf")
 DISCONNECT = 0
 """The status of a :class:`Reply` that closes the HTTP connection without a response."""

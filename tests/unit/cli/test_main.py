@@ -12,7 +12,7 @@ from kvorum.cli.main import main
 from kvorum.cli.suggestions import _OTHER_NAMES
 from tests.support.net.dead_endpoint import dead_endpoint
 
-Exits = Callable[[str, int], str]
+type Exits = Callable[[str, int], str]
 
 
 @pytest.fixture

@@ -31,7 +31,7 @@ UNKNOWN = problem(504, "outcome-unknown")
 REFUSED = NoResponse("cannot be reached: refused", was_sent=False)
 BROKEN = NoResponse("the connection broke", was_sent=True)
 
-Behaviour = Callable[[Send], Reply]
+type Behaviour = Callable[[Send], Reply]
 
 
 class Course:

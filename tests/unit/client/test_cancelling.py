@@ -16,7 +16,7 @@ from tests.support.client.scripted import Pieces, frame, streamed
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
-Block = AbstractAsyncContextManager[object]
+type Block = AbstractAsyncContextManager[object]
 
 
 class Network:

@@ -31,7 +31,7 @@ from kvorum.mvcc.types import Event, Outcome, Record, Status
 STAMP = Stamp(1_000, *(100_000,) * 5)
 EXISTS = Compare(b"a", Field.VERSION, Relation.GREATER, 0)
 
-Apply = Callable[..., list[Outcome]]
+type Apply = Callable[..., list[Outcome]]
 
 
 @pytest.fixture

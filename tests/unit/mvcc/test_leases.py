@@ -27,7 +27,7 @@ from kvorum.mvcc.types import Outcome, Renewed, Status, implicit_lease_id, is_im
 
 KEEP = (100_000,) * 5
 
-At = Callable[..., list[Outcome]]
+type At = Callable[..., list[Outcome]]
 
 
 @pytest.fixture

@@ -28,7 +28,7 @@ from kvorum.mvcc.types import Outcome, Status
 
 KEEP = (100_000,) * 5
 
-Apply = Callable[..., list[Outcome]]
+type Apply = Callable[..., list[Outcome]]
 
 
 @pytest.fixture

@@ -27,7 +27,7 @@ from kvorum.mvcc.types import Outcome, Record, Status
 
 STAMP = Stamp(time_ms=5_000, outcomes_count_max=100, outcomes_age_s_max=60)
 
-Apply = Callable[..., list[Outcome]]
+type Apply = Callable[..., list[Outcome]]
 
 
 @pytest.fixture

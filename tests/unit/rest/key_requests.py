@@ -8,7 +8,7 @@ from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded
 from tests.support.rest.asgi import JSON
 from tests.support.rest.fake_service import FakeService
 
-Prepare = Callable[[FakeService], None]
+type Prepare = Callable[[FakeService], None]
 
 
 def nothing(_: FakeService) -> None:

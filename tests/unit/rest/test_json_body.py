@@ -14,7 +14,7 @@ from kvorum.rest.keys import parse_put, swap_values
 from kvorum.rest.schemas import SwapBody
 
 LIMIT = 100_000
-Parse = Callable[[bytes, int], object]
+type Parse = Callable[[bytes, int], object]
 
 
 def parse_swap(body: bytes, value_bytes_max: int) -> object:

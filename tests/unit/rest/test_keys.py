@@ -278,7 +278,7 @@ async def test_a_client_that_leaves_amid_its_body_writes_nothing(
 
 # --- Preconditions --------------------------------------------------------------------
 
-Header = tuple[bytes, bytes]
+type Header = tuple[bytes, bytes]
 
 
 async def write(app: ASGIApp, method: str, *headers: Header, body: bytes = b"") -> Reply:

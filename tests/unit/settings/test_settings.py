@@ -27,7 +27,7 @@ CONTRACT = {
     "REST_ADDRESS": "localhost:8081",
 }
 
-WriteEnv = Callable[[str], Path]
+type WriteEnv = Callable[[str], Path]
 
 
 @pytest.fixture

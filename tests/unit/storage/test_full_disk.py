@@ -32,7 +32,7 @@ from tests.support.storage.snaps import (
     written,
 )
 
-Workers = tuple[ThreadWorker, ThreadWorker]
+type Workers = tuple[ThreadWorker, ThreadWorker]
 KIB = 1 << 10
 ROOM = 600 * KIB
 SEGMENT = 100 * KIB

@@ -29,7 +29,7 @@ from tests.support.storage.logs import (
 )
 from tests.support.storage.snaps import at, fails_with
 
-Operations = list[tuple[str, str]]
+type Operations = list[tuple[str, str]]
 
 
 def recorded(fs: MemoryFileSystem) -> Operations:

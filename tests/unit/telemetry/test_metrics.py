@@ -433,7 +433,7 @@ def test_the_descriptions_name_all_values_that_code_uses(registry: CollectorRegi
     reasons = labels_of(metrics, "kvorum_peer_dropped_messages_total", "reason")
     assert reasons == set(DropReason)
     ends = labels_of(metrics, "kvorum_watches_ended_total", "reason")
-    assert ends == set(get_args(EndReason))
+    assert ends == set(get_args(EndReason.__value__))
     methods = labels_of(metrics, "kvorum_http_requests_total", "method")
     assert {method for method in methods if method_label(method) == method} == methods
     assert OTHER in methods

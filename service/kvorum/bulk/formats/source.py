@@ -64,7 +64,7 @@ _FORMAT_HINT = "set the format with --format json, jsonl, env, yaml or toml"
 _SPLIT_IT = "Split it, or use JSON Lines, which has no limit"
 _NOT_TEXT = "it is not text in UTF-8 or UTF-16. Unpack it if it is compressed, or save it as UTF-8"
 
-Entries = Iterator[Entry | InvalidEntry]
+type Entries = Iterator[Entry | InvalidEntry]
 
 
 def named_format(name: str) -> str | None:

@@ -13,7 +13,7 @@ from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.typed_settings.fields import Fields, Validation
 from kvorum.client.typed_settings.type_hints import Field, fields_of, is_settings, variants_of
 
-_Path = tuple[str, ...]
+type _Path = tuple[str, ...]
 
 
 class _Observed(BaseException):

@@ -41,7 +41,7 @@ _CA_DAYS: Final = 3650
 _BACKDATED: Final = timedelta(hours=1)
 """How far the start of validity is backdated to allow for clock skew."""
 
-Extension = tuple[x509.ExtensionType, bool]
+type Extension = tuple[x509.ExtensionType, bool]
 """A certificate extension and whether it is critical."""
 
 

@@ -37,7 +37,7 @@ _FEW_CHANGES = 10
 """A revision is never summarized if it has at most this many changes, or a fifth of the limit."""
 _MESSAGE_WIDTH = 50
 
-Row = DatedChange | RevisionSummary
+type Row = DatedChange | RevisionSummary
 
 
 def retention_advice(

@@ -160,7 +160,7 @@ class Latencies(Struct, frozen=True):
 
 _CHANGES_MAX = 1000
 
-Operation = Callable[[int], Awaitable[object]]
+type Operation = Callable[[int], Awaitable[object]]
 """One request. The argument is the number of the worker that sends it."""
 
 
@@ -231,7 +231,7 @@ _MARGIN_S = 60.0
 """The time added to the lease TTL, so that the temporary keys outlive the check."""
 _LEADER_CHANGES = "kvorum_leader_changes_total"
 
-OnStep = Callable[[str], None]
+type OnStep = Callable[[str], None]
 
 
 class Plan(Struct, frozen=True):

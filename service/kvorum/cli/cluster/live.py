@@ -15,7 +15,7 @@ from kvorum.cli.stdio import Console
 PLAIN, BOLD, RED, YELLOW = "\x1b[0m", "\x1b[1m", "\x1b[1;31m", "\x1b[33m"
 _HOME, _ERASE_LINE, _ERASE_BELOW = "\x1b[H", "\x1b[2K", "\x1b[J"
 
-Line = tuple[str, str]
+type Line = tuple[str, str]
 """A style, and a text that fits the terminal's width."""
 
 

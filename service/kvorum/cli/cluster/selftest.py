@@ -26,7 +26,7 @@ _MARGIN_S = 30.0
 """The time added to the lease TTL, so that the keys outlive all steps."""
 _FIRST, _SECOND, _THIRD = "first", "second", "third"
 
-OnStep = Callable[[str, str, float], None]
+type OnStep = Callable[[str, str, float], None]
 """A callback that receives a step's name, result text and duration in seconds."""
 
 

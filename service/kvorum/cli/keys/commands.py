@@ -164,7 +164,7 @@ def _before(item: KeyValue | None) -> str:
 
 # --- ls --folders ----------------------------------------------------------------------------
 
-Named = tuple[str, dict[str, object]]
+type Named = tuple[str, dict[str, object]]
 """A key or folder name (with its trailing slash), and its JSON fields."""
 
 
@@ -257,7 +257,7 @@ def _names(client: ToolClient, arguments: ListArguments) -> Iterator[Named]:
 #
 # Keys are printed page by page, so memory use does not depend on their number.
 
-KeySpan = tuple[str | None, str | None, str | None]
+type KeySpan = tuple[str | None, str | None, str | None]
 """A prefix, or a start and an end."""
 _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")

@@ -40,8 +40,8 @@ from kvorum.util.text import ends_in_separator, json_text
 # or another condition, are rejected, because they would silently become one string. So are other
 # quotes that seem to be meant as delimiters. No error quotes a line, which may hold a secret.
 
-Fields = dict[str, Any]
-Encode = Callable[[str, Value], Value]
+type Fields = dict[str, Any]
+type Encode = Callable[[str, Value], Value]
 """Returns a value in the encoding of a key."""
 
 TXN_BYTES_MAX = 16 << 20

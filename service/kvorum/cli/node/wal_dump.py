@@ -37,8 +37,8 @@ _KEY_FIELDS = ("key", "end")
 _SUBJECTS = ("key", "member", "lease")
 _IMPLIED = frozenset({"request_id", "after_index"})
 
-Fields = dict[str, object]
-Line = tuple[Fields, list[str]]
+type Fields = dict[str, object]
+type Line = tuple[Fields, list[str]]
 """One item of the dump, as JSON fields and as text lines."""
 
 

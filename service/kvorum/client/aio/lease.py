@@ -25,7 +25,7 @@ from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.wire import calls
 
-OnLost = Callable[[], object]
+type OnLost = Callable[[], object]
 
 _log = logging.getLogger("kvorum.client")
 

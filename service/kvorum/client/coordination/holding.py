@@ -19,7 +19,7 @@ from typing import Any
 from kvorum.client.coordination.leasing import ClaimPlan, HeldEntry, Holder
 from kvorum.client.txn import key
 
-Caller = object
+type Caller = object
 """The identity of a task or thread, from ``current_caller``. It is only referenced weakly."""
 
 

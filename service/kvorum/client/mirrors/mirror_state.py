@@ -35,7 +35,7 @@ _LOGGED_KEYS_MAX = 50
 _log = logging.getLogger("kvorum.client")
 
 
-Callback = Callable[[], object]
+type Callback = Callable[[], object]
 
 
 class Pulse:

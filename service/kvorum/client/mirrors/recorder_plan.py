@@ -186,10 +186,10 @@ class Failed(Struct, frozen=True):
     is_outage: bool
 
 
-Request = Defer | Read | Renew | Write
-Step = Idle | Request
-Outcome = Woken | Stopping | Polled | Found | Renewed | Wrote | Lost | Oversized | Failed
-Decision = tuple[RecorderState, Step]
+type Request = Defer | Read | Renew | Write
+type Step = Idle | Request
+type Outcome = Woken | Stopping | Polled | Found | Renewed | Wrote | Lost | Oversized | Failed
+type Decision = tuple[RecorderState, Step]
 
 
 # --- Decisions -------------------------------------------------------------------------------

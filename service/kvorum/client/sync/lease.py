@@ -26,7 +26,7 @@ from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor
 from kvorum.client.wire import calls
 
-OnLost = Callable[[], object]
+type OnLost = Callable[[], object]
 
 _log = logging.getLogger("kvorum.client")
 

@@ -48,7 +48,7 @@ class RangeReader(Protocol):
     def range(self, *, prefix: str) -> Iterable[KeyValue]: ...
 
 
-KeysByPrefix = Mapping[str, list[KeyValue]]
+type KeysByPrefix = Mapping[str, list[KeyValue]]
 
 
 class Checked(NamedTuple):

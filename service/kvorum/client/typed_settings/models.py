@@ -27,7 +27,7 @@ from kvorum.client.typed_settings.shapes import Shape
 from kvorum.client.typed_settings.type_hints import signature_of
 from kvorum.client.values import by_name
 
-_Validator = Callable[[Any], Any]
+type _Validator = Callable[[Any], Any]
 
 _BOUNDS = ("greater_than", "less_than", "multiple_of")
 

@@ -124,15 +124,15 @@ def check_response_size(size_bytes: int) -> None:
         raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
 
 
-FileName = str | Path | None
+type FileName = str | Path | None
 
 # --- Tracing ---------------------------------------------------------------------------------
 
-OnSend = Callable[[str], None]
+type OnSend = Callable[[str], None]
 """A callback that receives the endpoint of each attempt."""
 
 
-MakeSpan = Callable[[Call[Any]], AbstractContextManager[OnSend]]
+type MakeSpan = Callable[[Call[Any]], AbstractContextManager[OnSend]]
 """A factory for the context manager that wraps one call and all its attempts."""
 
 
@@ -491,7 +491,7 @@ def read_failure(error: OSError) -> NoResponse:
 
 # --- Credentials -----------------------------------------------------------------------------
 
-RenewToken = Callable[[], str]
+type RenewToken = Callable[[], str]
 """A callback that returns a new token. It returns "" or raises ``OSError`` if there is none yet."""
 
 

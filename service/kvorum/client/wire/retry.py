@@ -414,7 +414,7 @@ class NoResponse(Struct, frozen=True):
     cause: Cause = Cause.OTHER
 
 
-Reply = Response | NoResponse | None
+type Reply = Response | NoResponse | None
 type Steps[T] = Generator[Send | Pause, Reply, T]
 
 

@@ -36,7 +36,7 @@ class Status(IntEnum):
     UNAUTHENTICATED = 16
 
 
-Metadata = tuple[tuple[str, str], ...]
+type Metadata = tuple[tuple[str, str], ...]
 
 
 class CallFailed(Exception):
@@ -111,11 +111,11 @@ class StreamCall(Call, Protocol):
         """Send a message, waiting while the client is not reading."""
 
 
-UnaryHandler = Callable[[UnaryCall, bytes], None]
+type UnaryHandler = Callable[[UnaryCall, bytes], None]
 """An exception other than :class:`CallFailed` is logged, and the call fails with INTERNAL."""
-StreamHandler = Callable[[StreamCall], Coroutine[Any, Any, None]]
+type StreamHandler = Callable[[StreamCall], Coroutine[Any, Any, None]]
 """Returns for status OK, or raises :class:`CallFailed`. Cancelled if the client leaves."""
-HttpApp = Callable[[Any, Any, Any], Awaitable[None]]
+type HttpApp = Callable[[Any, Any, Any], Awaitable[None]]
 """An ASGI application, for requests that are not gRPC."""
 
 

@@ -50,7 +50,7 @@ HUFFMAN_CACHE_MAX: Final = 1024
 HUFFMAN_CACHE_ITEM_BYTES: Final = 256
 
 
-_Transition = tuple[int, str]
+type _Transition = tuple[int, str]
 """The state that four bits of input lead to, and the symbol that they complete, if any."""
 
 
@@ -129,7 +129,7 @@ _cached_huffman_decode = lru_cache(HUFFMAN_CACHE_MAX)(_huffman_decode)
 
 # --- Header blocks --------------------------------------------------------------------------------
 
-Field = tuple[str, str]
+type Field = tuple[str, str]
 
 TABLE_BYTES: Final = 4096
 """The largest dynamic table, measured as in §4.1. This is the protocol's default."""

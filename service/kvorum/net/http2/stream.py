@@ -167,7 +167,7 @@ COPIED_BYTES: Final = 32 << 10
 _DATA_HEAD: Final = Struct(">xHBBLxL")
 """The header of a frame of up to ``FRAME_BYTES``, and the prefix of an uncompressed message."""
 
-Part = bytes | memoryview
+type Part = bytes | memoryview
 
 
 class Sender:

@@ -17,8 +17,8 @@ from kvorum.net.tls.peer_certificate import EXTRA, certificate_of, verified
 RECORD_BYTES: Final = 16 << 10
 """The maximum size of a TLS record (RFC 8446 §5.1)."""
 
-Data = bytes | bytearray | memoryview
-MakeProtocol = Callable[[], asyncio.BaseProtocol]
+type Data = bytes | bytearray | memoryview
+type MakeProtocol = Callable[[], asyncio.BaseProtocol]
 _DETACHED: Final = asyncio.Protocol()
 
 

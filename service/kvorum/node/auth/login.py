@@ -167,7 +167,7 @@ def asserted_identity(caller: Caller) -> AssertedIdentity:
     return AssertedIdentity()
 
 
-VerifyOidc = Callable[[bytes], Awaitable[OidcToken]]
+type VerifyOidc = Callable[[bytes], Awaitable[OidcToken]]
 """Verifies an OIDC token. Raises ``Unauthenticated``, or ``Rejected`` if it cannot tell."""
 
 

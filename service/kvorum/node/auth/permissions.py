@@ -75,9 +75,9 @@ _BACKUP_PERMISSIONS: Final = (Permission(Access.BOTH, prefix_range(b"_backups/")
 """The keys where `kvorum backup` reads the current revision and records its latest backup."""
 _NO_GRANTS: Final = Grants(MergedRanges(), MergedRanges())
 
-OnTolerated = Callable[[str, str], None]
+type OnTolerated = Callable[[str, str], None]
 """Called with the user and the reason when a denial is waived as authentication is optional."""
-OnDenied = Callable[[Permissions, str, Action], None]
+type OnDenied = Callable[[Permissions, str, Action], None]
 """Called with the caller, the reason and the action when a request is denied."""
 
 

@@ -44,7 +44,7 @@ class Timer(Protocol):
     def cancel(self) -> None: ...
 
 
-CallLater = Callable[[float, Callable[[], None]], Timer]
+type CallLater = Callable[[float, Callable[[], None]], Timer]
 """Schedules a callback after a delay in seconds."""
 
 

@@ -25,9 +25,9 @@ from msgspec import Struct
 from kvorum.raft.membership import majority
 from kvorum.raft.types import NodeId
 
-Majorities = Sequence[Sequence[NodeId]]
+type Majorities = Sequence[Sequence[NodeId]]
 """The sets of voters that must each supply a majority: one, or two in joint consensus (§4.3)."""
-Group = frozenset[NodeId]
+type Group = frozenset[NodeId]
 
 SEARCHED_MAX: Final = 7
 """The largest group with broken links for which every combination of failures is tried.

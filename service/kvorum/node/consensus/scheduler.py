@@ -12,7 +12,7 @@ from typing import Final
 
 from kvorum.node.ports import Clock
 
-Callback = Callable[[], None]
+type Callback = Callable[[], None]
 
 
 class Scheduler:

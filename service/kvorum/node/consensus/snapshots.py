@@ -83,7 +83,7 @@ class StateLock(asyncio.Lock):
                 self.is_wanted.clear()
 
 
-OnDamage = Callable[[StateDamaged], None]
+type OnDamage = Callable[[StateDamaged], None]
 
 
 class _Component:

@@ -492,7 +492,7 @@ class _Proposed(_Timed):
     contexts: list[SpanContext] = []
 
 
-_Proposals = dict[tuple[NodeId, Ticket], _Proposed]
+type _Proposals = dict[tuple[NodeId, Ticket], _Proposed]
 
 
 class NodeTracing:

@@ -25,7 +25,7 @@ from kvorum.node.integrity.divergence import OwnHistory, describe_lost
 from kvorum.raft.membership import added_at_index
 from kvorum.raft.types import Index, NodeId, Role
 
-Records = tuple[MemberProgress, ...]
+type Records = tuple[MemberProgress, ...]
 
 
 class _Process(Struct, frozen=True):

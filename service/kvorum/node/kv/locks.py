@@ -68,8 +68,8 @@ _WAIT_MIN_S = 0.001
 
 # --- Queues -----------------------------------------------------------------------------------
 
-Item = tuple[bytes, Record]
-EntryFilter = Callable[[bytes, Record], bool]
+type Item = tuple[bytes, Record]
+type EntryFilter = Callable[[bytes, Record], bool]
 
 
 class QueueEntry(Struct, frozen=True, gc=False):

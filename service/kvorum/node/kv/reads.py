@@ -59,7 +59,7 @@ _READ: Final = Access.READ  # A global is faster to load than an enum member.
 
 _CHANGESET_PAGE: Final = 1000
 
-_Executor = Callable[[Any, Staleness | None], Any]
+type _Executor = Callable[[Any, Staleness | None], Any]
 
 
 class RecentReads:

@@ -29,7 +29,7 @@ class Get(Struct, frozen=True, gc=False):
         return self.range.end == self.range.start + b"\0"
 
 
-TxnOp = PutOp | DeleteOp | Get
+type TxnOp = PutOp | DeleteOp | Get
 
 
 class Transaction(Struct, frozen=True):
@@ -47,7 +47,7 @@ class Deleted(Struct, frozen=True, gc=False):
     count: int
 
 
-TxnOpResult = RangePage | Deleted | None
+type TxnOpResult = RangePage | Deleted | None
 """The result of a read, a delete or a put, respectively."""
 
 

@@ -76,7 +76,7 @@ from kvorum.node.types import ATTEMPT
 from kvorum.node.waiters import Waiter
 from kvorum.util.compiling import mypyc_attr
 
-WriteRequest = (
+type WriteRequest = (
     Put
     | CompareAndSet
     | Delete

@@ -67,7 +67,7 @@ _RENEW_EVERY_S = 5.0
 _FAILURE_CHARACTERS_MAX = 4000
 _SOURCE_CHARACTERS_MAX = 200
 
-LoadBackup = Callable[[], tuple[Backup, int]]
+type LoadBackup = Callable[[], tuple[Backup, int]]
 """A function that returns the backup, and the highest revision in its target."""
 
 

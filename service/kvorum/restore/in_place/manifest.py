@@ -20,7 +20,7 @@ _IDENTITIES: Final = "/etc/kvorum/identity"
 _CLAIM_ANNOTATION: Final = "kvorum/backup-claim"
 _SCRATCH_VOLUME: Final = "node-data"
 
-Manifest = dict[str, Any]
+type Manifest = dict[str, Any]
 
 
 class Source(Struct, frozen=True, kw_only=True):

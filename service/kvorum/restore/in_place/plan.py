@@ -105,7 +105,7 @@ class Finished(Struct, frozen=True):
     replaced: str = ""
 
 
-Step = Claim | Load | Stage | Switch | Wait | Abort | Repeated | Finished
+type Step = Claim | Load | Stage | Switch | Wait | Abort | Repeated | Finished
 
 
 def wait_for_absent(survey: Survey, nodes: Collection[str]) -> Wait | None:

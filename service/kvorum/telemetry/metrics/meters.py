@@ -21,7 +21,7 @@ from prometheus_client.registry import Collector
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.util.text import printable
 
-MetricKind = Literal["counter", "gauge", "histogram"]
+type MetricKind = Literal["counter", "gauge", "histogram"]
 
 
 class Label(Struct, frozen=True):
@@ -43,7 +43,7 @@ class Family(Struct, frozen=True):
 PEER = Label("peer", "the peer's `SELF_ID`, or its member ID until that is known")
 PORT = Label("port", "`rest`, `etcd`")
 
-Series = Iterable[tuple[Sequence[str], float | Distribution]]
+type Series = Iterable[tuple[Sequence[str], float | Distribution]]
 """Pairs of label values and the current value of that series."""
 
 

@@ -291,7 +291,7 @@ _LINK_DROPS = ("disconnected", "queue-full", "too-large")
 _OTHER_DROPS = ("unknown-peer", "disowned")
 """The reasons for dropping messages that are not counted by peer."""
 
-LabelsOf = Callable[[Collection[str]], Mapping[str, str]]
+type LabelsOf = Callable[[Collection[str]], Mapping[str, str]]
 """A function that maps member IDs to distinct label values."""
 
 

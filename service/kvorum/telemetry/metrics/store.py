@@ -12,8 +12,8 @@ from kvorum.telemetry.metrics.raft import BATCH_BUCKETS
 
 # --- Store and backups -----------------------------------------------------------------------
 
-_Time = Annotated[float, Meta(ge=0, le=1e12)]
-_Count = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
+type _Time = Annotated[float, Meta(ge=0, le=1e12)]
+type _Count = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 
 
 class BackupSample(Struct, frozen=True):

@@ -15,7 +15,7 @@ from tools.ensure_programs import ROOT
 # A first run installs each library within its test, and compiles the Go libraries too.
 pytestmark = pytest.mark.timeout(600)
 
-Action = Callable[[int], None]
+type Action = Callable[[int], None]
 CLIENTS = Path(__file__).with_name("clients")
 PYTHON = {
     "with_etcd3.py": ("etcd3==0.12.0", "protobuf<3.21", "tenacity<7"),

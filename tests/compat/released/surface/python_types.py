@@ -16,12 +16,14 @@ import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from enum import Enum
+from functools import partial
 from pathlib import Path
 from types import NoneType, UnionType
 from typing import (
     Any,
     ForwardRef,
     Literal,
+    TypeAliasType,
     Union,
     get_args,
     get_origin,
@@ -112,20 +114,25 @@ def _function(thing: object) -> Any:
     return inspect.unwrap(thing) if inspect.isfunction(thing) else None
 
 
-def _text(annotation: Any) -> str:
-    """Spell a type without modules or quotes, and the same on every version of Python."""
+def _text(annotation: Any, expanded: tuple[TypeAliasType, ...] = ()) -> str:
+    """Spell a type without modules or quotes, and the same on every version of Python.
+
+    An alias is replaced by its value, except within that value.
+    """
+    if isinstance(annotation, TypeAliasType) and annotation not in expanded:
+        return _text(annotation.__value__, (*expanded, annotation))
+    text = partial(_text, expanded=expanded)
     origin, arguments = get_origin(annotation), get_args(annotation)
     if isinstance(annotation, list):
-        return f"[{', '.join(map(_text, annotation))}]"
+        return f"[{', '.join(map(text, annotation))}]"
     if origin in (Union, UnionType, Literal):
-        return " | ".join(map(repr if origin is Literal else _text, arguments))
+        return " | ".join(map(repr if origin is Literal else text, arguments))
     if origin is not None:
-        return f"{_text(origin)}[{', '.join(map(_text, arguments))}]"
+        return f"{origin.__name__}[{', '.join(map(text, arguments))}]"
     if annotation in (None, NoneType, ...):
         return "..." if annotation is ... else "None"
-    if isinstance(annotation, ForwardRef):
-        return annotation.__forward_arg__
-    return annotation if isinstance(annotation, str) else annotation.__name__
+    name = annotation.__forward_arg__ if isinstance(annotation, ForwardRef) else annotation
+    return name if isinstance(name, str) else name.__name__
 
 
 def changed_types(then: Types, now: Types) -> Iterator[str]:

@@ -16,7 +16,7 @@ ANSWER_BYTES_MAX = 2 * PAGE_BYTES
 TIMEOUT_S = 0.3
 SMALL, LARGE = [b"s" * 10] * 3000, [b"l" * 20_000] * 500
 
-Refusal = Callable[[], None]
+type Refusal = Callable[[], None]
 
 
 def too_slow() -> None:

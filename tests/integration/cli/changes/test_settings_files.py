@@ -17,7 +17,7 @@ from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
 
-Load = Callable[..., Any]
+type Load = Callable[..., Any]
 
 
 @pytest.fixture

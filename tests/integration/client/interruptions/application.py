@@ -26,8 +26,8 @@ from tests.support.client.virtual_clock import VirtualClock
 TTL_S = 3
 """The TTL of all leases in the scenarios."""
 
-Use = Callable[[], Coroutine[Any, Any, object]]
-Actions = Mapping[int, Callable[[], object]]
+type Use = Callable[[], Coroutine[Any, Any, object]]
+type Actions = Mapping[int, Callable[[], object]]
 """What to do at which point. Points are numbered from 0."""
 
 

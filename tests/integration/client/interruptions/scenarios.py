@@ -15,7 +15,7 @@ from kvorum.client.txn import key, put
 from tests.integration.client.interruptions.application import TTL_S, Application, Use
 from tests.support.client.scripted import settled
 
-Scenario = Callable[[Application], AbstractAsyncContextManager[Use]]
+type Scenario = Callable[[Application], AbstractAsyncContextManager[Use]]
 
 SCENARIOS: dict[str, Scenario] = {}
 

@@ -15,7 +15,7 @@ from tests.integration.client.interruptions.application import TTL_S, Applicatio
 from tests.integration.client.interruptions.scenarios import SCENARIOS
 from tests.support.sampling import sampled
 
-NewApplication = Callable[[], Application]
+type NewApplication = Callable[[], Application]
 
 SILENCE_S = 2.5
 """Longer than the 2 s after which the client gives up waiting for a release."""

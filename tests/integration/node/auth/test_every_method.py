@@ -34,7 +34,7 @@ from kvorum.raft.types import NodeId
 from tests.integration.node.users_bench import Bench, bench_of
 from tests.support.virtual_time import in_virtual_time
 
-Call = Callable[[KvService], Any]
+type Call = Callable[[KvService], Any]
 READ, WRITE, BOTH = Access
 ALL = "on everything"
 

@@ -17,7 +17,7 @@ from tests.integration.node.clients import write
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
-Request = Callable[[RunningNode], Awaitable[object]]
+type Request = Callable[[RunningNode], Awaitable[object]]
 BCRYPT_HASH = b64encode(b"$2a$04$" + b"a" * 53).decode()
 
 

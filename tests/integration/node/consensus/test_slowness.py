@@ -21,7 +21,7 @@ from tests.support.node.node_cluster import DELAY_S, SYNC_S, NodeCluster
 from tests.support.virtual_time import in_virtual_time
 
 _request_ids = (f"r{number}" for number in count())
-Slowdown = Callable[[NodeCluster], None]
+type Slowdown = Callable[[NodeCluster], None]
 
 
 def slow_disks(shortest_s: float, longest_s: float, nodes: slice = slice(None)) -> Slowdown:

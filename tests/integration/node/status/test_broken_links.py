@@ -20,7 +20,7 @@ from kvorum.schemas.health_issues import Health, IssueKind, health_of
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
-Pattern = Sequence[tuple[int, int]]
+type Pattern = Sequence[tuple[int, int]]
 
 SETTLE_S = FRESH_S + 2
 """Long enough for an election, and for earlier reports to expire."""

@@ -55,7 +55,7 @@ LIMITS = Limits(
 )
 UNREACHED = ClusterUnavailable("http://kv:8081 cannot be reached")
 
-Look = Members | ToolError
+type Look = Members | ToolError
 
 
 class FakeCluster:

@@ -27,7 +27,7 @@ PREFIX = "app/"
 REQUIRED = ("app/password", "app/rate")
 KEYS = (*REQUIRED, "app/retries", "app/timeout")
 
-Values = dict[str, int | str]
+type Values = dict[str, int | str]
 
 
 @dataclass

@@ -233,7 +233,7 @@ async def test_a_retried_try_lock_reports_that_the_lock_is_free() -> None:
 WAITING = 100
 CLAIMS = prefix_range(b"n/")
 
-Lock = Callable[[str], Awaitable[object]]
+type Lock = Callable[[str], Awaitable[object]]
 
 
 class Counted(FakeService):

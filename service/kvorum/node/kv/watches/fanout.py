@@ -34,7 +34,7 @@ LENGTHS_MAX = 128
 RANGES_MAX = 1000
 """The number of distinct ranges that can be watched at once, by any number of watches."""
 
-SelectorKind = Literal["key", "prefix", "range"]
+type SelectorKind = Literal["key", "prefix", "range"]
 
 
 class LookupLimits:
@@ -307,7 +307,7 @@ PARKED_PER_WORK = 4
 COLLECT_WORK_MAX = 300_000
 """The work that ``collect`` may spend on delivery to make room: about ten thousand events."""
 
-End = Callable[[Watch, EndReason, int], None]
+type End = Callable[[Watch, EndReason, int], None]
 
 
 class Part:

@@ -38,7 +38,7 @@ TAKE_CHANGES_MAX = 64
 TAKE_BYTES_MAX = 256 << 10
 """A batch ends at either limit, but has at least one change. Encoding it blocks the loop."""
 
-Changes = tuple[Change, ...]
+type Changes = tuple[Change, ...]
 
 
 class Selector(Struct, frozen=True, gc=False):

@@ -12,7 +12,7 @@ from kvorum.net.shared_limits import Holder
 from kvorum.node.access import Permissions
 from kvorum.node.kv.watches.feed import Batch, Change, Changes, Feed, Link, Selector
 
-EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]
+type EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]
 """Why a watch ended. ``closed`` means that its reader closed it."""
 
 

@@ -62,7 +62,7 @@ class Source(NamedTuple):
     key: bytes = b""
 
 
-Row = tuple[Source, Usage]
+type Row = tuple[Source, Usage]
 
 
 def source_of(user: str, address: str, keys: KeyRange | None) -> Source:

@@ -12,7 +12,7 @@ from tests.integration.cli.node.dev.conftest import FAKE_NODE, FakeNodes, Superv
 
 pytestmark = pytest.mark.system
 
-StartDev = Callable[[], Awaitable[Supervised]]
+type StartDev = Callable[[], Awaitable[Supervised]]
 
 
 def is_alive(pid: int) -> bool:
