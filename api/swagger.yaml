@@ -276,7 +276,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -432,7 +432,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -562,7 +562,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -694,7 +694,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -817,7 +817,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -1129,7 +1129,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -1740,7 +1740,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -2033,7 +2033,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -2147,7 +2147,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64
@@ -2462,7 +2462,7 @@ paths:
               example: 'true'
             Kvorum-Changeset:
               description: The changeset that the write is in. Present if the request named a changeset
-                or a message, the write changed a key, and the cluster has format level 11.
+                or a message, and the write changed a key.
               schema:
                 type: integer
                 format: int64

@@ -148,7 +148,6 @@ def _reject_empty_variables(given: ConnectionOptions, environ: Mapping[str, str]
     caller = given.as_user or given.token_file
     options = {
         "KVORUM_ENDPOINT": given.endpoint,
-        "KVORUM_ENDPOINTS": given.endpoint or environ.get("KVORUM_ENDPOINT"),
         "KVORUM_CLUSTER_UID": given.cluster_uid,
         "KVORUM_USER": caller,
         "KVORUM_TOKEN_FILE": caller,
@@ -224,7 +223,7 @@ def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool
     if {url.hostname for url in urls} - _THIS_MACHINE:
         return True
     own_port = environ.get("REST_ADDRESS", "").strip().rpartition(":")[2]
-    is_chosen = environ.get("KVORUM_ENDPOINT") or environ.get("KVORUM_ENDPOINTS")
+    is_chosen = environ.get("KVORUM_ENDPOINT")
     return bool(own_port and is_chosen) and own_port not in {str(url.port or 443) for url in urls}
 
 

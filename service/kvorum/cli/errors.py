@@ -119,7 +119,6 @@ _CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
 }
 """The JSON ``kind`` and the exit code of each client error. Scripts depend on both."""
 
-MESSAGE_LOST = "warning: the message was not stored, because the cluster is below format level 11"
 CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
 _LOGIN_HINT = (

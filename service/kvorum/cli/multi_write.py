@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from kvorum.bulk.writing.journal import Journal, StepRejected
-from kvorum.cli.errors import MESSAGE_LOST, CommandFailed, as_failure, report_failure
+from kvorum.cli.errors import CommandFailed, as_failure, report_failure
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.signals import graceful_termination
@@ -104,8 +104,8 @@ class MultiWrite:
         if not changeset.number:
             return f"If it was applied, find the changeset to revert with: {history}"
         return (
-            "This cannot be reverted as a whole, because its writes are in several changesets, as "
-            f"during an upgrade. Use `kvorum rollback`, or revert each of them: {history}"
+            "This cannot be reverted as a whole, because its writes are in several changesets. "
+            f"Use `kvorum rollback`, or revert each of them: {history}"
         )
 
     @contextmanager
@@ -132,9 +132,6 @@ class MultiWrite:
                 if self.journal.may_have_changed:
                     self._print(CommandFailed(Exit.FAILED, "the output cannot be written"))
                 raise
-        changeset = self.journal.changeset
-        if changeset is not None and not changeset.has_message and not self.as_json:
-            self.console.warn(MESSAGE_LOST)
 
     def _needs_report(self, error: ClientError | ToolError) -> bool:
         """Return False if the error says it all, because it precedes every write."""

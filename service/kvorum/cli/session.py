@@ -1,21 +1,20 @@
 """Decorators that give a command a client, and the reports of its errors and replayed writes."""
 
 import math
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import wraps
 
 from msgspec.structs import replace
 
 from kvorum.cli.credentials import Connection, credentials_of, login_warning, token_file_of
-from kvorum.cli.errors import MESSAGE_LOST, report
+from kvorum.cli.errors import report
 from kvorum.cli.output import Result
 from kvorum.cli.parsers.common import ClientArguments, CommandArguments
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.request import Call, Response
-from kvorum.client.sync.changesets import Changeset, run_write
+from kvorum.client.sync.changesets import run_write
 from kvorum.client.tool_client import ToolClient
 from kvorum.errors import ConfigurationError, KvorumError
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -50,17 +49,6 @@ def note_replay(arguments: CommandArguments, console: Console, *, is_replay: boo
     return True
 
 
-@contextmanager
-def changeset_for(
-    client: ToolClient, arguments: CommandArguments, console: Console
-) -> Iterator[Changeset | None]:
-    """Yield the changeset for one write's --message, if any, and warn if that was not stored."""
-    changeset = client.changeset(arguments.message) if arguments.message else None
-    yield changeset
-    if changeset is not None and not changeset.has_message:
-        console.warn(MESSAGE_LOST)
-
-
 def send[T](
     client: ToolClient, call: Call[T], arguments: CommandArguments, console: Console
 ) -> tuple[T, bool]:
@@ -71,8 +59,7 @@ def send[T](
         responses.append(response)
         return call.read(response)
 
-    with changeset_for(client, arguments, console) as changeset:
-        result = run_write(client.executor, replace(call, read=read), "", changeset, None)
+    result = run_write(client.executor, replace(call, read=read), arguments.message, None, None)
     return result, note_replay(arguments, console, is_replay=responses[-1].is_replay)
 
 

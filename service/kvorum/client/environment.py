@@ -69,13 +69,12 @@ class Environment:
 
     def endpoints(self) -> tuple[str, ...]:
         """Return the URLs of the nodes. Raise ``InvalidRequest`` if one is invalid."""
-        for variable in ("KVORUM_ENDPOINT", "KVORUM_ENDPOINTS"):
-            if text := self._environ.get(variable):
-                try:
-                    return endpoints_with_ports(text)
-                except InvalidRequest as error:
-                    raise InvalidRequest(f"{variable}: {error}") from None
-        return (DEFAULT_ENDPOINT,)
+        if not (text := self._environ.get("KVORUM_ENDPOINT")):
+            return (DEFAULT_ENDPOINT,)
+        try:
+            return endpoints_with_ports(text)
+        except InvalidRequest as error:
+            raise InvalidRequest(f"KVORUM_ENDPOINT: {error}") from None
 
     def options(self, given: ClientOptions) -> ClientOptions:
         """Return a client's arguments: ``given``, completed from the environment."""

@@ -186,8 +186,6 @@ _REPLAYED: Final[Headers] = ((b"idempotent-replayed", b"true"),)
 _UNEXPECTED: Final = (
     "an unexpected error occurred; see this node's log. A write may or may not have been applied"
 )
-_SAFE_TO_RETRY: Final = "; nothing was applied by this request, it is safe to send again"
-"""Clients of release 0.14 remove exactly this text when an earlier attempt is in doubt."""
 
 
 class RequestFailed(KvorumError):
@@ -259,9 +257,8 @@ def _translate(error: Exception) -> RequestFailed:
         headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
         if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.
             headers.append(CLOSE)
-        return RequestFailed(
-            problem_type, f"{error}{_SAFE_TO_RETRY}", tuple(headers), summary=str(error)
-        )
+        detail = f"{error}; this request changed nothing, so it is safe to send again"
+        return RequestFailed(problem_type, detail, tuple(headers), summary=str(error))
     if isinstance(error, errors.AttemptTooOld):
         headers.append((b"kvorum-index", b"%d" % error.index))
     elif isinstance(error, errors.AuthEnabledMeanwhile):
@@ -314,7 +311,7 @@ def command_error(
 
     ``problem_type`` and ``message`` default to those of the outcome, and ``detail`` to the message.
     A status outside ``expected`` means that another kind of request used the same id, which the
-    node cannot detect earlier below format level 11.
+    node cannot detect earlier in an outcome from before format level 11.
     """
     detail, message = detail or message or outcome.detail, message or outcome.message
     if outcome.status not in expected:

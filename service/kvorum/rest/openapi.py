@@ -147,7 +147,7 @@ NOT_MODIFIED = {304: _shared("NotModified")}
 CHANGESET = header(
     "Kvorum-Changeset",
     "The changeset that the write is in. Present if the request named a changeset or a message, "
-    "the write changed a key, and the cluster has format level 11.",
+    "and the write changed a key.",
     46,
 )
 REPLAYED = header(

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from kvorum.client.model import Member, Members
-from kvorum.mvcc.format_level import NEWEST_LEVEL, RETENTION_LEVEL
+from kvorum.mvcc.format_level import COMMON_LEVEL, NEWEST_LEVEL
 from kvorum.schemas.conventions import explain_old_peers
 from kvorum.schemas.health_issues import LAG_MAX
 from kvorum.util.addresses import canonical_address, is_wildcard, pod_of, short_name, split_address
@@ -311,10 +311,10 @@ def _unfit_for_rolling_upgrade(view: View) -> Abort | None:
             "all pods at once, run `helm upgrade --no-hooks` without `--wait`, and then delete "
             "the pods"
         )
-    if view.format_level < RETENTION_LEVEL:
+    if view.format_level < COMMON_LEVEL:
         return Abort(
             f"the cluster uses format level {view.format_level}, but this release writes only "
-            f"level {RETENTION_LEVEL}. Nothing was changed. The leader raises the level once all "
+            f"level {COMMON_LEVEL}. Nothing was changed. The leader raises the level once all "
             "members are running, so start or remove those that `kvorum status` lists as down, "
             "and upgrade again"
         )

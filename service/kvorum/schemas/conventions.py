@@ -21,9 +21,9 @@ OIDC: Final = "oidc:"
 SUBJECT_CHARACTERS_MAX: Final = 255
 """The longest subject (OpenID Connect Core, §2)."""
 
-OLDEST_PEER: Final = "0.14.0"
+OLDEST_PEER: Final = "0.15.0"
 """Peers must run this release or a later one. The data of all releases opens."""
-_OLDER: Final = re.compile(r"0\.(\d|1[0-3])\.|0\.14\.0-dev")
+_OLDER: Final = re.compile(r"0\.(\d|1[0-4])\.|0\.15\.0-dev")
 
 
 def applied_role(file: str, user: str) -> str:

@@ -453,9 +453,7 @@ def _sizes(settings: Settings) -> Conflicts:
         what = f"has {reserved_bytes} bytes, more than KEY_BYTES_MAX, {settings.key_bytes_max}"
         hint = "The key size limit applies to it too. Shorten it."
         yield {name, "KEY_BYTES_MAX"}, Problem(name, what, hint)
-    # Settings that were sized for the former default of KEY_BYTES_MAX must still start a node.
-    key_bytes = settings.key_bytes_max if "key_bytes_max" in settings.model_fields_set else 1024
-    write_bytes = key_bytes + 2 * settings.value_bytes_max
+    write_bytes = settings.key_bytes_max + 2 * settings.value_bytes_max
     if write_bytes > settings.pending_bytes_max:
         name = "PENDING_BYTES_MAX"
         what = f"{settings.pending_bytes_max} is less than the largest write, {write_bytes}"

@@ -32,13 +32,12 @@ def replace_cluster(node_url: Callable[[], str]) -> None:
     Other variables stay too, because an application may require them on import. The node ignores
     credentials.
     """
-    names = [name for name in ("KVORUM_ENDPOINT", "KVORUM_ENDPOINTS") if os.environ.get(name)]
-    if not names:
+    if not os.environ.get("KVORUM_ENDPOINT"):
         return
     url = node_url().replace("127.0.0.1", "localhost")
     known = replacements()
     known[url] = sorted(endpoints_in_environment().union(known.get(url, ())))
-    os.environ.update(dict.fromkeys(names, url) | {_REPLACED: json.dumps(known)})
+    os.environ.update({"KVORUM_ENDPOINT": url, _REPLACED: json.dumps(known)})
     if "KVORUM_CLUSTER_UID" in os.environ:
         os.environ["KVORUM_CLUSTER_UID"] = ""
 

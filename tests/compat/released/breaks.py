@@ -23,7 +23,14 @@ class Break(NamedTuple):
     rejects: Callable[[str, str, str, str], bool] = lambda *_cell: False
 
 
-BREAKS: tuple[Break, ...] = ()
+BREAKS: tuple[Break, ...] = (
+    Break(
+        "read `Changeset.has_message`",
+        surface=tuple(
+            f"kvorum.client.{kind}Changeset.has_message is gone" for kind in ("", "Async")
+        ),
+    ),
+)
 
 UNNOTICEABLE: tuple[str, ...] = ()
 """The beginnings of differences in the surface that no program of the manual can notice."""

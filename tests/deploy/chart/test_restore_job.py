@@ -139,7 +139,7 @@ def test_the_bootstrap_values_can_stay(default: list[Manifest]) -> None:
     assert (arguments.bootstrap, arguments.until_revision) == (True, 9000)
     assert (waiter.bootstrap, waiter.wait) == (True, True)
     assert "ttlSecondsAfterFinished" not in job["spec"], "Argo CD would report it as missing"
-    assert (desired(found)["restore"], desired(found)["restore-bootstrap"]) == ("", "true")
+    assert desired(found)["restore-bootstrap"] == "true"
     assert "StatefulSet/prod-kvorum" not in differences(default, found)
 
 

@@ -31,7 +31,7 @@ def test_every_write_joins_the_changeset(url: str, own: str) -> None:
         client.delete_range(prefix=f"{own}b", changeset=deploy)
         client.leases.revoke(lease, changeset=client.changeset(number=deploy.number))
 
-        assert (deploy.number, deploy.is_whole, deploy.has_message) == (first.revision, True, True)
+        assert (deploy.number, deploy.is_whole) == (first.revision, True)
         changes = client.history(changeset=deploy.number)
         found = [(change.changeset, change.message) for change in changes]
         assert (found, changes.complete) == ([(deploy.number, "déployé: 100%")] * 8, True)

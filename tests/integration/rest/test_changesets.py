@@ -122,12 +122,11 @@ async def test_a_retained_changeset_is_listed_in_pages_after_compaction() -> Non
 
 
 @in_virtual_time
-async def test_below_the_format_level_a_write_is_applied_as_its_own_changeset() -> None:
+async def test_below_the_format_level_a_write_in_a_changeset_is_rejected() -> None:
     async with api_of(level_max=CHANGESETS_LEVEL - 1) as api:
         reply = await api.send("PUT /key/a", {"value": 1}, changeset=1, message="m")
-        assert changeset_of(reply) is None
-        (item,) = (await api("GET /history/changes?key=a"))["items"]
-        assert (item["changeset"], item["message"]) == (reply.json["revision"], None)
+        assert (reply.status, "requires format level 11" in reply.json["detail"]) == (409, True)
+        assert (await api("GET /history/changes?key=a"))["items"] == []
 
 
 @in_virtual_time

@@ -283,7 +283,7 @@ def test_with_on_the_variable_never_names_the_real_cluster(
 
         def record():
             with pathlib.Path("seen").open("a") as file:
-                print(os.environ["KVORUM_ENDPOINT"], os.environ.get("KVORUM_ENDPOINTS"), file=file)
+                print(os.environ["KVORUM_ENDPOINT"], file=file)
 
         def pytest_sessionstart():
             child.put("seed")
@@ -316,14 +316,13 @@ def test_with_on_the_variable_never_names_the_real_cluster(
     printed = run_pytest(
         *options.split(),
         REAL=url,
-        KVORUM_ENDPOINTS=url,
         KVORUM_CLUSTER_UID="0123456789abcdef",
         KVORUM_SHOP_PREFIX="shop/",
     )
     assert "2 passed" in printed
     assert f"replaced {url} (KVORUM_ENDPOINT)" in printed
     seen = (tmp_path / "seen").read_text().split()
-    assert len(seen) >= 6
+    assert len(seen) >= 3
     assert url not in seen
 
 

@@ -25,6 +25,7 @@ from kvorum.errors import (
 )
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DeleteOp, PutOp, WriteOp
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.kv.reverts import RevertPage, RevertPosition
 from kvorum.node.service import KvService
@@ -89,6 +90,10 @@ class Changesets(Workload):
         kind = random.randrange(5)
 
         async def ask(service: KvService) -> Outcome:
+            try:
+                await service.formats.require(CHANGESETS_LEVEL, "a changeset")
+            except Conflict as error:  # Below, that error means a refused continuation.
+                raise Rejected(str(error)) from error
             if kind == 0:
                 return await service.delete(request_id, keys[0], label)
             if kind == 1:

@@ -115,13 +115,6 @@ def test_the_endpoint_comes_from_the_environment_else_from_the_default() -> None
     assert parse(["transfer"], {}).connection.endpoints == ("http://localhost:8081",)
 
 
-def test_the_plural_is_understood() -> None:
-    both = {"KVORUM_ENDPOINTS": "a:1,b:2", "KVORUM_ENDPOINT": "c:3"}
-    assert parse(["transfer"], both).connection.endpoints == ("http://c:3",)
-    del both["KVORUM_ENDPOINT"]
-    assert parse(["transfer"], both).connection.endpoints == ("http://a:1", "http://b:2")
-
-
 def test_a_wrong_environment_is_named(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as caught:
         parse(["transfer"], {"KVORUM_ENDPOINT": "nowhere"})

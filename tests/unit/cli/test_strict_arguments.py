@@ -80,7 +80,6 @@ def test_a_lock_with_an_empty_command_is_rejected(capsys: pytest.CaptureFixture[
     ("variable", "option"),
     [
         ("KVORUM_ENDPOINT", "--endpoint"),
-        ("KVORUM_ENDPOINTS", "--endpoint"),
         ("KVORUM_CLUSTER_UID", "--cluster-uid"),
         ("KVORUM_USER", "--user"),
         ("KVORUM_USER", "--token-file"),

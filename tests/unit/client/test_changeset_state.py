@@ -1,4 +1,4 @@
-"""What the client concludes from the responses of nodes that record no changesets."""
+"""What the client concludes from the responses to the writes of a changeset."""
 
 import msgspec
 import pytest
@@ -15,35 +15,17 @@ def respond(state: ChangesetState, changeset: int = 0, **body: object) -> None:
     state.labelled(WRITE).read(Response(200, headers, msgspec.json.encode(body)))
 
 
-@pytest.mark.parametrize(
-    ("body", "has_changed"),
-    [
-        ({}, True),
-        ({"changed": 2}, True),
-        ({"changed": 0}, False),
-        ({"deleted": 1}, True),
-        ({"deleted": 0}, False),
-        ({"succeeded": False, "results": [{"put": {}}]}, True),
-        ({"succeeded": True, "results": [{"delete": {"deleted": 1}}]}, True),
-        ({"succeeded": True, "results": [{"get": {}}, {"delete": {"deleted": 0}}]}, False),
-    ],
-)
-def test_an_unrecorded_write_is_a_changeset_of_its_own(
-    body: dict[str, object], has_changed: bool
-) -> None:
+def test_a_write_that_changes_nothing_starts_no_changeset() -> None:
     state = ChangesetState("deploy", 0)
-    respond(state, revision=7, **body)
-    assert (state.number, state.has_message) == ((7, False) if has_changed else (0, True))
-    assert state.is_whole
-    respond(state, revision=8, **body)
-    assert state.is_whole is not has_changed
+    respond(state, revision=7, deleted=0)
+    assert (state.number, state.is_whole, state.is_recorded) == (0, True, False)
 
 
-def test_a_changeset_is_whole_if_its_unrecorded_start_is_continued() -> None:
+def test_a_changeset_is_whole_until_a_write_is_recorded_in_another() -> None:
     state = ChangesetState("", 0)
-    respond(state, revision=7)
+    respond(state, 7, revision=7)
     respond(state, 7, revision=9)
-    assert (state.number, state.is_whole, state.has_message) == (7, True, True)
+    assert (state.number, state.is_whole, state.is_recorded) == (7, True, True)
     respond(state, 12, revision=12)
     assert (state.number, state.is_whole) == (7, False)
 

@@ -238,7 +238,7 @@ def test_arguments_take_precedence_over_variables(tmp_path: Path) -> None:
     (tmp_path / "password").write_text("secret\n")
     environment = Environment(
         {
-            "KVORUM_ENDPOINTS": "a:1,b:2",
+            "KVORUM_ENDPOINT": "a:1,b:2",
             "KVORUM_USER": "ann",
             "KVORUM_PASSWORD_FILE": str(tmp_path / "password"),
             "KVORUM_CERT": "c.pem",

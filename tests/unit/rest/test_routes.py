@@ -69,7 +69,7 @@ async def test_a_node_that_cannot_catch_up_says_503(app: ASGIApp, service: FakeS
     assert reply.status == 503
     assert reply.headers[b"retry-after"] == b"1"
     assert reply.json["summary"] == "no leader is known"
-    assert reply.json["error"].endswith("applied by this request, it is safe to send again")
+    assert reply.json["error"].endswith("safe to send again")
 
 
 @pytest.mark.parametrize("target", [b"/command/", b"/command/a%20b", b"/command/" + b"x" * 129])

@@ -88,9 +88,11 @@ class TestValues:
         text = (ROOT / "1.env").read_text(encoding="utf-8")
         assert re.findall(r"^(\w+)=", text, re.MULTILINE) == list(CONTRACT)
 
-    def test_a_queue_sized_for_keys_of_one_kib_is_still_valid(self) -> None:
-        smallest = 1024 + 2 * 1_572_864
+    def test_the_queue_must_hold_the_largest_write_with_the_default_sizes(self) -> None:
+        smallest = 4096 + 2 * 1_572_864
         assert load(PENDING_BYTES_MAX=str(smallest)).pending_bytes_max == smallest
+        with pytest.raises(ConfigurationError, match=f"the largest write, {smallest}"):
+            load(PENDING_BYTES_MAX=str(smallest - 1))
 
     def test_eight_variables_suffice(self) -> None:
         settings = load()

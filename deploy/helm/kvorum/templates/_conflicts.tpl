@@ -36,8 +36,7 @@ on a value that is invalid, or known only in the pod.
   "KEY_BYTES_MAX (%s) must be at least %d, the length of EXECUTED_COMMANDS_KEY" $key (len $reserved)) -}}
 {{- end -}}
 {{- if and $key $value $pending -}}
-{{- /* Like a node, assume the former default of KEY_BYTES_MAX unless it is set. */ -}}
-{{- $write := add (hasKey .given "KEY_BYTES_MAX" | ternary $key 1024) (mul 2 $value) -}}
+{{- $write := add $key (mul 2 $value) -}}
 {{- if gt $write (int64 $pending) -}}
 {{- $problems = append $problems (printf
   "PENDING_BYTES_MAX (%s) must be at least %d, because a compare-and-set holds a key and two values of VALUE_BYTES_MAX"

@@ -22,8 +22,6 @@ metadata:
   name: {{ include "kvorum.desiredName" . }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 data:
-  {{- /* Pods of 0.14.0 fail to start without this entry, and run until an upgrade has replaced them. */}}
-  restore: ""
   {{- if include "kvorum.hasBootstrap" . }}
   restore-bootstrap: "true"
   {{- end }}

@@ -14,7 +14,7 @@
 {{- $args = concat $args (list "--host" .) }}
 {{- end }}
 {{- end }}
-{{- /* Chart 0.14.0 rendered these Secrets. Helm 3 cannot roll back to it from a revision that lacks them. */}}
+{{- /* Helm owns these Secrets if chart 0.14.0 or older installed the release. Helm 3 cannot roll back from a revision that lacks them. */}}
 {{- range $name := $names }}
 {{- $kept := lookup "v1" "Secret" $.Release.Namespace $name }}
 {{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $kept) $.Release.Name }}

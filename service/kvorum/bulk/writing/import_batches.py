@@ -231,9 +231,7 @@ class Importer:
     def _save(self) -> None:
         changeset = self.changeset
         number = changeset.number if changeset and changeset.is_whole else 0
-        # Below format level 11, the next write would not be in that changeset.
-        is_usable = changeset and (changeset.is_recorded or number == self.state.changeset)
-        self.state = msgspec.structs.replace(self.state, changeset=number if is_usable else 0)
+        self.state = msgspec.structs.replace(self.state, changeset=number)
         self.save(self.state)
         self._saved_s = time.monotonic()
 

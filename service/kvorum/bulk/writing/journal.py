@@ -48,9 +48,6 @@ class Recorded(Protocol):
     @property
     def is_recorded(self) -> bool: ...
 
-    @property
-    def has_message(self) -> bool: ...
-
 
 class StepRejected(ToolError):
     """A step was rejected before it wrote. ``summary`` stays true after earlier writes."""

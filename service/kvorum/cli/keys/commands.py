@@ -37,7 +37,7 @@ from kvorum.cli.parsers.keys import (
     PutArguments,
     WatchArguments,
 )
-from kvorum.cli.session import changeset_for, note_replay, send, with_client
+from kvorum.cli.session import note_replay, send, with_client
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
@@ -68,19 +68,18 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     value = given(arguments, console)
     if not arguments.if_absent:
         value = StoredEncodings(client, arguments.connection).kept(arguments.key, value)
-    with changeset_for(client, arguments, console) as changeset:
-        written = client.put(
-            arguments.key,
-            value.raw,
-            content_type=value.content_type,
-            ttl_s=arguments.ttl,
-            lease=arguments.lease or "",
-            if_revision=arguments.if_revision,
-            if_absent=arguments.if_absent,
-            previous=arguments.previous,
-            request_id=arguments.request_id,
-            changeset=changeset,
-        )
+    written = client.put(
+        arguments.key,
+        value.raw,
+        content_type=value.content_type,
+        ttl_s=arguments.ttl,
+        lease=arguments.lease or "",
+        if_revision=arguments.if_revision,
+        if_absent=arguments.if_absent,
+        previous=arguments.previous,
+        request_id=arguments.request_id,
+        message=arguments.message,
+    )
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
@@ -95,14 +94,13 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
     word = text_of(read_value(arguments, console)) if arguments.value is None else arguments.value
     value = Raw(new_value(word, arguments).raw)
     try:
-        with changeset_for(client, arguments, console) as changeset:
-            written = client.cas(
-                arguments.key,
-                expected,
-                value,
-                request_id=arguments.request_id,
-                changeset=changeset,
-            )
+        written = client.cas(
+            arguments.key,
+            expected,
+            value,
+            request_id=arguments.request_id,
+            message=arguments.message,
+        )
     except NotFound as error:
         raise key_not_found_error(arguments.key) from error
     except ValueMismatch as error:

@@ -12,7 +12,7 @@ from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.multi_write import MultiWrite, lease_preview
 from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_with_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
-from kvorum.cli.session import changeset_for, note_replay, with_client
+from kvorum.cli.session import note_replay, with_client
 from kvorum.cli.shell_commands import check_separator, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import NotFound, Refused
@@ -93,14 +93,13 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
 
 def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, console: Console) -> int:
     try:
-        with changeset_for(client, arguments, console) as changeset:
-            written = client.delete(
-                key,
-                if_revision=arguments.if_revision,
-                previous=arguments.previous,
-                request_id=arguments.request_id,
-                changeset=changeset,
-            )
+        written = client.delete(
+            key,
+            if_revision=arguments.if_revision,
+            previous=arguments.previous,
+            request_id=arguments.request_id,
+            message=arguments.message,
+        )
     except NotFound as error:
         raise key_not_found_error(key, hint=prefix_hint(key)) from error
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)

@@ -21,7 +21,7 @@ from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.keys import TxnArguments
-from kvorum.cli.session import changeset_for, note_replay, with_client
+from kvorum.cli.session import note_replay, with_client
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError
@@ -342,14 +342,13 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
-    with changeset_for(client, arguments, console) as changeset:
-        done = client.txn(
-            when=when,
-            then=then,
-            otherwise=otherwise,
-            request_id=arguments.request_id,
-            changeset=changeset,
-        )
+    done = client.txn(
+        when=when,
+        then=then,
+        otherwise=otherwise,
+        request_id=arguments.request_id,
+        message=arguments.message,
+    )
     branch = then if done.succeeded else otherwise
     _show(done, branch, arguments, console.outliving_reader())
     writes = [operation.fields for operation in branch if isinstance(operation, Write)]

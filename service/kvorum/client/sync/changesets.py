@@ -31,9 +31,8 @@ class Changeset:
     def is_whole(self) -> bool:
         """Whether the changeset has all of its writes so far.
 
-        It is false if one was recorded separately, as during an upgrade to format level 11, or
-        after the history has lost the changeset. It is also false while the outcome of a write that
-        may have started the changeset is unknown.
+        It is false if one was recorded separately, after the history had lost the changeset. It is
+        also false while the outcome of a write that may have started the changeset is unknown.
         """
         return self._state.is_whole
 
@@ -41,11 +40,6 @@ class Changeset:
     def is_recorded(self) -> bool:
         """Whether the cluster has confirmed ``number``, so that later writes will join it."""
         return self._state.is_recorded
-
-    @property
-    def has_message(self) -> bool:
-        """False if the message was lost, because the cluster lacked format level 11."""
-        return self._state.has_message
 
     def run[T](self, call: Call[T], timeout_s: Duration | None = None) -> T:
         """Execute a write as a part of this changeset. This is not part of the public API."""

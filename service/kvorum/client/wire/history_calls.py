@@ -41,15 +41,22 @@ class WireChange(Struct, rename="camel"):
     author: Author | None = None
     user: str | None = None
     unchanged: bool = False
-    changeset: int = 0  # A node without format level 11 omits it.
+    changeset: int = 0
     message: str | None = None
 
     def change(self) -> PastChange:
         old, new = (side.item() if side else None for side in (self.old, self.new))
         time = None if self.time_ms is None else utc(self.time_ms)
-        changeset = self.changeset or self.revision
         return PastChange(
-            self.revision, self.key, old, new, time, self.author, self.user, changeset, self.message
+            self.revision,
+            self.key,
+            old,
+            new,
+            time,
+            self.author,
+            self.user,
+            self.changeset,
+            self.message,
         )
 
 

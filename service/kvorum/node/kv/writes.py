@@ -16,20 +16,18 @@ index that precedes all of its attempts (:data:`~kvorum.node.types.ATTEMPT`). If
 index were evicted, the attempt is rejected with a newer index. A client that is still waiting
 retries with it, and an abandoned attempt has no client to do so.
 
-A write with a ``label`` starts or continues a changeset. Below format level 11 it is applied
-without that label, and its outcome has no ``changeset``.
+A write with a ``label`` starts or continues a changeset.
 """
 
 import re
 from asyncio import Future, ensure_future, get_running_loop
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, Rejected, TooLarge
+from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, TooLarge
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     REPEATABLE,
@@ -391,19 +389,17 @@ class ReadWriteService(ReadService):
     ) -> Future[Outcome]:
         """Submit a write whose id may have been used before, and return a future of its outcome."""
         if label is not None and self._machine.level < CHANGESETS_LEVEL:
-            return ensure_future(self._write_after_catch_up(request, label, is_derived))
+            return ensure_future(self._write_at_level(request, label, is_derived))
         future = get_running_loop().create_future()
         self.submit(request, future, may_repeat=True, label=label, is_derived=is_derived)
         return future
 
-    async def _write_after_catch_up(
+    async def _write_at_level(
         self, request: WriteRequest, label: Label, is_derived: bool
     ) -> Outcome:
-        """Drop a write's label only if the cluster lacks the format level, not just this node."""
-        with suppress(Rejected):  # Only the write knows whether an earlier attempt is in doubt.
-            await self.catch_up()
-        has_level = self._machine.level >= CHANGESETS_LEVEL
-        return await self.propose(request, label if has_level else None, is_derived)
+        """Wait for the format level, which a 0.15.0 leader holds back while a member is down."""
+        await self.formats.require(CHANGESETS_LEVEL, "a changeset")
+        return await self.propose(request, label, is_derived)
 
     # --- Keys --------------------------------------------------------------------------
 

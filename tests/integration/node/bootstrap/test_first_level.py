@@ -103,14 +103,14 @@ async def test_old_data_is_raised_without_the_absent_members(
 @in_virtual_time
 async def test_an_older_node_that_comes_later_is_told_to_upgrade(has_restarted: bool) -> None:
     """Restarted nodes must reject it before they have a leader, and have applied their logs."""
-    async with cluster_of(5, **DEFAULT_TIMING) as cluster:
+    async with cluster_of(5, level_min=NEWEST_LEVEL - 1, **DEFAULT_TIMING) as cluster:
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         old = await cluster.add_learner(await cluster.leader())
         await cluster.level()
         if has_restarted:
             cluster.crash(*cluster.running)
             await cluster.start(*cluster.ids[:2])
-        await cluster.start(old, level_max=COMMON_LEVEL)
+        await cluster.start(old, level_max=NEWEST_LEVEL - 1)
         await asyncio.sleep(LONG_S)
         assert "upgrade it" in cluster[old].member.leadership.rejection
         assert cluster[old].core.state.log.last_index == 0

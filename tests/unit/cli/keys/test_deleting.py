@@ -112,13 +112,11 @@ def test_an_error_has_no_advice_about_headers(
 
 
 def test_a_range_in_several_changesets_has_no_undo(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A cluster below format level 11 names no changeset."""
+    """The history has lost the changeset by the second write, which starts another."""
     parts = [part(6), part(7, more=False)]
-    for response in parts:
-        del response.headers["kvorum-changeset"]
+    parts[1].headers["kvorum-changeset"] = "7"
     err = run_of(monkeypatch, answers(*parts, last=NOBODY))("del", "--all").err
-    assert err.startswith("This cannot be reverted as a whole")
-    assert "To undo it" not in err
+    assert "To undo it" not in err[err.index("This cannot be reverted as a whole") :]
 
 
 def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -139,11 +137,13 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("virtual_clock")
 def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
-    run = run_of(monkeypatch, answers(written(6), last=UNKNOWN), stored={"b b"})
+    first = written(6)
+    first.headers["kvorum-changeset"] = "6"
+    run = run_of(monkeypatch, answers(first, last=UNKNOWN), stored={"b b"})
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err
     assert err.startswith("kvorum: deleted 1 key before b b, then: ")
     assert re.search(r"To finish it: kvorum del 'b b' --request-id \w+ && kvorum del c\n", err)
-    assert "cannot be reverted as a whole" in err, "the node records no changesets"
+    assert "kvorum revert 6" in err
 
     run = run_of(monkeypatch, answers(written(6), last=NOBODY))
     err = run("del", "a", "b", "c", "--timeout", "1s", code=Exit.FAILED).err
