@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeGuard
+from typing import TypeGuard
 
 from kvorum.backup.age import MAGIC, Keys, decrypted
 from kvorum.backup.files import files_of
@@ -18,9 +18,8 @@ from kvorum.schemas.restore_origin import find_origin
 from kvorum.storage.fs import ExclusiveFileSystem, Opener, OsFileSystem
 from kvorum.storage.layout import IDENTITY, WAL
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
-
-if TYPE_CHECKING:
-    from kvorum.backup.s3 import Bucket
+lazy from kvorum.backup.s3 import Bucket, ObjectStoreError  # needs the s3 extra
+lazy from kvorum.backup.s3_target import S3Target  # needs the s3 extra
 
 _FILE_ENDINGS = (".snapshot", ".age", ".db", ".gz", ".zip")
 _LIBRARIES = ("minio", "urllib3", "certifi")
@@ -30,8 +29,6 @@ _LIBRARIES = ("minio", "urllib3", "certifi")
 def open_bucket(location: S3Location, environ: Mapping[str, str]) -> Bucket:
     """Create an S3 client without connecting. Raise ToolError if it cannot be configured."""
     try:
-        from kvorum.backup.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
-
         return Bucket(environ, location)
     except ModuleNotFoundError as missing:
         if (missing.name or "").partition(".")[0] not in _LIBRARIES:
@@ -52,8 +49,6 @@ def open_target(
     """Return the target at a location. ``unfinished`` names a directory's temporary file."""
     if isinstance(where, S3Location):
         bucket = open_bucket(where, environ)
-        from kvorum.backup.s3_target import S3Target  # noqa: PLC0415  # needs the s3 extra
-
         return S3Target(bucket, reads_back=reads_back)
     if not reads_back:
         raise InvalidOption(
@@ -80,8 +75,6 @@ def is_target(where: Path | S3Location, environ: Mapping[str, str]) -> bool:
     if isinstance(where, Path):
         return not is_data_directory(where) and where.is_dir()
     bucket = open_bucket(S3Location(where.bucket), environ)
-    from kvorum.backup.s3 import ObjectStoreError  # noqa: PLC0415  # needs the s3 extra
-
     try:
         size_bytes = bucket.size_bytes(where.path) if where.path else None
         if size_bytes == 0:  # Some stores, such as SeaweedFS, show a directory as an empty object.

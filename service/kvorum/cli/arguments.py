@@ -12,6 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from importlib import import_module
 from typing import Any, cast
 
+lazy import shtab  # not in kvorum-client
+
 from kvorum.cli.credentials import Connection, ConnectionOptions
 from kvorum.cli.declarations import Argument, repeated
 from kvorum.cli.parsers.common import (
@@ -230,8 +232,6 @@ def _connection_words(arguments: ConnectionOptions) -> list[str]:
 
 def run_completion(arguments: CompletionArguments, console: Console) -> int:
     """Print a shell completion script generated from the argument parser."""
-    import shtab  # noqa: PLC0415  # slow to import, and missing from kvorum-client
-
     completers = {"FILE": shtab.FILE, "DIR": shtab.DIRECTORY, "DATA_DIR": shtab.DIRECTORY}
     parser = make_parser()
     for action in _actions(parser):

@@ -1,6 +1,6 @@
 """The entry point of the `kvorum` command.
 
-All imports of kvorum modules are deferred into :func:`main`, so that Ctrl-C during start-up exits
+All kvorum modules are imported lazily, within :func:`main`, so that Ctrl-C during start-up exits
 cleanly instead of printing a traceback.
 """
 
@@ -9,11 +9,14 @@ import os
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from kvorum.cli.parsers.common import CommandArguments
-    from kvorum.cli.stdio import Console
+lazy from kvorum.app.signals import install_early_sighup_handler
+lazy from kvorum.cli.arguments import parse
+lazy from kvorum.cli.errors import report_failure
+lazy from kvorum.cli.parsers.common import CommandArguments, JsonParser, load, parser_class
+lazy from kvorum.cli.stdio import Console, Exit, Unprintable, process_console, report_unprintable
+lazy from kvorum.util.reporting import ToolError
+lazy from kvorum.version import full_version
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -24,15 +27,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         return _reported(argv)
     except KeyboardInterrupt as interrupt:
-        from kvorum.cli.stdio import Exit
-
         return getattr(interrupt, "code", Exit.INTERRUPTED)
 
 
 def _reported(argv: Sequence[str] | None) -> int:
     """Run the command, and report output errors and missing dependencies."""
-    from kvorum.cli.stdio import Exit, Unprintable, process_console, report_unprintable
-
     console = process_console()
     try:
         return _run(argv, console)
@@ -55,27 +54,18 @@ def _run(argv: Sequence[str] | None, console: Console) -> int:
     """Parse and run the command, then flush its output so that a write error can be reported."""
     words = sys.argv[1:] if argv is None else argv
     if words and words[0] == "serve":  # first, because loading the parser takes 0.2 s
-        from kvorum.app.signals import install_early_sighup_handler
-
         install_early_sighup_handler()
     try:
         if list(words) in (["--version"], ["version"]):  # These need no parser.
             return run_version(None, console)
         # A caller that passes arguments is a program of its own, whose collector is left alone.
         with _exempt_from_gc() if argv is None else nullcontext():
-            from kvorum.cli.arguments import parse
-            from kvorum.cli.parsers.common import load
-
             arguments = parse(argv, os.environ)
             run = load(arguments.run)
         code = run(arguments, console)
     except OSError as error:  # even `Path.exists` raises, for a name that is too long or forbidden
         if error.filename is None:
             raise
-        from kvorum.cli.errors import report_failure
-        from kvorum.cli.parsers.common import JsonParser, parser_class
-        from kvorum.util.reporting import ToolError
-
         as_json = parser_class(words) is JsonParser
         code = report_failure(
             ToolError(f"{error.filename}: {error.strerror}"), console, as_json=as_json
@@ -100,9 +90,6 @@ def _exempt_from_gc() -> Iterator[None]:
 
 
 def run_version(_arguments: CommandArguments | None, console: Console) -> int:
-    from kvorum.cli.stdio import Exit
-    from kvorum.version import full_version
-
     console.say(f"kvorum {full_version()}")
     return Exit.DONE
 

@@ -6,6 +6,9 @@ from dataclasses import dataclass
 from importlib.util import find_spec
 from time import monotonic
 
+lazy from rich.console import Console as RichConsole
+lazy from rich.progress import Progress as RichProgress
+
 from kvorum.cli.output import json_line
 from kvorum.cli.stdio import Console
 from kvorum.util.reporting import Progress
@@ -21,9 +24,6 @@ def progress(console: Console, what: str, total: int | None) -> Iterator[Progres
     if not takes_escapes(console.stderr) or find_spec("rich") is None:  # not in kvorum-client
         yield _progress_lines(console, what, total)
         return
-    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
-    from rich.progress import Progress as RichProgress  # noqa: PLC0415
-
     bar = RichProgress(console=RichConsole(file=console.stderr), transient=True)
     with console.showing_bar(), bar:
         task = bar.add_task(what, total=total)

@@ -220,7 +220,8 @@ def test_a_rejected_write_is_undone_after_a_failed_fix_and_a_restart(shop: Shop)
 def test_more_keys_than_one_transaction_takes_are_restored_in_batches(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.bulk.planning.reconciling.CHANGES_MAX", len(LIVE) - 1)
+    for module in ("kvorum.cli.keys.verdicts", "kvorum.bulk.planning.reconciling"):
+        monkeypatch.setattr(f"{module}.CHANGES_MAX", len(LIVE) - 1)
     shop.delete_all()
     warning = shop.status()
     assert warning.endswith(" --batched")

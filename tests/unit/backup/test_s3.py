@@ -2,6 +2,7 @@
 
 import os
 import ssl
+import subprocess
 import sys
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
@@ -88,13 +89,19 @@ def test_nothing_prints_the_keys() -> None:
     assert "secret" not in repr(access_of(KEYS))
 
 
-def test_a_missing_minio_library_names_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delitem(sys.modules, "kvorum.backup.s3", raising=False)
-    monkeypatch.setitem(sys.modules, "minio", None)
-    with pytest.raises(ToolError) as caught:
-        open_bucket(S3Location("bucket"), KEYS)
-    assert (
-        str(caught.value) == "s3://bucket requires the minio library: "
+WITHOUT_MINIO = """
+import sys
+sys.modules["minio"] = None
+from kvorum.backup.source import S3Location, open_bucket
+open_bucket(S3Location("bucket"), {})
+"""
+
+
+def test_a_missing_minio_library_names_the_install_command() -> None:
+    command = [sys.executable, "-c", WITHOUT_MINIO]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.stderr.splitlines()[-1].endswith(
+        "ToolError: s3://bucket requires the minio library: "
         "pip install 'minio>=7.2.20,<8' 'urllib3>=2.2.3'"
     )
 

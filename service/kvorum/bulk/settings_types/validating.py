@@ -13,6 +13,7 @@ from kvorum.client.typed_settings.fields import Checked, Fields, RangeReader, su
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
+lazy from kvorum.bulk.settings_types.other_sources import fields_by_origin  # needs pydantic
 
 
 def load_type(name: str) -> Any:
@@ -106,8 +107,6 @@ def _other_sources(fields: Fields, kind: Any, checked: Checked) -> Iterator[Rema
     """Name the fields that this process has from elsewhere, and that the workers may lack."""
     if "pydantic_settings" not in sys.modules:  # Then the type has no sources.
         return
-    from kvorum.bulk.settings_types.other_sources import fields_by_origin  # noqa: PLC0415 - it is optional
-
     try:
         found = fields_by_origin(fields, kind, checked.value)
     except Exception as error:  # noqa: BLE001 - an application's source can raise anything

@@ -33,6 +33,9 @@ from kvorum.storage.new_file import rename_unless_taken, resolve_links, write_ad
 from kvorum.storage.snapshot_file import SnapshotScan
 from kvorum.util.reporting import ClusterUnavailable, InvalidOption, Progress, ToolError, reporting
 from kvorum.util.sizes import size_text
+lazy from kvorum.backup.source import is_data_directory, load_data_directory
+lazy from kvorum.backup.targets import Directory, store_download
+lazy from kvorum.restore.load import write_snapshot
 
 _PROBE_S = 2.0
 """The timeout of the liveness probe before a download. A shorter --timeout overrides it."""
@@ -64,9 +67,6 @@ def run_save(arguments: SaveArguments, console: Console) -> Result | int:
 
 
 def _save_directory(source: Path, arguments: SaveArguments, console: Console) -> Result:
-    from kvorum.backup.source import is_data_directory, load_data_directory  # noqa: PLC0415  # slow import
-    from kvorum.restore.load import write_snapshot  # noqa: PLC0415  # slow import
-
     path = Path(arguments.file)
     if arguments.encrypt_to:
         raise InvalidOption("--from cannot be used with --encrypt-to; encrypt the file with `age`")
@@ -106,8 +106,6 @@ def _save_cluster(client: ToolClient, arguments: SaveArguments, console: Console
         with _explaining_errors(path, backup.head.endpoint):
             fs, file = _destination_fs(force=arguments.force), resolve_links(path)
             if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
-                from kvorum.backup.targets import Directory, store_download  # noqa: PLC0415  # slow import
-
                 directory = Directory(fs, file.parent)
                 reporter = ConsoleReporter(console)
                 _, got = store_download(

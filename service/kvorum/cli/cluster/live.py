@@ -8,6 +8,8 @@ from select import select
 from shutil import get_terminal_size
 from time import monotonic
 from typing import TextIO
+lazy import termios  # not on Windows
+lazy import tty
 
 from kvorum.cli.signals import SIGNAL_POLL_S, InterruptibleEvent
 from kvorum.cli.stdio import Console
@@ -48,9 +50,6 @@ def _keyboard(stdin: TextIO) -> Iterator[int | None]:
     if sys.platform == "win32" or not stdin.isatty() or _is_in_background(stdin.fileno()):
         yield None
         return
-    import termios  # noqa: PLC0415  # not on Windows
-    import tty  # noqa: PLC0415
-
     modes = termios.tcgetattr(stdin)
     tty.setcbreak(stdin, termios.TCSANOW)
     try:

@@ -3,7 +3,6 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -17,9 +16,8 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import read_call, reader
 from kvorum.schemas.verdicts import Remark, Remedy, Verdict
 from kvorum.util.text import ELLIPSIS, common_prefix, printable
-
-if TYPE_CHECKING:  # It would slow `put`.
-    from kvorum.cli.multi_write import MultiWrite
+lazy from kvorum.bulk.planning.reconciling import CHANGES_MAX
+lazy from kvorum.cli.multi_write import MultiWrite
 
 WAIT_S = 2.0
 _POLL_S = 0.05
@@ -227,8 +225,6 @@ def _describe_rejection(
 def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | None:
     """Return a remedy as one command, or None if it is empty or a shell cannot name a key."""
     if remedy.prefix:
-        from kvorum.bulk.planning.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
-
         fits = remedy.key_count <= CHANGES_MAX
         return invocation.rollback((), {"prefix": remedy.prefix}, revision, fits=fits)
     return invocation.rollback(remedy.keys, {}, revision, fits=True) if remedy.keys else None

@@ -35,6 +35,7 @@ from kvorum.settings import Settings, load_settings
 from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path, split_address
 from kvorum.util.directory_lock import locked_directory
 from kvorum.util.shell import shell_line
+lazy from kvorum.cli.auth.certs import LOCAL, make_node
 
 # --- Node configuration ----------------------------------------------------------------------
 
@@ -317,8 +318,6 @@ def _generate(
             file.flush()
             os.fsync(file.fileno())
     if by_tls:
-        from kvorum.cli.auth.certs import LOCAL, make_node  # noqa: PLC0415  # slow to import
-
         make_node(unfinished, LOCAL, _DAYS)
     if has_users:
         password = unfinished / "users" / "root"

@@ -11,6 +11,7 @@ from kvorum.app.signals import install_early_sighup_handler
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.node import ServeArguments
 from kvorum.cli.stdio import Console, Exit
+lazy from kvorum.settings import describe_variables
 
 GRPC_ENVIRONMENT = {
     # gRPC's own stderr output is not in our log format. Relevant failures arrive as exceptions.
@@ -36,8 +37,8 @@ def run_serve(arguments: ServeArguments, console: Console) -> int:
         os.environ.setdefault(name, value)
     gc.disable()  # imported objects live forever, and scanning them slows start-up by a fifth
     try:
-        from kvorum.app.process import run
-        from kvorum.cli.node_setup import serve
+        from kvorum.app.process import run  # noqa: PLC0415  # must happen at this point
+        from kvorum.cli.node_setup import serve  # noqa: PLC0415
     except Exception as error:
         if not any(_INJECTED in directory for directory in sys.path):
             raise
@@ -54,7 +55,5 @@ def run_serve(arguments: ServeArguments, console: Console) -> int:
 
 
 def run_variables(_arguments: CommandArguments, console: Console) -> int:
-    from kvorum.settings import describe_variables
-
     console.say(describe_variables())
     return 0

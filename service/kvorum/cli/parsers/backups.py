@@ -4,7 +4,7 @@ import re
 from argparse import ArgumentTypeError
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -23,9 +23,7 @@ from kvorum.cli.declarations import (
 )
 from kvorum.cli.parsers.common import OUTPUT, ClientArguments, CommandArguments, Commands, switch
 from kvorum.cli.parsers.times import time_ms
-
-if TYPE_CHECKING:
-    from kvorum.restore.load import RestoreId
+lazy from kvorum.restore.load import RestoreId, parse_restore_id  # not in kvorum-client
 
 COMMANDS = Commands()
 
@@ -135,8 +133,6 @@ def _bump(text: str) -> int:
 
 
 def _restore_id(text: str) -> RestoreId:
-    from kvorum.restore.load import parse_restore_id  # noqa: PLC0415  # not in kvorum-client
-
     try:
         return parse_restore_id(text)
     except ValueError as error:
