@@ -43,7 +43,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
-from kvorum.mvcc.types import KeyRange, Status, lease_number
+from kvorum.mvcc.types import KeyRange, Status
+from kvorum.schemas.lease_ids import lease_number
 from tests.simulator.plain_json import is_equal, is_less
 from tests.simulator.plain_retention import PlainRetention, Revision
 

@@ -1,7 +1,6 @@
 """An export: read keys at one revision, select them, and write them to a file."""
 
 import os
-import re
 import stat
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -23,6 +22,7 @@ from kvorum.bulk.formats.writers import delete_line, lines_of
 from kvorum.bulk.recovery.merging import Transition
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
+from kvorum.schemas.lease_ids import is_lock_entry
 from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
@@ -31,7 +31,6 @@ from kvorum.util.text import printable
 
 INCOMPLETE_LINE = f"\n{INCOMPLETE}\n".encode()
 """It starts with a line break, because a signal can cut the line before it."""
-_ETCD_LEASE = re.compile("[0-9a-f]{16}")
 
 
 class Listing(NamedTuple):
@@ -127,9 +126,7 @@ class FileExport:
 
 def _is_lock_key(item: KeyValue) -> bool:
     """Return whether a key belongs to a lock or election, in kvorum's or etcd's key layout."""
-    # etcd's clients name the key after its lease: `jobs/694d7a` has the lease `0000000000694d7a`.
-    of_etcd = _ETCD_LEASE.fullmatch(item.lease) and item.key.endswith(f"/{item.lease.lstrip('0')}")
-    return bool(of_etcd) or item.key.startswith(LOCK_PREFIXES)
+    return is_lock_entry(item.key.encode(), item.lease) or item.key.startswith(LOCK_PREFIXES)
 
 
 @contextmanager

@@ -14,8 +14,9 @@ from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.key_changes import KeyChange, SentKeys, count_of
-from kvorum.bulk.planning.lookups import first_overlap, leased_count
+from kvorum.bulk.planning.lookups import first_overlap
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
+from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import validate_each
@@ -37,6 +38,7 @@ from kvorum.client.errors import (
     Conflict,
     Refused,
 )
+from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
@@ -82,7 +84,8 @@ class ImportResult(NamedTuple):
     deleted: int = 0
     why_not_compared: str = ""
     written: SentKeys | None = None
-    lost_leases: int = 0  # keys with a lease among those that were compared
+    revert_limits: RevertLimits | None = None  # of a dry run
+    leased: Sequence[str] = ()  # keys that --replace has left alone, because they have a lease
     rewritten: int = 0  # keys that a dry run would write with the value that they have
 
 
@@ -164,8 +167,14 @@ class FileImport:
         entries, deleted = self._final_entries()
         self._skipped = Skipped()  # The import counts them again.
         with self._connect() as client:
-            stored = () if self._options.replace else client.range(prefix=folder)
-            kept = (item for item in stored if item.key not in entries and item.key not in deleted)
+            stored = client.range(prefix=folder)
+            kept: Iterable[KeyValue]
+            if self._options.replace:
+                kept = [item for item in stored if item.lease]
+                for item in kept:
+                    entries.pop(item.key, None)
+            else:
+                kept = (item for item in stored if not (item.key in entries or item.key in deleted))
             warnings = validate_each(settings_types, folder, kept, entries.values(), client)
         for warning in warnings:
             self._reporter.warn(warning)
@@ -199,7 +208,7 @@ class FileImport:
         if why_not_compared:
             return result._replace(why_not_compared=why_not_compared)
         return result._replace(
-            changes=preview, lost_leases=preview.lost_leases, rewritten=preview.rewritten
+            changes=preview, revert_limits=preview.revert_limits, rewritten=preview.rewritten
         )
 
     def _accepted(self, limits: ValueLimits, changes: list[KeyChange]) -> list[KeyChange]:
@@ -274,14 +283,7 @@ class FileImport:
         check = partial(self._check_doubling, entries)
         with self._connect() as client:
             scope = Scope(prefix, is_prefix=True)
-            reconciler = Reconciler(
-                client,
-                scope,
-                entries.values(),
-                self._journal,
-                keeps_leased=False,
-                warn=self._warn,
-            )
+            reconciler = Reconciler(client, scope, entries.values(), self._journal, warn=self._warn)
             if self._options.dry_run:
                 plan = reconciler.plan()
                 check(plan)
@@ -306,7 +308,7 @@ class FileImport:
             changes=changes,
             deleted=deleted,
             written=self._sent,
-            lost_leases=leased_count(change.old for change in changes),
+            leased=reconciler.leased,
         )
 
     def _write_replacement(
@@ -359,7 +361,7 @@ class FileImport:
         prefix = self._source.prefix
         deleted = [change.key for change in found.changes if change.new is None]
         named = next((name for name in deleted if prefix + name in entries), None)
-        if named and len(deleted) == found.stored:
+        if named and len(deleted) + len(found.leased) == found.stored:
             raise DoubledPrefix(
                 printable(
                     f"the file's keys already start with {prefix}, so this would delete {named} "

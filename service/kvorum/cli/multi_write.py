@@ -197,9 +197,3 @@ class MultiWrite:
             return "The outcome of its last request is unknown."
         changes = counted(count, f"more {self.noun}" if self.journal.writes else self.noun)
         return f"It may have {self.verb} {'up to ' if count > 1 else ''}{changes}."
-
-
-def lease_preview(count: int | None) -> list[str]:
-    """Return the line of a dry run, if any, about the keys with a lease that it would remove."""
-    keys = "keys" if count is None else counted(count, "key")
-    return [] if count == 0 else [f"a revert cannot bring back {keys} with a lease once that ends"]

@@ -45,9 +45,16 @@ def size_of(entry: Entry) -> int:
     return len(entry.key) + len(entry.value or b"") + 64
 
 
-async def differences(
+class Difference(NamedTuple):
+    """A put or a delete, and the entry of the target that it replaces, if there is one."""
+
+    write: Entry
+    replaced: Entry | None
+
+
+async def compared(
     source: AsyncIterator[Entry], target: AsyncIterator[Entry]
-) -> AsyncIterator[Entry]:
+) -> AsyncIterator[Difference]:
     """Yield the puts and deletes that make the target equal the source. Both are in key order.
 
     Keys with a lease are always written, because the target's lease may be about to expire.
@@ -55,17 +62,25 @@ async def differences(
     theirs = await anext(target, None)
     async for ours in source:
         while theirs is not None and theirs.key < ours.key:
-            yield Entry(theirs.key, None)
+            yield Difference(Entry(theirs.key, None), theirs)
             theirs = await anext(target, None)
-        is_there = False
+        replaced = None
         if theirs is not None and theirs.key == ours.key:
-            is_there = theirs.value == ours.value and not (ours.lease or theirs.lease)
+            replaced = theirs
             theirs = await anext(target, None)
-        if not is_there:
-            yield ours
+        if replaced is None or replaced.value != ours.value or ours.lease or replaced.lease:
+            yield Difference(ours, replaced)
     while theirs is not None:
-        yield Entry(theirs.key, None)
+        yield Difference(Entry(theirs.key, None), theirs)
         theirs = await anext(target, None)
+
+
+async def differences(
+    source: AsyncIterator[Entry], target: AsyncIterator[Entry]
+) -> AsyncIterator[Entry]:
+    """Yield the writes of :func:`compared`."""
+    async for difference in compared(source, target):
+        yield difference.write
 
 
 def joined(changes: Iterable[Change], operations_max: int) -> Iterator[Change]:
@@ -395,15 +410,15 @@ class Migrator:
         keeping = asyncio.create_task(self._leases.keep())
         await _first_of(working, keeping)
 
-    async def preview(self, *, replaces: bool) -> AsyncIterator[Entry]:
+    async def preview(self, *, replaces: bool) -> AsyncIterator[Difference]:
         """Yield the puts and deletes that a copy would make now. It fails as the copy would."""
         await self._writer.begin()
         if not replaces:
             await self._reject_foreign_keys()
         first = await self._source.page()
         ours = _entries(self._source, first, revision=first.revision)
-        async for entry in differences(ours, _present(self._target)):
-            yield entry
+        async for difference in compared(ours, _present(self._target)):
+            yield difference
 
     async def confirm(self) -> None:
         """Check that the target still has all migrated keys. If unsure, zero ``revision``."""

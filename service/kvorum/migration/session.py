@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
+from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import HISTORY_CHECK_S, Journal
 from kvorum.client import AsyncClient
 from kvorum.client.aio.changesets import Changeset
@@ -52,6 +53,7 @@ class Migration:
         """The revision of the source when the migration was cancelled, or 0 if it is unknown."""
         self.to_write = 0
         self.to_delete: list[str] = []
+        self.revert_limits = RevertLimits()
         """What a dry run has found."""
         self._options = options
         self._reporter = reporter
@@ -111,7 +113,9 @@ class Migration:
         self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks, self._journal)
         follows, replaces = not self._options.once, self._options.replace
         if self._options.dry_run:
-            async for entry in self.migrator.preview(replaces=replaces):
+            async for entry, replaced in self.migrator.preview(replaces=replaces):
+                if replaced is not None:
+                    self.revert_limits.add(replaced.key, replaced.lease)
                 if entry.value is None:
                     self.to_delete.append(key_text(entry.key))
                 else:

@@ -58,7 +58,15 @@ class Labels:
     until :meth:`trim` frees them.
     """
 
-    __slots__ = ("_added", "_continuations", "_digest", "_digests", "_labels", "_revisions")
+    __slots__ = (
+        "_added",
+        "_continuations",
+        "_digest",
+        "_digests",
+        "_freed",
+        "_labels",
+        "_revisions",
+    )
 
     def __init__(self) -> None:
         self._revisions = array("Q")
@@ -67,6 +75,7 @@ class Labels:
         self._digest = 0
         self._continuations: OrderedKeys[tuple[int, int]] = OrderedKeys()  # changeset, revision
         self._added = 0  # since the last trim
+        self._freed = 0  # the leading labels that are blank, until they are the majority
 
     def digest(self, oldest: int) -> int:
         """Return the hash of the labels, which is 0 if there are none."""
@@ -103,14 +112,19 @@ class Labels:
 
     def trim(self, oldest: int) -> None:
         """Free some labels up to ``oldest``, faster than new ones come. This changes no result."""
-        count = min(bisect_right(self._revisions, oldest), TRIMMED_MAX + self._added)
+        end = min(bisect_right(self._revisions, oldest), self._freed + TRIMMED_MAX + self._added)
         self._added = 0
-        for revision, label in zip(self._revisions[:count], self._labels[:count], strict=True):
-            if label.changeset:
-                self._continuations.remove((label.changeset, revision))
-        del self._revisions[:count]
-        del self._labels[:count]
-        del self._digests[:count]
+        for number in range(self._freed, end):
+            changeset = self._labels[number].changeset
+            if changeset:
+                self._continuations.remove((changeset, self._revisions[number]))
+            self._labels[number] = UNLABELLED
+        self._freed = max(self._freed, end)
+        if 2 * self._freed > len(self._labels):  # This moves the rest, so it must be rare.
+            del self._revisions[: self._freed]
+            del self._labels[: self._freed]
+            del self._digests[: self._freed]
+            self._freed = 0
 
     def view(self, oldest: int) -> LabelsView:
         first = bisect_right(self._revisions, oldest)

@@ -40,10 +40,10 @@ from kvorum.mvcc.types import (
     Status,
     compacted_message,
     future_message,
-    lease_number,
     missing_key_message,
     missing_lease_message,
 )
+from kvorum.schemas.lease_ids import lease_number
 
 RELATIONS: Final = (eq, ne, lt, gt)
 """The operators, indexed by ``Relation``."""

@@ -3,10 +3,8 @@
 They are in a module of their own because mypyc cannot compile msgspec Structs.
 """
 
-import re
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
-from hashlib import sha256
 from itertools import islice
 from typing import Final
 
@@ -14,6 +12,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
+from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
 
 
 class Row(Struct, frozen=True, gc=False, array_like=True, forbid_unknown_fields=True):
@@ -403,35 +402,17 @@ class Change(Struct, frozen=True, gc=False):
     attribution: Attribution | None = None
 
 
-_IMPLICIT_PREFIX: Final = "ttl-"
-
-
 def implicit_lease_id(revision: int, number: int = 0) -> str:
     """Return the ID of the ``number``-th implicit lease created at this revision.
 
     The store creates an implicit lease for each key that is put with a TTL.
     """
-    return f"{_IMPLICIT_PREFIX}{revision:x}" + (f"-{number:x}" if number else "")
+    return f"{IMPLICIT_PREFIX}{revision:x}" + (f"-{number:x}" if number else "")
 
 
 def is_implicit(lease_id: str) -> bool:
     """Return whether a lease is implicit. Such a lease is removed with its last key."""
-    return lease_id.startswith(_IMPLICIT_PREFIX)
-
-
-_ETCD_LEASE_ID: Final = re.compile(r"[0-9a-f]{16}")
-
-
-def lease_number(lease: str) -> int:
-    """Return the signed 64-bit number by which etcd's API knows a lease, or 0 for "" (no lease).
-
-    Transactions compare these numbers, so changing them would make replicas diverge.
-    """
-    if not lease:
-        return 0
-    if _ETCD_LEASE_ID.fullmatch(lease):
-        return int.from_bytes(bytes.fromhex(lease), signed=True)
-    return int.from_bytes(sha256(lease.encode()).digest()[:8]) >> 1 or 1
+    return lease_id.startswith(IMPLICIT_PREFIX)
 
 
 class StoreView(Struct, eq=False):

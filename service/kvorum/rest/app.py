@@ -42,6 +42,7 @@ from kvorum.rest.framework import (
     provide_kv,
     provide_label,
     provide_request_id,
+    reject_undeclared_body,
     validate_request,
 )
 from kvorum.rest.headers import combine_repeated
@@ -237,6 +238,7 @@ async def _before_request(request: Request) -> Response[None] | None:
             )
         return _options(request, request.context.route)
     validate_request(request)
+    await reject_undeclared_body(request)
     return None
 
 

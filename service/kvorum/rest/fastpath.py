@@ -71,7 +71,7 @@ from kvorum.rest.headers import (
     parse_label,
     parse_media_type,
 )
-from kvorum.rest.json_body import decode_body
+from kvorum.rest.json_body import EMPTY_BODIES, decode_body
 from kvorum.rest.keys import (
     authorize_previous,
     command_for,
@@ -773,6 +773,8 @@ def _lease_handler(parsed: ParsedRequest, value_bytes_max: int) -> Handler | Non
     if operation == ("POST", "/leases"):
         body = decode_body(parsed.body, leases.GrantBody)
         return lambda kv, request_id: leases.grant_lease(kv, request_id, body)
+    if parsed.body not in EMPTY_BODIES:
+        return None
     if operation == ("POST", "/leases/{id}/keepalive"):
         return lambda kv, request_id: leases.renew_lease(kv, request_id, lease)
     if operation == ("DELETE", "/leases/{id}"):

@@ -6,7 +6,7 @@ forever.
 """
 
 from collections.abc import AsyncGenerator, Callable, Mapping
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from functools import cache, cached_property
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, cast, get_args, get_origin
@@ -21,7 +21,7 @@ from litestar.response.base import ASGIResponse
 from litestar.typing import FieldDefinition
 from msgspec import Struct
 
-from kvorum.errors import InvalidRequest
+from kvorum.errors import InvalidRequest, TooLarge
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.types import EVERYTHING, KeyRange
 from kvorum.net.asgi import (
@@ -51,7 +51,7 @@ from kvorum.rest.headers import (
     parse_idempotency_key,
     parse_label,
 )
-from kvorum.rest.json_body import decode_body
+from kvorum.rest.json_body import EMPTY_BODIES, decode_body
 from kvorum.rest.middleware import Backend, RequestContext, context_of
 from kvorum.rest.ranges import PREVIEW_MAX
 from kvorum.rest.schemas import RequestBody
@@ -186,6 +186,22 @@ def validate_request(request: Request) -> None:
             name: percent_decode(value.encode(), f"the {name} in the path").decode()
             for name, value in scope["path_params"].items()
         }
+
+
+async def reject_undeclared_body(request: Request) -> None:
+    """Reject a body if the route takes none, because an ignored ``{"dryRun": true}`` would write.
+
+    A chunked body may be empty, which only reading it shows.
+    """
+    length = parse_content_length(request.header(b"content-length"))
+    may_have_body = length or request.header(b"transfer-encoding")
+    if may_have_body and declarations(request.route_handler).body_type is None:
+        with suppress(TooLarge):
+            if await request.backend.bodies.read(request.receive, length, 2) in EMPTY_BODIES:
+                return
+        raise InvalidRequest(
+            "this request takes no body, so nothing was done; its options are query parameters"
+        )
 
 
 def _check_conditional_headers(request: Request, declared: Declarations) -> None:

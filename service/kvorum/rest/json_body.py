@@ -19,6 +19,8 @@ from kvorum.net.asgi import encode_json
 from kvorum.rest.errors import MalformedJson
 from kvorum.rest.schemas import Position, RequestBody
 
+EMPTY_BODIES = (b"", b"{}")
+"""What a route without a body accepts. Some HTTP libraries send an object with every POST."""
 _UNKNOWN_NAMES_MAX: Final = 5
 _POSITION: Final = re.compile(r" ?\(byte (\d+)\)$")
 _WRONG_TYPE: Final = re.compile(r"Expected `([^`]+)`, got `([^`]+)`")

@@ -30,6 +30,7 @@ from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import Bench, bench_of
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.routes import ROUTES, find_route
+from tests.support.rest.secured_api import api_of
 from tests.support.virtual_time import in_virtual_time
 
 READ, WRITE, BOTH = Access
@@ -251,6 +252,32 @@ async def test_each_route_requires_exactly_its_permission(is_reading: bool) -> N
                 assert allowed.status not in (401, 403, 500), (row, allowed)
             await front.prepare()
             assert (await front.ask(row, await front.token("root"))).status not in (401, 403, 500)
+
+
+@in_virtual_time
+@pytest.mark.parametrize("is_chunked", [False, True])
+async def test_a_route_that_takes_no_body_rejects_one(is_chunked: bool) -> None:
+    options = b'{"dryRun": true}'
+    framing = [(b"transfer-encoding", b"chunked")] if is_chunked else []
+    async with api_of() as api:
+        app = create_app(
+            api.node.member.auth, RestOptions(version="0"), registry=CollectorRegistry()
+        )
+        number = await api.put("a", 1)
+        revert = f"POST /changesets/{number}/revert"
+        for line in (
+            revert,
+            "DELETE /key/a",
+            "DELETE /keys?all=true",
+            "DELETE /leases/l",
+            "GET /keys",
+        ):
+            method, target = line.split()
+            body = [b"", options] if is_chunked else options
+            reply = await call(app, method, target.encode(), headers=[JSON, *framing], body=body)
+            assert (reply.status, b"takes no body" in reply.body) == (400, True), line
+        empty = await call(app, "DELETE", b"/key/a", headers=framing, body=[b"", b""])
+        assert empty.status == 200
 
 
 @in_virtual_time

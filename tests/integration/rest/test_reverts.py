@@ -108,14 +108,6 @@ async def test_a_change_of_only_the_lease_is_reverted() -> None:
 
 
 @in_virtual_time
-async def test_options_in_a_body_are_rejected() -> None:
-    async with api_of() as api:
-        number = await write(api, PutOp(b"a", b"1"))
-        reply = await api.send(f"POST /changesets/{number}/revert", {"dryRun": True})
-        assert (reply.status, list(state(api))) == (400, [b"a"])
-
-
-@in_virtual_time
 @pytest.mark.parametrize("is_readable", [False, True])
 async def test_one_forbidden_key_stops_it_before_its_first_write(is_readable: bool) -> None:
     async with api_of() as api:

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from operator import attrgetter, eq, gt, lt, ne
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.types import lease_number
+from kvorum.schemas.lease_ids import lease_number
 from tests.simulator.plain_store import PlainStore
 
 type State = dict[bytes, pb.KeyValue]

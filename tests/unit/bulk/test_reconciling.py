@@ -18,7 +18,6 @@ def test_a_changed_key_is_guarded_although_it_sorts_last() -> None:
         Scope("a/", is_prefix=True),
         map(Spool().keep, stored[:-1]),
         Journal(),
-        keeps_leased=True,
     )
     unwritten, *existing = reconciler.plan().guards
     assert unwritten == (keys(prefix="a/").mod_revision < 8)

@@ -316,12 +316,14 @@ class RevisionSummary(NamedTuple):
     """One of a revision's changes, for its time and author, and the number of each kind.
 
     A write of the value that a key had is of the kind "unchanged". If ``first_revision`` is earlier
-    than ``revision``, the counts include the revisions from that one on.
+    than ``revision``, the counts include the revisions from that one on. A changeset whose start
+    has been compacted is not complete.
     """
 
     sample: DatedChange
     counts: Counter[str]
     first_revision: int
+    is_complete: bool = True
 
     @property
     def revision(self) -> int:
@@ -368,10 +370,10 @@ def _origin_of(row: DatedChange | RevisionSummary) -> tuple[object, ...] | None:
     return None
 
 
-def summarize_changesets(changes: Iterable[DatedChange]) -> Iterator[RevisionSummary]:
+def summarize_changesets(history: ChangeHistory) -> Iterator[RevisionSummary]:
     """Yield a summary of each changeset, highest number first, with its oldest change as sample.
 
-    A changeset is complete when the changes, which must be newest first, have passed its start.
+    The changes are read newest first, so a summary is ready when they have passed its start.
     """
     counts: dict[int, Counter[str]] = defaultdict(Counter)
     oldest: dict[int, DatedChange] = {}
@@ -381,9 +383,10 @@ def summarize_changesets(changes: Iterable[DatedChange]) -> Iterator[RevisionSum
         while unfinished and -unfinished[0] > revision:
             number = -heappop(unfinished)
             sample = oldest.pop(number)
-            yield RevisionSummary(sample, counts.pop(number), sample.revision)
+            is_complete = sample.revision == number or number > history.oldest_revision
+            yield RevisionSummary(sample, counts.pop(number), sample.revision, is_complete)
 
-    for past in changes:
+    for past in history.read(values=False):
         yield from finished(past.revision)
         if past.changeset not in oldest:
             heappush(unfinished, -past.changeset)

@@ -4,7 +4,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
 from kvorum.bulk.formats.entries import Entry
-from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.writing.journal import changing_nothing
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, NotFound, PermissionDenied
@@ -35,11 +34,6 @@ def _read(client: Client, names: Sequence[str]) -> Iterable[KeyValue]:
             return [item for result in done.results for item in result.items]
     middle = len(names) // 2
     return (item for half in (names[:middle], names[middle:]) for item in _read(client, half))
-
-
-def leased_count(items: Iterable[object]) -> int:
-    """Count the stored keys among ``items`` that have a lease."""
-    return sum(isinstance(item, KeyValue | Spooled) and bool(item.lease) for item in items)
 
 
 def first_overlap(

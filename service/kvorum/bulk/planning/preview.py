@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.key_changes import KeyChange, Value, changes_between, is_same
-from kvorum.bulk.planning.lookups import leased_count
+from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, batches
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import get
@@ -34,8 +34,7 @@ class Preview:
         self._database = sqlite3.connect("", check_same_thread=False)
         self._database.executescript(_TABLES)
         self._failure = ""
-        self.lost_leases = 0
-        """How many keys with a lease the import would overwrite or delete."""
+        self.revert_limits = RevertLimits()
         self.rewritten = 0
         """How many keys it would write with the value that they have."""
         weakref.finalize(self, self._database.close)
@@ -60,7 +59,8 @@ class Preview:
             results = client.txn(then=[get(entry.key) for entry in batch.entries]).results
             stored = {item.key: item for result in results for item in result.items}
             written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
-            self.lost_leases += leased_count(stored.values())
+            for item in stored.values():
+                self.revert_limits.add(item.key.encode(), item.lease)
             self.rewritten += sum(is_same(stored.get(key), new) for key, new in written.items())
             for change in accepted(list(changes_between(stored, written))):
                 author = "" if change.old is None else authors.of_value(stored[change.key])

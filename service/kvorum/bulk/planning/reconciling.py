@@ -121,8 +121,7 @@ class Plan(NamedTuple):
 class Reconciler:
     """Makes the keys of ``scope`` equal to ``wanted``, and records its writes in ``journal``.
 
-    With ``keeps_leased``, a key is left alone if it has a lease or is wanted with one. Otherwise a
-    lease counts as a difference.
+    A key is left alone if it has a lease, or is wanted with one.
     """
 
     def __init__(
@@ -132,17 +131,17 @@ class Reconciler:
         wanted: Iterable[Spooled],
         journal: Journal,
         *,
-        keeps_leased: bool,
         warn: Callable[[str], None] = lambda _text: None,
     ) -> None:
         self._client = client
         self.scope = scope
         self._wanted = {_exact_key(item): item for item in wanted}
         self._journal = journal
-        self._keeps_leased = keeps_leased
         self._warn = warn
         self.revisions: list[int] = []
         """The revisions of its writes."""
+        self.leased: list[str] = []
+        """The keys that its last plan has left alone."""
         self._written: list[Plan] = []
         self._overtaken_key: str | None = None  # It differed after the last batches.
         self._continued = 0
@@ -178,9 +177,9 @@ class Reconciler:
             if self._differs(item, wanted):
                 pairs.append((spool.keep(item), wanted))
         pairs += [(None, wanted) for wanted in missing.values()]
-        changes, leased = self._without_leased(pairs)
+        changes, self.leased = self._without_leased(pairs)
         revision = getattr(items, "revision", revision)
-        return Plan(self.scope, revision, changes, leased, mod_revisions, first_keys)
+        return Plan(self.scope, revision, changes, self.leased, mod_revisions, first_keys)
 
     def _stored(self) -> Iterable[KeyValue]:
         if self.scope.names:
@@ -190,7 +189,7 @@ class Reconciler:
     def _differs(self, item: KeyValue, wanted: Spooled | None) -> bool:
         if wanted is None:
             return self.scope.covers(item.key)
-        return not is_same(item, wanted) or (bool(item.lease) and not self._keeps_leased)
+        return not is_same(item, wanted) or bool(item.lease) != bool(wanted.lease)
 
     def _without_leased(
         self, pairs: Iterable[tuple[Spooled | None, Spooled | None]]
@@ -201,7 +200,7 @@ class Reconciler:
         for old, new in pairs:
             items = [side for side in (old, new) if side is not None]
             name = items[0].key
-            if self._keeps_leased and any(item.lease for item in items):
+            if any(item.lease for item in items):
                 leased.append(name)
             elif any(item.key_bytes for item in items):
                 raise StepRejected(

@@ -110,7 +110,7 @@ def _print_history(
     values = shows_values(arguments, console.stdout) and not arguments.changesets
     rows: Sequence[Row]
     if arguments.changesets:
-        summaries = list(islice(summarize_changesets(history.read(values=False)), limit + 1))
+        summaries = list(islice(summarize_changesets(history), limit + 1))
         rows = summaries[:limit]
         more = len(summaries) > limit
     else:
@@ -136,7 +136,7 @@ def _print_json(history: ChangeHistory, arguments: HistoryArguments, console: Co
     limit, values = arguments.limit, arguments.values
     items: Iterator[dict[str, object]]
     if arguments.changesets:
-        summaries = summarize_changesets(history.read(values=False))
+        summaries = summarize_changesets(history)
         items = map(_changeset_fields, islice(summaries, limit))
     else:
         items = (_past_fields(past, values=values) for past in history.read(limit, values=values))
@@ -248,6 +248,8 @@ def _table(changes: Sequence[Row], *, values: bool, by_changeset: bool) -> list[
 
 def _change_lines(row: Row, *, values: bool) -> list[str]:
     past = _dated(row)
+    if isinstance(row, RevisionSummary) and not row.is_complete:
+        return [f"{_counts_text(row)} (incomplete: its start is compacted)"]
     if isinstance(row, RevisionSummary) and row.counts.total() > 1:
         return [_counts_text(row)]
     if past.is_unchanged:
@@ -265,7 +267,7 @@ def _counts_text(summary: RevisionSummary) -> str:
     """Describe a revision, as in ``512 keys: 500 added, 12 changed``."""
     counts = summary.counts
     parts = [f"{counts[kind]} {kind}" for kind in (*KINDS, "unchanged") if counts[kind]]
-    return f"{counts.total()} keys: {', '.join(parts)}"
+    return f"{counted(counts.total(), 'key')}: {', '.join(parts)}"
 
 
 def _past_fields(past: DatedChange, *, values: bool) -> dict[str, object]:
@@ -279,7 +281,7 @@ def _past_fields(past: DatedChange, *, values: bool) -> dict[str, object]:
 
 def _changeset_fields(summary: RevisionSummary) -> dict[str, object]:
     counts = {kind: summary.counts[kind] for kind in (*KINDS, "unchanged")}
-    return _origin_fields(summary.sample) | counts
+    return _origin_fields(summary.sample) | counts | {"complete": summary.is_complete}
 
 
 def _origin_fields(past: DatedChange) -> dict[str, object]:

@@ -8,11 +8,17 @@ from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
 from kvorum.bulk.key_changes import SentKeys
 from kvorum.bulk.settings_types.validating import load_type
-from kvorum.cli.changes.previews import change_counts, change_fields, change_lines, shows_values
+from kvorum.cli.changes.previews import (
+    change_counts,
+    change_fields,
+    change_lines,
+    leased_lines,
+    shows_values,
+)
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.multi_write import MultiWrite, lease_preview
+from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options
 from kvorum.cli.progress import ConsoleReporter
@@ -179,6 +185,10 @@ def _json_lines(
         fields["revision"] = result.replaced.revision
     if result.replaced or any(undo.values()):
         fields |= undo
+    if result.leased:
+        fields["leased"] = result.leased
+    if result.revert_limits:
+        fields |= result.revert_limits.fields()
     if result.why_not_compared:
         fields["notCompared"] = result.why_not_compared
     if result.changes is None:
@@ -193,8 +203,9 @@ def _print_result(
     console.say_lines(
         change_lines(result.changes or (), values=shows_values(arguments, console.stdout))
     )
-    if arguments.dry_run:
-        console.say_lines(lease_preview(result.lost_leases))
+    console.say_lines(leased_lines(result.leased))
+    if result.revert_limits:
+        console.say_lines(result.revert_limits.lines())
     if result.rewritten:
         console.say(
             f"would rewrite {counted(result.rewritten, 'key')} with the same value, which wakes "

@@ -104,7 +104,7 @@ def _preview(
     asyncio.run(_until_signal(found, connection))
     deletes = [KeyChange(key, Entry(0, key, b""), None) for key in found.to_delete]
     effect = f"write {counted(found.to_write, 'key')}, and delete {len(deletes)} that etcd lacks"
-    lines = list(change_lines(deletes, values=False))
+    lines = [*change_lines(deletes, values=False), *found.revert_limits.lines()]
     if deletes and not options.prefix:
         lines.append("To leave other teams' keys alone, copy only one prefix, with --only PREFIX.")
     if not arguments.dry_run:
@@ -117,6 +117,7 @@ def _preview(
         "deleted": len(deletes),
         "dryRun": True,
         "changes": changes,
+        **found.revert_limits.fields(),
     }
     Result(fields, "\n".join([*lines, f"would {effect}"])).print(arguments.output, console)
 

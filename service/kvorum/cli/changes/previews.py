@@ -43,6 +43,13 @@ def show_preview(
             say(line)
 
 
+def leased_lines(keys: Sequence[str]) -> list[str]:
+    """Return the line, if any, about the keys that a command skips because they have a lease."""
+    if not keys:
+        return []
+    return [f"leaving alone {counted(len(keys), 'key')} with a lease, such as {printable(keys[0])}"]
+
+
 def confirm(question: str, console: Console) -> None:
     if not console.confirm(f"{question} [y/N]"):
         raise ToolError("nothing was changed")

@@ -1,6 +1,5 @@
 """The `rollback` command."""
 
-from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,7 +18,13 @@ from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.bulk.writing.journal import Journal
 from kvorum.cli.changes.history import retention_advice
-from kvorum.cli.changes.previews import change_counts, change_fields, confirm, show_preview
+from kvorum.cli.changes.previews import (
+    change_counts,
+    change_fields,
+    confirm,
+    leased_lines,
+    show_preview,
+)
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import show_verdicts
@@ -81,7 +86,7 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
             past = _from_backup(client, scope, arguments.source, arguments, console)
         wanted = [item for item in past.items if scope.covers(item.key)]
         warn = ConsoleReporter(console, as_json=run.as_json).warning
-        reconciler = Reconciler(client, scope, wanted, run.journal, keeps_leased=True, warn=warn)
+        reconciler = Reconciler(client, scope, wanted, run.journal, warn=warn)
         plan = reconciler.plan()
         _check_selection(plan, past)
         since = 0 if arguments.source else past.revision  # A backup may have another history.
@@ -163,7 +168,7 @@ def _from_backup(
         revision, time_ms = arguments.to
         selection = replace(selection, revision=revision, time_ms=time_ms, uses_to=True)
     # Fail now if the cluster cannot be read, and not after loading the backup.
-    Reconciler(client, scope, (), Journal(), keeps_leased=True).count()
+    Reconciler(client, scope, (), Journal()).count()
     prefix = common_prefix(scope.names) if scope.names else scope.bounds.get("prefix", "")
     keys = keys_of(selection, prefix, console, as_json=arguments.output == "json")
     if not keys.is_complete:
@@ -206,7 +211,7 @@ class _Rollback(NamedTuple):
         """Show the plan, ask, and write it. Return its revision, or None if nothing was written."""
         writes = bool(self.plan.changes) and not self.arguments.dry_run
         asks = writes and self.console.stdin.isatty() and not self.arguments.yes
-        notes = _leased_lines(self.plan.leased)
+        notes = leased_lines(self.plan.leased)
         show_preview(self.plan.changes, notes, self.arguments, self.console, asks=asks)
         if asks or self.arguments.output != "json":
             for warning in self.warnings:
@@ -281,9 +286,3 @@ def _outdated(scope: Selection, key: str | None) -> CommandFailed:
 def _conflict(scope: Selection, key: str | None, ending: str, hint: str = "") -> CommandFailed:
     changed = scope if key is None else printable(key)
     return CommandFailed(Exit.CONFLICT, f"another client has changed {changed} {ending}", hint=hint)
-
-
-def _leased_lines(keys: Sequence[str]) -> list[str]:
-    if not keys:
-        return []
-    return [f"leaving alone {counted(len(keys), 'key')} with a lease, such as {printable(keys[0])}"]

@@ -1,16 +1,15 @@
 """The `del` command."""
 
-from collections.abc import Iterable, Sequence
-from itertools import islice
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from kvorum.bulk.planning.lookups import leased_count
+from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import current_revision
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
 from kvorum.cli.keys.verdicts import show_verdicts
-from kvorum.cli.multi_write import MultiWrite, lease_preview
-from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_with_list, printable
+from kvorum.cli.multi_write import MultiWrite
+from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_from_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
 from kvorum.cli.session import note_replay, with_client
 from kvorum.cli.shell_commands import check_separator, option
@@ -26,8 +25,6 @@ from kvorum.util.text import ELLIPSIS, printable_key
 
 DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
-LEASES_COUNTED_MAX = 100_000
-"""The most keys of a range that a dry run lists, to count their leases."""
 
 
 class _Range(NamedTuple):
@@ -308,18 +305,27 @@ def _preview_range(
 def _print_preview(
     items: Iterable[KeyValue], count: int, output: str | None, console: Console
 ) -> None:
-    if output == "json":
-        changes = ({"key": item.key, "change": "deleted"} for item in items)
-        console.say_lines(
-            json_block_with_list({"deleted": count, "dryRun": True}, "changes", changes)
-        )
-    elif output == "raw":
+    if output == "raw":
         console.say(str(count))
-    else:
-        listed = list(islice(items, LEASES_COUNTED_MAX))
-        for item in listed[:LISTED_MAX]:
-            console.say(f"- {printable_key(item.key)}")
-        if count > LISTED_MAX:
+        return
+    limits = RevertLimits()
+
+    def counted_keys() -> Iterator[str]:
+        for item in items:
+            limits.add(item.key_bytes or item.key.encode(), item.lease)
+            yield item.key
+
+    def last_fields() -> dict[str, object]:
+        return {"deleted": count, "dryRun": True} | limits.fields()
+
+    if output == "json":
+        changes = ({"key": key, "change": "deleted"} for key in counted_keys())
+        console.say_lines(json_block_from_list("changes", changes, last_fields))
+        return
+    for number, key in enumerate(counted_keys()):
+        if number < LISTED_MAX:
+            console.say(f"- {printable_key(key)}")
+        elif number == LISTED_MAX:
             console.say(f"- {ELLIPSIS} {count - LISTED_MAX} more; -o json lists all")
-        console.say_lines(lease_preview(leased_count(listed) if count <= len(listed) else None))
-        console.say(f"would delete {counted(count, 'key')}")
+    console.say_lines(limits.lines())
+    console.say(f"would delete {counted(count, 'key')}")

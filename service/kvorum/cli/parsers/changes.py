@@ -216,10 +216,10 @@ same command again: its position is saved in FILE.kvorum-import. It continues th
 skips what that has written, whatever other clients have done to those keys since.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
-others, also those with a lease, are deleted. This is one transaction if at most 511 keys differ,
-they fit in one request, and the prefix has at most 10,000 keys. If the file has an invalid line or
-no keys, nothing is changed. If its keys have the prefix already, as after `kvorum export --prefix`,
-use --only instead of --prefix.
+others are deleted. Keys with a lease are left alone. This is one transaction if at most 511 keys
+differ, they fit in one request, and the prefix has at most 10,000 keys. If the file has an invalid
+line or no keys, nothing is changed. If its keys have the prefix already, as after `kvorum export
+--prefix`, use --only instead of --prefix.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
 cluster, or if it would have to prompt for a password, a plain --dry-run only checks the file.

@@ -29,14 +29,13 @@ from kvorum.rest.errors import (
 from kvorum.rest.framework import (
     Kv,
     PreviewLength,
-    Request,
     RequestId,
     Response,
     WriteLabel,
     in_path,
     in_query,
 )
-from kvorum.rest.headers import REVISION_MAX, parse_content_length
+from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_text, key_value, to_base64
 from kvorum.rest.openapi import READ_ERRORS, changeset_route, errors
 from kvorum.rest.schemas import common_fields, doc
@@ -112,7 +111,6 @@ class ChangesetController(Controller):
     @post(operation_id="revertChangeset", **changeset_route(COMPACTED, CONFLICT, FULL, TOO_LARGE))
     async def revert(
         self,
-        request: Request,
         kv: Kv,
         request_id: RequestId,
         label: WriteLabel,
@@ -129,7 +127,6 @@ class ChangesetController(Controller):
         and the history has all of its changes.
         """
         changeset = _parse_number(number)
-        _reject_body(request)
         page = await kv.reverts.step(request_id, changeset, _position(cursor), label)
         outcome = page.outcome
         if outcome is not None and not outcome.success:
@@ -137,12 +134,6 @@ class ChangesetController(Controller):
         items = [_item(item, None) for item in page.items]
         body = _response(kv, request_id, changeset, page, items)
         return Response(body, () if outcome is None else replay_headers(outcome))
-
-
-def _reject_body(request: Request) -> None:
-    """Reject a body, because an ignored ``{"dryRun": true}`` would revert the keys."""
-    if parse_content_length(request.header(b"content-length")):
-        raise InvalidRequest("a revert takes no body, so nothing was done; preview it with GET")
 
 
 def _parse_number(text: str) -> int:

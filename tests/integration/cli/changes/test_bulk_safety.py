@@ -101,16 +101,20 @@ class TestDel:
         assert "undo" not in on_terminal(kvorum, *words), "nothing was deleted"
 
     @pytest.mark.parametrize("selection", ["@a @b @c", "--prefix @"])
-    def test_counts_the_keys_with_a_lease(
+    def test_counts_the_keys_that_a_revert_may_not_bring_back(
         self, kvorum: CommandLine, own: str, selection: str
     ) -> None:
-        for name, options in (("a", ()), ("b", ("--ttl", "1h")), ("c", ("--ttl", "1h"))):
+        lease = own.strip("/")[-40:]
+        kvorum("lease", "grant", "1h", "--id", lease)
+        leased = ("--lease", lease)
+        for name, options in (("a", ("--ttl", "1h")), ("b", leased), (f"c/{lease}", leased)):
             kvorum("put", own + name, "1", *options)
-        words = ("del", *selection.replace("@", own).split())
-        assert "cannot bring back 2 keys with a lease" in kvorum(*words, "--dry-run").out
-        printed = on_terminal(kvorum, *words)
-        undo(kvorum, printed)
-        assert stored(kvorum, own) == {f"{own}a": 1}
+        words = ("del", *selection.replace("@c", f"@c/{lease}").replace("@", own).split())
+        previewed = kvorum(*words, "--dry-run").out
+        assert "cannot bring back 1 key of locks or elections" in previewed
+        assert "cannot bring back 1 key with a lease once that ends" in previewed
+        counts = kvorum(*words, "--dry-run", "-o", "json").json["notRevertible"]
+        assert counts == {"locks": 1, "leased": 1}
 
     @pytest.mark.parametrize("earlier", ["--prefix @none/", "@none"])
     def test_the_id_of_another_deletion_is_rejected(

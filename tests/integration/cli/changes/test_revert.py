@@ -54,6 +54,20 @@ def test_it_previews_asks_and_can_be_reverted(
     assert values(client, own) == deployed
 
 
+def test_a_partly_compacted_changeset_is_marked(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    deploy = client.changeset("deploy")
+    for name in "abc":
+        client.put(own + name, 1, changeset=deploy)
+    client.put(f"{own}d", 1)
+    kvorum("compact", str(deploy.number))
+    words = ("history", "--prefix", own, "--changesets")
+    listed = kvorum(*words, "-o", "json").json["changesets"]
+    assert [(each["added"], each["complete"]) for each in listed] == [(1, True), (2, False)]
+    assert "2 keys: 2 added (incomplete: its start is compacted)" in kvorum(*words).out
+
+
 def test_reverts_stack_and_a_repeated_one_changes_nothing(
     kvorum: CommandLine, client: Client, own: str
 ) -> None:

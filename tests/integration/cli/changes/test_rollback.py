@@ -421,13 +421,13 @@ def test_a_replacement_can_be_undone(
         names = (f"{number:0{name_length}}" for number in range(count))
         Path("a.json").write_text(json.dumps(dict.fromkeys(names, 1) | {"first": first}))
         done = kvorum("import", "a.json", "--prefix", own, "--replace")
-        assert (client.count(prefix=own), len(done.lines) < 50) == (count + 1, True)
+        assert (client.count(prefix=own), len(done.lines) < 50) == (count + 2, True)
         return done.err + done.out
 
+    client.put(f"{own}worker", 1, ttl_s=600)
     if stored:
         replace(stored - 1, "old")
     before = state(client, own)
-    client.put(f"{own}worker", 1, ttl_s=600)
     follow(kvorum, replace(count - 1, "new"))
     assert state(client, own) == before
     kvorum("del", "--prefix", own)

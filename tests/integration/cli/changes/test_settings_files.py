@@ -92,16 +92,20 @@ class TestReplace:
         self, load: Load, client: Client, own: str
     ) -> None:
         client.put(f"{own}leased", 1, ttl_s=600)
+        client.put(f"{own}session", 1, ttl_s=600)
         client.put(f"{own[:-1]}0", "a neighbour")
         load("same: 1\nchanged: 1\ngone: 1")
         before = client.get(f"{own}same")
-        text = "same: 1\nchanged: 2\nnew: 3\nleased: 1"
-        assert "1 added, 2 changed, 1 deleted" in load(text, "--replace", "--dry-run").out
+        text = "same: 1\nchanged: 2\nnew: 3\nleased: 2"
+        previewed = load(text, "--replace", "--dry-run").out
+        assert "1 added, 1 changed, 1 deleted" in previewed
+        assert f"leaving alone 2 keys with a lease, such as {own}leased" in previewed
         result = json.loads(load(text, "--replace", "-o", "json").out)
         assert (result["deleted"], result["revision"]) == (1, before.mod_revision + 1)
-        assert stored(client, own) == {"same": 1, "changed": 2, "new": 3, "leased": 1}
+        assert stored(client, own) == {"same": 1, "changed": 2, "new": 3, "leased": 1, "session": 1}
+        assert result["leased"] == [f"{own}leased", f"{own}session"]
         assert client.get(f"{own}same").mod_revision == before.mod_revision
-        assert not client.get(f"{own}leased").lease
+        assert client.get(f"{own}leased").lease
         assert client.value(f"{own[:-1]}0") == "a neighbour"
         assert load(text, "--replace").out.endswith("; nothing changed\n")
 
@@ -156,9 +160,7 @@ class TestReplace:
 
         monkeypatch.setattr(client, "txn", interfere)
         entries = [Spool().keep(Entry(1, own + name, b"1")) for name in ("same", "new")]
-        reconciler = Reconciler(
-            client, Scope(own, is_prefix=True), entries, Journal(), keeps_leased=False
-        )
+        reconciler = Reconciler(client, Scope(own, is_prefix=True), entries, Journal())
         if interference == "put forever":
             with pytest.raises(ToolError, match="another client keeps changing"):
                 replace(reconciler, lambda _: None)
