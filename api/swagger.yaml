@@ -5976,8 +5976,8 @@ paths:
       - operations
       summary: Retain the history of a prefix
       description: Its history starts now, and is independent of other writes and of compaction. For a
-        declared prefix, this replaces both limits. Returns 409 if the prefix overlaps another, if 64
-        are declared, or below format level 10.
+        declared prefix, this replaces both limits. Returns 409 if the prefix overlaps another, or if
+        64 are declared.
       operationId: setRetention
       parameters:
       - name: prefix

@@ -32,6 +32,7 @@ from kvorum.mvcc.commands import (
     RevokeRole,
     SetMode,
 )
+from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.security import ID_BYTES, SECRET_BYTES, digest_of, token_text
@@ -200,6 +201,7 @@ class Guest(_Caller):
 
 
 async def _changed(change: Change, request_id: str, auth: Authenticator) -> int:
+    await auth.internal.formats.require(USERS_LEVEL, "a user change")  # `Upgrade` starts below it.
     await auth.internal.users.change(change, request_id)
     return auth.internal.cluster_info().last_applied
 

@@ -6,12 +6,12 @@
 import { signal } from "@preact/signals";
 
 import { json, messageHeader, newId, type Options } from "../api.ts";
-import { type Counts, NO_KEYS, sum, totalOf } from "./changes.ts";
+import { type Counts, NO_KEYS, sum } from "./changes.ts";
 import type { Once } from "./once.ts";
 
 export class Recording {
   readonly message = signal("");
-  /** The changesets that have the writes, oldest first. A compaction or a rolling upgrade can split them. */
+  /** The changesets that have the writes, oldest first. A compaction can split them. */
   readonly changesets = signal<number[]>([]);
   /** The keys of all confirmed writes. */
   readonly written = signal(NO_KEYS);
@@ -49,9 +49,7 @@ export class Recording {
       if (!this.isUnconfirmed.value) headers = this.newHeaders();
       const response = await this.once.until(() => json<T>("POST", path, { ...options, headers, onHeaders }));
       if (response) {
-        const counts = countsOf(response);
-        // Below format level 11, each write is a changeset, and the response has no header.
-        this.record(counts, recordedIn || (totalOf(counts) ? response.revision : 0));
+        this.record(countsOf(response), recordedIn);
         return response;
       }
       this.isUnconfirmed.value ||= this.once.isUnconfirmed;

@@ -104,7 +104,7 @@ class Auth:
             await users.set_password(request.name, request.password, characters_min=1)
         elif request.hashedPassword:
             self._node.check_role(ROOT, Action("changeUsers"))  # the hash sets the cost of logins
-            await users.set_bcrypt_hash(request.name, self._decoded(request.hashedPassword))
+            await users.change(SetPassword(request.name, self._decoded(request.hashedPassword)))
         elif (
             request.name == ROOT and needs_password and (await users.status()).mode is not Mode.OFF
         ):

@@ -149,25 +149,6 @@ async def test_a_retry_is_not_applied_again_and_another_request_id_is_rejected()
 
 
 @in_virtual_time
-async def test_below_level_10_only_the_reads_work() -> None:
-    async with api_of(level_max=9) as api:
-        revision = await api.put("s/a", 1)
-        for line, body in (
-            ("PUT /retention?prefix=s/", {"bytesMax": 4096}),
-            ("POST /retention/forget?key=a", None),
-        ):
-            reply = await api.send(line, body)
-            assert (reply.status, "requires format level 10" in reply.json["detail"]) == (409, True)
-        [item] = (await api("GET /history/changes?prefix=s/"))["items"]
-        assert (item["timeMs"], item["author"], (await api("GET /retention"))["items"]) == (
-            None,
-            None,
-            [],
-        )
-        assert len((await api(f"GET /history/keys?revision={revision}"))["items"]) == 1
-
-
-@in_virtual_time
 async def test_only_root_may_change_retention_even_in_optional_mode_and_is_audited() -> None:
     async with api_of() as api:
         await api.secure(Mode.OPTIONAL)

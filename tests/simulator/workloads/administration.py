@@ -31,7 +31,7 @@ from kvorum.mvcc.commands import (
     SetUp,
     UseTokens,
 )
-from kvorum.mvcc.format_level import BCRYPT_LEVEL
+from kvorum.mvcc.format_level import ALARMS_LEVEL, BCRYPT_LEVEL
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.service import KvService
@@ -63,7 +63,7 @@ class Administration(Workload):
         if self._warden is None:
             while not await self._change(SetMode(Mode.OFF)):
                 pass
-        while not await self.write(lambda kv, id_: kv.set_alarm(id_, _ALARMED_MEMBER, is_on=False)):
+        while not await self.write(_clear_alarm):
             pass
 
     def check(self, oracle: Oracle) -> None:
@@ -137,6 +137,8 @@ class Administration(Workload):
 
     async def _alarm(self) -> None:
         """Raise a NOSPACE alarm through etcd's API for a moment."""
+        if all(node.machine.level < ALARMS_LEVEL for node in self.cluster.running):
+            return  # `Upgrade` has started below it.
         request = pb.AlarmRequest(memberID=_ALARMED_MEMBER, alarm=pb.NOSPACE)
         for action in (request.ACTIVATE, request.DEACTIVATE, request.DEACTIVATE):
             request.action = action
@@ -144,3 +146,8 @@ class Administration(Workload):
                 await self._port.call("Alarm", request)
                 self.counts["alarm changes"] += 1
             await asyncio.sleep(self.random.random() * 0.3)
+
+
+async def _clear_alarm(service: KvService, request_id: str) -> Outcome:
+    await service.formats.require(ALARMS_LEVEL, "an alarm")
+    return await service.set_alarm(request_id, _ALARMED_MEMBER, is_on=False)

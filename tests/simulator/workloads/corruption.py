@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import AddUser
+from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.types import Status
 from kvorum.node.integrity.scrub import SHARE
@@ -135,6 +136,7 @@ class Corruption(Workload):
         """Create the data to be damaged. Return False if the seed's limits do not allow that."""
         service, machine = node.service, node.machine
         if part == "user" and not machine.users.users:
+            await service.formats.require(USERS_LEVEL, "a user")
             await service.users.change(AddUser("corruption", "hash", ()))
         for value in (b"10", b"20"):
             ttl_ms = _LEASE_MS if part == "lease" else 0

@@ -8,8 +8,8 @@ from kvorum.client.wire import history_calls
 class Retention(Namespace):
     """The prefixes whose history outlasts compaction, available as ``client.retention``.
 
-    Changes require the role root and format level 10. With ``dry_run``, a method changes nothing,
-    and its result has ``discards``.
+    Changes require the role root. With ``dry_run``, a method changes nothing, and its result has
+    ``discards``.
     """
 
     async def list(self, *, timeout_s: Duration | None = None) -> tuple[RetainedPrefix, ...]:

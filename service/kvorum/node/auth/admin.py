@@ -53,7 +53,6 @@ from kvorum.mvcc.commands import (
     SetPassword,
     SetUp,
 )
-from kvorum.mvcc.format_level import BCRYPT_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
 from kvorum.node.access import Permissions
@@ -265,16 +264,10 @@ class AuthAdmin:
         if is_enabling and context.has_open_peers:
             self.check(change)
             raise Conflict(_OPEN_PEERS)
-        await self._check_format_version()
         *others, last = await self._expand(change)
         for other in others:
             await self._propose(other, self._context.new_request_id())
         await self._propose(last, request_id or self._context.new_request_id())
-
-    async def set_bcrypt_hash(self, user: str, password_hash: str) -> None:
-        """Set a user's password from a bcrypt hash, as etcd clients can."""
-        await self._service.formats.require(BCRYPT_LEVEL, "a bcrypt password hash")
-        await self.change(SetPassword(user, password_hash))
 
     async def _expand(self, change: Change) -> Sequence[Change]:
         """Return the auth changes to commit for ``change``, catching up with the leader if needed.
@@ -335,7 +328,6 @@ class AuthAdmin:
         A user ``root`` must exist afterwards. This is atomic for a cluster without keys or users.
         Raises ``UserChangeRefused`` if another node interferes; it can then be repeated.
         """
-        await self._check_format_version()
         added = [
             AddUser(
                 user.name, await self._hash(user.password, 1) if user.password else "", user.roles
@@ -508,17 +500,12 @@ class AuthAdmin:
 
     # --- Helpers --------------------------------------------------------------------------
 
-    async def _check_format_version(self) -> None:
-        """Wait for a format level that supports users, or raise ``Conflict`` or ``Rejected``."""
-        await self._service.formats.require(USERS_LEVEL, "managing users")
-
     async def _check_view(self, user: str | None, role: str | None) -> None:
         await self._service.catch_up()
         self._permissions.check_view(user, role)
 
     async def _hash(self, password: str, characters_min: int) -> str:
         check_password(password, characters_min)
-        await self._check_format_version()  # fail before the slow hash
         return await self._context.passwords.hash(password)
 
 

@@ -12,7 +12,6 @@ from msgspec import Struct
 from kvorum.errors import Conflict, Full, InvalidRequest, KvorumError, RetentionNotFound
 from kvorum.mvcc import retention_table
 from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
-from kvorum.mvcc.format_level import RETENTION_LEVEL
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.types import (
     NO_ROOM_FOR_BUDGET_MESSAGE,
@@ -95,7 +94,7 @@ class RetentionAdmin:
 
         Any other failed outcome is that of a different request with the same id.
         """
-        await self._admit(command)
+        self._admit(command)
         outcome = await self._service.change_retention(command)
         if outcome.message in _REJECTIONS and not isinstance(command, ForgetKey):
             raise self._error(outcome.message, command)
@@ -103,7 +102,7 @@ class RetentionAdmin:
 
     async def preview(self, command: RetentionCommand) -> RetentionPreview:
         """Return what :meth:`change` would discard, or raise what it would raise."""
-        await self._admit(command)
+        self._admit(command)
         await self._service.catch_up()
         self._permissions.check_root(retention_action(command))  # Again, with the newer state.
         table, revisions = self._table_of(command), 0
@@ -137,12 +136,10 @@ class RetentionAdmin:
         by_age = table.beyond_age(declaration.age_s_max, self._log_now_ms())
         return by_budget if by_budget.changes > by_age.changes else by_age
 
-    async def _admit(self, command: RetentionCommand) -> None:
+    def _admit(self, command: RetentionCommand) -> None:
         self._permissions.check_root(retention_action(command))
         if isinstance(command, SetRetention):
             _check_declaration(command)
-        feature = "erasing history" if isinstance(command, ForgetKey) else "retention"
-        await self._service.formats.require(RETENTION_LEVEL, feature)
 
     def _table_of(self, command: RetentionCommand) -> RetentionTable | None:
         retention = self._machine.retention

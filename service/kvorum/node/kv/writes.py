@@ -59,7 +59,7 @@ from kvorum.mvcc.commands import (
     parts_of,
 )
 from kvorum.mvcc.fingerprints import fingerprint_of, outline_of
-from kvorum.mvcc.format_level import ALARMS_LEVEL, BEGIN_LEVEL, CHANGESETS_LEVEL
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
 from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
 from kvorum.node.bootstrap.format_level import FormatWait
@@ -493,7 +493,6 @@ class ReadWriteService(ReadService):
 
     async def begin(self, request_id: str) -> None:
         """Move an empty store to revision 1. Any other store stays as it is."""
-        await self.formats.require(BEGIN_LEVEL, "the first revision")
         await self.propose(Begin(request_id))
 
     def compact(
@@ -504,11 +503,10 @@ class ReadWriteService(ReadService):
 
     async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
         """Raise or clear a member's NOSPACE alarm."""
-        await self.formats.require(ALARMS_LEVEL, "setting an alarm")
         return await self.propose(SetAlarm(request_id, member, is_on))
 
     def change_retention(self, command: RetentionCommand) -> Future[Outcome]:
-        """Change retained history. The caller must have checked for ``RETENTION_LEVEL``."""
+        """Change retained history."""
         return self.propose(command)
 
     def change_users(self, request_id: str, change: Change) -> Future[Outcome]:

@@ -113,8 +113,8 @@ class RetentionController(Controller):
         """Retain the history of a prefix.
 
         Its history starts now, and is independent of other writes and of compaction. For a declared
-        prefix, this replaces both limits. Returns 409 if the prefix overlaps another, if 64 are
-        declared, or below format level 10.
+        prefix, this replaces both limits. Returns 409 if the prefix overlaps another, or if 64 are
+        declared.
         """
         if data.age_seconds_max == 0:
             raise InvalidRequest("ageSecondsMax must be at least 1; omit it for no age limit")

@@ -39,7 +39,7 @@ from kvorum.mvcc.commands import (
     RevokeTokens,
     SetMode,
 )
-from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, prefix_range, single_key
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.admin import NewUser, UsersStatus
@@ -495,17 +495,3 @@ async def test_an_isolated_node_still_serves_stale_reads_in_optional_mode() -> N
         for service in services:
             service.get_stale("a", b"jobs/1")
         bench.cluster.network.release()
-
-
-@in_virtual_time
-async def test_a_user_change_names_the_member_that_is_too_old() -> None:
-    async with cluster_of(3, level_min=OUTCOMES_BYTES_LEVEL) as cluster:
-        one, old, _ = cluster.ids
-        await cluster.restart(old, level_max=OUTCOMES_BYTES_LEVEL)
-        await cluster.leader()
-        await cluster.until(lambda: cluster[one].machine.level == OUTCOMES_BYTES_LEVEL)
-        with pytest.raises(Conflict, match=f"{old} runs a release without"):
-            await cluster[one].service.users.change(AddUser("ann"))
-        cluster.crash(old)
-        with pytest.raises(Conflict, match="requires format level 5"):
-            await cluster[one].service.users.change(AddUser("ann"))

@@ -11,11 +11,10 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.security import set_up_users
-from kvorum.errors import Conflict, Rejected, Stopped
+from kvorum.errors import Rejected, Stopped
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import AddRole, AddUser, Change, Mode, SetMode
-from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Caller, Passwords
@@ -212,17 +211,3 @@ async def test_logins_are_unavailable_until_the_initial_users_exist() -> None:
         with pytest.raises(CallFailed, match="initial users") as failed:
             await SecuredNode(auth).ask("Authenticate", "stranger", request)
         assert failed.value.status is Status.UNAVAILABLE
-
-
-@in_virtual_time
-async def test_no_password_is_hashed_while_there_can_be_no_users(hashed: list[str]) -> None:
-    async with cluster_of(1, level_max=USERS_LEVEL - 1) as cluster:
-        users = cluster[await cluster.leader()].member.auth.internal.users
-        for change in (
-            users.add_user("ann", "correct horse"),
-            users.set_password("ann", "correct horse"),
-            users.set_up(USERS),
-        ):
-            with pytest.raises(Conflict, match="requires format level 5"):
-                await change
-        assert not hashed

@@ -1,37 +1,22 @@
 """Requests that need a newer format level wait for a raise that is under way."""
 
 import asyncio
-from base64 import b64encode
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
 
 from kvorum.errors import Conflict, Rejected
-from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.commands import AddUser
+from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.net.http2.calls import CallFailed
-from tests.integration.etcd.secured_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
-type Request = Callable[[RunningNode], Awaitable[object]]
-BCRYPT_HASH = b64encode(b"$2a$04$" + b"a" * 53).decode()
 
-
-async def set_hashed_password(node: RunningNode) -> None:
-    change = pb.AuthUserChangePasswordRequest(name="ann", hashedPassword=BCRYPT_HASH)
-    with pytest.raises(CallFailed, match="user name not found"):
-        await SecuredNode(node.member.auth).ask("UserChangePassword", "stranger", change)
-
-
-REQUESTS: dict[str, Request] = {
-    "user": lambda node: node.service.users.change(AddUser("ann")),
-    "first revision": lambda node: node.service.begin("r"),
-    "alarm": lambda node: node.service.set_alarm("r", 1, is_on=True),
-}
+async def write_in_a_changeset(node: RunningNode) -> None:
+    outcome = await node.service.put("r", b"k", b"2", label=Label(0, "deploy"))
+    assert outcome.changeset == outcome.revision
 
 
 @asynccontextmanager
@@ -50,28 +35,26 @@ async def before_the_raise(third_level: int) -> AsyncIterator[tuple[NodeCluster,
         yield cluster, follower
 
 
-@pytest.mark.parametrize("send", [*REQUESTS.values(), set_hashed_password])
 @in_virtual_time
-async def test_a_request_waits_while_the_last_member_connects(send: Request) -> None:
+async def test_a_request_waits_while_the_last_member_connects() -> None:
     async with before_the_raise(0) as (cluster, follower):
-        sending = asyncio.ensure_future(send(follower))
+        sending = asyncio.ensure_future(write_in_a_changeset(follower))
         await asyncio.sleep(0.5)
         await cluster.start(cluster.ids[2])
         await sending
 
 
-@pytest.mark.parametrize("name", REQUESTS)
 @pytest.mark.parametrize(
     ("third_level", "timeout_s", "reason"),
     [(FIRST_LEVEL, 0.1, "n3 runs a release without"), (0, 2.1, "n3 is not connected")],
 )
 @in_virtual_time
 async def test_a_request_fails_if_a_member_prevents_the_raise(
-    name: str, third_level: int, timeout_s: float, reason: str
+    third_level: int, timeout_s: float, reason: str
 ) -> None:
     async with before_the_raise(third_level) as (_, follower), asyncio.timeout(timeout_s):
         with pytest.raises(Conflict, match=reason):
-            await REQUESTS[name](follower)
+            await write_in_a_changeset(follower)
 
 
 @in_virtual_time
@@ -80,4 +63,4 @@ async def test_a_request_can_be_retried_if_the_raise_takes_too_long() -> None:
         cluster.network.cut([await cluster.leader()], [cluster.ids[2]])
         await cluster.start(cluster.ids[2])
         with pytest.raises(Rejected, match="still upgrading"):
-            await REQUESTS["user"](follower)
+            await write_in_a_changeset(follower)
