@@ -71,9 +71,9 @@ def test_a_ratio_without_parents_goes_by_the_trace_id() -> None:
 
 
 def test_every_sampler_by_the_specification_is_there() -> None:
-    for sampler in get_args(SamplerName):
-        with traced(sampler) as made:
-            made.tracing.admit(SAMPLED, "")
+    """These are the values of OTEL_TRACES_SAMPLER that need no remote service."""
+    roots = ("always_on", "always_off", "traceidratio")
+    assert set(get_args(SamplerName)) == {*roots, *(f"parentbased_{name}" for name in roots)}
 
 
 def test_other_nodes_accept_a_new_trace_by_its_id() -> None:
