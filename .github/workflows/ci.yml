@@ -14,9 +14,13 @@ concurrency:
 
 jobs:
   tests:
-    name: Checks and tests
+    name: CI (${{ matrix.part }})
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [check, unit, system, deploy, compiled]
     # The tests install Debian packages, and create network namespaces and mounts as root.
     container:
       image: python:3.15-bookworm
@@ -31,7 +35,9 @@ jobs:
       # The checkout belongs to the runner's user, and Git runs as root. GIT_CONFIG_* variables
       # would not reach the process that reads the source of a local clone.
       - run: git config --system --add safe.directory '*'
-      - run: make ci
+      - run: make ci PART="$CI_PART"
+        env:
+          CI_PART: ${{ matrix.part }}
 
   release:
     name: Release files and workflows
