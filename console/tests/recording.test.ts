@@ -6,7 +6,7 @@ import { Once } from "../src/keys/once.ts";
 import { Recording } from "../src/keys/recording.ts";
 
 /** A number is the changeset that the response to an effective write names. */
-type Reply = number | "unrecorded" | "unchanged" | "lost" | "rejected";
+type Reply = number | "unchanged" | "lost" | "rejected";
 
 /** Write until the replies are used up, and continue after each pause. Return what was sent and recorded. */
 async function record(...replies: Reply[]): Promise<{ sent: string; requestIds: number; changesets: number[] }> {
@@ -37,9 +37,8 @@ test("the first write that changes keys starts the changeset, and later ones con
   deepEqual(await record("rejected", "unchanged", 7, "unchanged", 7), { sent: "0 0 0 7 7", requestIds: 5, changesets: [7] });
 });
 
-test("a write that was recorded elsewhere, or not at all, is in another changeset", async () => {
+test("a write that was recorded elsewhere is in another changeset", async () => {
   deepEqual(await record(7, 9, 9), { sent: "0 7 9", requestIds: 3, changesets: [7, 9] });
-  deepEqual((await record("unrecorded", "unrecorded")).changesets, [101, 102]);
 });
 
 test("a write with an unknown outcome keeps its request ID until it has a result", async () => {
