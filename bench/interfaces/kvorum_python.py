@@ -10,7 +10,7 @@ from bench.load.dialects import BATCH, Keys
 from kvorum.client import AsyncClient, Client, txn
 
 type Pairs = Sequence[tuple[str, str]]
-Settings = dict[str, str]
+type Settings = dict[str, str]
 TIMEOUT_S = 60
 
 

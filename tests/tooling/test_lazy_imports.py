@@ -1,8 +1,11 @@
 """``lazy import`` is used only where it is lazy, and where a late import does no harm."""
 
 import ast
+import dis
 import tomllib
+from collections.abc import Iterator
 from pathlib import Path
+from types import CodeType
 
 import grimp
 import pytest
@@ -10,6 +13,8 @@ import pytest
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "service"
 COMPILED = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["kvorum"]["compiled"]
+CLIENTS = {"kvorum.client.aio.client", "kvorum.client.sync.client"}
+FORK_HANGS = "a child that forks during another thread's import hangs; import under import_lock"
 
 
 def is_lazy(node: ast.AST) -> bool:
@@ -27,6 +32,21 @@ def with_lazy_imports(modules: set[str]) -> list[str]:
         if any(map(is_lazy, ast.walk(ast.parse(file.read_bytes())))):
             found.append(module)
     return found
+
+
+def evaluated_lazy_names(source: str) -> set[str]:
+    """Return the lazily imported names that are used outside annotations."""
+    imports = filter(is_lazy, ast.parse(source).body)
+    names = {alias.asname or alias.name for node in imports for alias in node.names}
+    return names & set(global_names(compile(source, "<source>", "exec")))
+
+
+def global_names(code: CodeType) -> Iterator[str]:
+    loads = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
+    yield from (step.argval for step in dis.get_instructions(code) if step.opname in loads)
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from global_names(constant)
 
 
 @pytest.fixture(scope="module")
@@ -50,12 +70,29 @@ def test_compiled_modules_have_none() -> None:
     assert not with_lazy_imports(modules), "mypyc imports eagerly, without a warning"
 
 
-def test_nothing_that_the_client_loads_has_one(graph: grimp.ImportGraph) -> None:
+def test_nothing_else_that_the_client_loads_has_one(graph: grimp.ImportGraph) -> None:
     modules = loaded_by(graph, *graph.find_descendants("kvorum.client"))
     assert "kvorum.util.saved_text" in modules
-    assert not with_lazy_imports(modules), (
-        "a child that forks during another thread's import hangs; import under import_lock"
-    )
+    assert not with_lazy_imports(modules - CLIENTS), FORK_HANGS
+
+
+@pytest.mark.parametrize("module", sorted(CLIENTS))
+def test_the_lazy_imports_of_a_client_class_serve_only_annotations(module: str) -> None:
+    source = (SOURCE / f"{module.replace('.', '/')}.py").read_text(encoding="utf-8")
+    assert not evaluated_lazy_names(source), FORK_HANGS
+
+
+def test_evaluated_lazy_names_are_found() -> None:
+    source = """
+from __future__ import annotations
+lazy from recipes import Annotation, Base, Imported, Used
+
+class Client(Base):
+    def lock(self, lease: Annotation) -> Imported:
+        from recipes import Imported
+        return Imported(lambda: Used())
+"""
+    assert evaluated_lazy_names(source) == {"Base", "Used"}
 
 
 def test_nothing_that_a_node_loads_has_one(graph: grimp.ImportGraph) -> None:

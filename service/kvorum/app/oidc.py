@@ -204,7 +204,8 @@ class IssuerKeys:
             self._is_wanted.set()
             if not self._failure:
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(fetched.wait(), WAIT_S)
+                    async with asyncio.timeout(WAIT_S):
+                        await fetched.wait()
         if key_id in self.by_id:
             return self.by_id[key_id]
         if self._failure or not fetched.is_set():

@@ -127,7 +127,8 @@ class WebServer(uvicorn.Server):
         """Update the Date header until shutdown. uvicorn's own loop wakes ten times a second."""
         while not await self.on_tick(0):
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._exit.wait(), _DATE_S)
+                async with asyncio.timeout(_DATE_S):
+                    await self._exit.wait()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting, and abort the connections that are still busy after a grace period."""

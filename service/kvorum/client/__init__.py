@@ -230,7 +230,7 @@ def __getattr__(name: str) -> Any:
         defined = name if name == "AsyncClient" else name.removeprefix("Async")
         for path in (*_SHARED, *(f"{package}.{name}" for name in _PER_CLIENT)):
             with import_lock:
-                module = import_module(f"{__name__}.{path}")
-            if (found := getattr(module, defined, None)) is not None:
+                found = getattr(import_module(f"{__name__}.{path}"), defined, None)
+            if found is not None:
                 return found
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -31,14 +31,13 @@ All of them can be pickled, so they propagate out of process pools.
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any
 
 from msgspec import Struct
 
 from kvorum.errors import KvorumError
 
-_NOTHING: Mapping[str, object] = MappingProxyType({})
+_NOTHING: Mapping[str, object] = frozendict()
 
 
 class Problem(Struct, frozen=True):

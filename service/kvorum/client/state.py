@@ -17,6 +17,7 @@ from kvorum.client.wire.cluster_tag import KnownCluster, SourceCluster
 from kvorum.client.wire.http import (
     FileName,
     Identity,
+    TracerProvider,
     authorization,
     parse_origin,
     socket_endpoint,
@@ -37,8 +38,6 @@ from kvorum.util import client_hooks
 from kvorum.util.dns import AddressBook, Name
 
 if TYPE_CHECKING:
-    from opentelemetry.trace import TracerProvider
-
     from kvorum.client.wire.tls import FileContext
 
 

@@ -8,7 +8,6 @@ import asyncio
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from heapq import merge
 from io import BytesIO
-from types import MappingProxyType
 from typing import Any, Final
 
 from kvorum.etcd.api import Headers, Messages, service, stream
@@ -147,7 +146,7 @@ _Response = pb.RangeResponse
 type _Found = Building[bool]
 """Steps that add keys to a response, and return whether the limit left some out."""
 
-_SORT_KEYS: Final = MappingProxyType[int, Callable[[Item], Any]](
+_SORT_KEYS: Final = frozendict[int, Callable[[Item], Any]](
     {
         _Request.VERSION: lambda item: item[1].version,
         _Request.CREATE: lambda item: item[1].create_revision,

@@ -11,7 +11,6 @@ import logging
 import time
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Sequence
-from types import MappingProxyType
 from typing import Final
 
 from kvorum.errors import KvorumError
@@ -177,7 +176,7 @@ def _written(ops: Sequence[pb.RequestOp]) -> tuple[set[bytes], list[KeyRange]]:
 
 # --- Translation ----------------------------------------------------------------------------------
 
-_RELATIONS: Final = MappingProxyType[int, Relation](
+_RELATIONS: Final = frozendict[int, Relation](
     {
         pb.Compare.EQUAL: Relation.EQUAL,
         pb.Compare.NOT_EQUAL: Relation.NOT_EQUAL,
@@ -185,7 +184,7 @@ _RELATIONS: Final = MappingProxyType[int, Relation](
         pb.Compare.GREATER: Relation.GREATER,
     }
 )
-_TARGETS: Final = MappingProxyType[int, tuple[Field, str]](
+_TARGETS: Final = frozendict[int, tuple[Field, str]](
     {
         pb.Compare.VALUE: (Field.VALUE, "value"),
         pb.Compare.VERSION: (Field.VERSION, "version"),

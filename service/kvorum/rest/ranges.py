@@ -25,7 +25,6 @@ SLICE_ITEMS: Final = 1000
 
 _FORMAT: Final = 1
 _LEVEL_FORMAT: Final = 2
-_FROM_URL_SAFE: Final = bytes.maketrans(b"-_+/", b"+/!!")
 """Maps base64url to base64, and makes the characters that are only in base64 invalid."""
 
 _encode: Final = msgspec.msgpack.Encoder().encode
@@ -45,15 +44,14 @@ def new_level_cursor(prefix: bytes, delimiter: bytes, start: bytes) -> str:
 
 
 def _format_cursor(cursor: Cursor | LevelCursor) -> str:
-    return urlsafe_b64encode(_encode(cursor)).rstrip(b"=").decode("ascii")
+    return urlsafe_b64encode(_encode(cursor), padded=False).decode("ascii")
 
 
 def parse_cursor(text: bytes) -> Cursor | LevelCursor:
     """Decode a cursor. Raises ``InvalidRequest`` if no node could have produced it."""
     cursor: Cursor | LevelCursor | None
     try:
-        padded = text.translate(_FROM_URL_SAFE) + b"=" * (-len(text) % 4)
-        packed = b64decode(padded, validate=True)
+        packed = b64decode(text, altchars=b"-_", padded=False, ignorechars=b"")
         is_level = packed[1:2] == bytes((_LEVEL_FORMAT,))
         cursor = _decode_level(packed) if is_level else _decode(packed)
     except ValueError, msgspec.DecodeError:

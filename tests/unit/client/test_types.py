@@ -14,7 +14,7 @@ from tools.generate_python_docs import DOCUMENT
 USAGE = Path(__file__).with_name("typed_usage.py")
 FROM_ELSEWHERE = {
     *("Any", "Callable", "Iterable", "Iterator", "Mapping", "Path", "Self", "Sequence", "Unpack"),
-    *("None", "True", "False", "BaseTransport", "TracerProvider"),
+    *("None", "True", "False", "BaseTransport", "TracerProvider", "TypeForm"),
 }
 
 
@@ -38,6 +38,33 @@ def test_each_client_has_its_own_types(name: str) -> None:
 
 def test_all_exported_names_exist() -> None:
     assert all(hasattr(kvorum.client, name) for name in kvorum.client.__all__)
+
+
+HINTS = """
+import inspect, sys, typing
+sys.modules["opentelemetry"] = None  # It is optional.
+import kvorum.client
+
+for name in kvorum.client.__all__:
+    if not inspect.isclass(kind := getattr(kvorum.client, name)):
+        continue
+    typing.get_type_hints(kind)
+    for name, member in inspect.getmembers_static(kind):
+        for wrapped in ("fget", "func", "__func__"):
+            member = getattr(member, wrapped, member)
+        if inspect.isfunction(member) and (name.endswith("__") or not name.startswith("_")):
+            for signature in (member, *typing.get_overloads(member)):
+                typing.get_type_hints(signature)
+            print(member.__qualname__)
+"""
+
+
+def test_the_type_hints_of_every_public_method_can_be_evaluated() -> None:
+    command = [sys.executable, "-c", HINTS]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    expected = {"Client.__init__", "Client.from_env", "AsyncClient.leases", "Mirror.current"}
+    assert expected <= set(done.stdout.split())
 
 
 def mypy() -> list[str]:

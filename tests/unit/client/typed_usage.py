@@ -1,6 +1,7 @@
 """Input for type checkers. Each line that ends in "rejected" must be reported, and no other."""
 
 from dataclasses import dataclass, replace
+from typing import Annotated, Any, Literal, assert_type
 
 from kvorum.client import (
     AsyncClient,
@@ -18,6 +19,9 @@ class Cart:
     total: int = 0
 
 
+type Carts = list[Cart]
+
+
 def takes_cart(cart: Cart) -> None: ...
 def takes_text(text: str) -> None: ...
 def lead(leadership: Leadership) -> None: ...
@@ -32,6 +36,14 @@ def blocking(kv: Client) -> tuple[Mirror[Cart], KeyValue]:
     kv.update("k", lambda tags: [*tags, "new"], default=[])
     kv.update("k", lambda count: (count or 0) + 1, None)
     kv.update("k", lambda cart: cart or Cart(), type=Cart | None)
+    kv.update("k", lambda cart: Cart(cart.total), type=Cart | None)  # rejected
+    assert_type(kv.value("k", type=int | None), int | None)
+    assert_type(kv.value("k", type=Literal["on", "off"]), Literal["on", "off"])
+    assert_type(kv.value("k", type=Carts), list[Cart])
+    assert_type(kv.value("k", type=Cart), Cart)
+    assert_type(kv.value("k"), Any)
+    assert_type(kv.mirror("s/", type=Annotated[Cart, "doc"]).current, Cart)
+    kv.value("k", type=3)  # rejected
     kv.update("k", lambda cart: Cart(cart.totl), type=Cart)  # rejected
     kv.update("k", lambda cart: Cart(cart.totl), Cart())  # rejected
     kv.update("k", takes_cart, type=Cart)  # rejected

@@ -1,7 +1,8 @@
 """The asynchronous client.
 
 A feature's modules are imported at its first use, because a program that only reads and writes keys
-would spend a fifth of its start on them.
+would spend a fifth of its start on them. Each method does so itself, under ``import_lock``. The
+lazy imports serve only annotations, which stay strings until ``get_type_hints`` evaluates them.
 """
 # ruff: noqa: PLC0415
 
@@ -12,8 +13,9 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from types import UnionType
-from typing import TYPE_CHECKING, Any, Self, Unpack, overload
+from typing import Any, Self, TypeForm, Unpack, overload
+
+lazy import httpx
 
 from kvorum.client.aio.background import resolve
 from kvorum.client.aio.changesets import Changeset, run_write
@@ -41,25 +43,24 @@ from kvorum.client.values import decode
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Range
 from kvorum.client.wire.feeds import HEARTBEAT_S, Pager, WatchFeed, WatchOptions
-from kvorum.client.wire.http import Identity, RenewToken, authorization, short_socket_path
+from kvorum.client.wire.http import (
+    Identity,
+    RenewToken,
+    TracerProvider,
+    authorization,
+    short_socket_path,
+)
 from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
-
-if TYPE_CHECKING:
-    from typing import _SpecialForm
-
-    import httpx
-    from opentelemetry.trace import TracerProvider
-
-    from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
-    from kvorum.client.aio.cluster import Cluster
-    from kvorum.client.aio.lease import Lease, OnLost
-    from kvorum.client.aio.leases import Leases
-    from kvorum.client.aio.mirror import Mirror
-    from kvorum.client.aio.recipes import LeaderJob, Registration
-    from kvorum.client.aio.retention import Retention
-    from kvorum.client.aio.streams import PastChanges, RangeItems, Watch
-    from kvorum.client.aio.users import Users
+lazy from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
+lazy from kvorum.client.aio.cluster import Cluster
+lazy from kvorum.client.aio.lease import Lease, OnLost
+lazy from kvorum.client.aio.leases import Leases
+lazy from kvorum.client.aio.mirror import Mirror
+lazy from kvorum.client.aio.recipes import LeaderJob, Registration
+lazy from kvorum.client.aio.retention import Retention
+lazy from kvorum.client.aio.streams import PastChanges, RangeItems, Watch
+lazy from kvorum.client.aio.users import Users
 
 
 class AsyncClient:
@@ -237,19 +238,24 @@ class AsyncClient:
         return await self._executor.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
-    async def value[T](
-        self, key: str, default: T = ..., *, type: type[T], **options: Unpack[calls.ReadOptions]
-    ) -> T: ...
-    @overload
     async def value(
-        self, key: str, default: Any = ..., *, type: Any = ..., **options: Unpack[calls.ReadOptions]
+        self,
+        key: str,
+        default: Any = ...,
+        *,
+        type: None = ...,
+        **options: Unpack[calls.ReadOptions],
     ) -> Any: ...
+    @overload
+    async def value[T](
+        self, key: str, default: T = ..., *, type: TypeForm[T], **options: Unpack[calls.ReadOptions]
+    ) -> T: ...
     async def value(
         self,
         key: str,
         default: Any = MISSING,
         *,
-        type: Any = None,
+        type: TypeForm[Any] | None = None,
         revision: int = 0,
         stale: bool = False,
         timeout_s: Duration | None = None,
@@ -397,30 +403,6 @@ class AsyncClient:
     async def update[T](
         self,
         key: str,
-        function: Callable[[T], T | Awaitable[T]],
-        default: T = ...,
-        *,
-        type: type[T],
-        message: str = ...,
-        changeset: Changeset | None = ...,
-        timeout_s: Duration | None = ...,
-    ) -> T: ...
-    @overload
-    async def update[T](
-        self,
-        key: str,
-        function: Callable[[Any], T | Awaitable[T]],
-        default: Any = ...,
-        *,
-        type: UnionType | _SpecialForm,
-        message: str = ...,
-        changeset: Changeset | None = ...,
-        timeout_s: Duration | None = ...,
-    ) -> T: ...
-    @overload
-    async def update[T](
-        self,
-        key: str,
         function: Callable[[Any], T | Awaitable[T]],
         default: Json | bytes = ...,
         *,
@@ -441,13 +423,25 @@ class AsyncClient:
         changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
+    @overload
+    async def update[T](
+        self,
+        key: str,
+        function: Callable[[T], T | Awaitable[T]],
+        default: T = ...,
+        *,
+        type: TypeForm[T],
+        message: str = ...,
+        changeset: Changeset | None = ...,
+        timeout_s: Duration | None = ...,
+    ) -> T: ...
     async def update(
         self,
         key: str,
         function: Callable[[Any], Any],
         default: Any = MISSING,
         *,
-        type: Any = None,
+        type: TypeForm[Any] | None = None,
         message: str = "",
         changeset: Changeset | None = None,
         timeout_s: Duration | None = None,
@@ -930,7 +924,7 @@ class AsyncClient:
         self,
         prefix: str,
         *,
-        type: type[T],
+        type: TypeForm[T],
         on_change: Callable[[T], object] | None = ...,
         on_error: Callable[[TypeMismatch], object] | None = ...,
         heartbeat_s: int | timedelta = ...,
@@ -953,7 +947,7 @@ class AsyncClient:
         self,
         prefix: str,
         *,
-        type: Any = None,
+        type: TypeForm[Any] | None = None,
         on_change: Callable[[Any], object] | None = None,
         on_error: Callable[[TypeMismatch], object] | None = None,
         heartbeat_s: int | timedelta = 5,

@@ -21,7 +21,7 @@ from contextlib import suppress
 from hashlib import blake2b
 from pathlib import Path
 from types import UnionType
-from typing import Annotated, NamedTuple, Union, get_args, get_origin
+from typing import Annotated, NamedTuple, get_args, get_origin
 from urllib.parse import quote
 
 import msgspec
@@ -214,7 +214,7 @@ def _full_name(kind: object) -> str:
     arguments = get_args(kind)
     if origin is Annotated:  # The repr of its metadata can contain memory addresses.
         return _full_name(arguments[0])
-    if origin is Union or origin is UnionType:
+    if origin is UnionType:
         return "|".join(map(_full_name, arguments))
     if origin is not None:
         return f"{_full_name(origin)}[{','.join(map(_full_name, arguments))}]"

@@ -2,7 +2,8 @@
 """The synchronous client.
 
 A feature's modules are imported at its first use, because a program that only reads and writes keys
-would spend a fifth of its start on them.
+would spend a fifth of its start on them. Each method does so itself, under ``import_lock``. The
+lazy imports serve only annotations, which stay strings until ``get_type_hints`` evaluates them.
 """
 # ruff: noqa: PLC0415
 
@@ -13,8 +14,9 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from types import UnionType
-from typing import TYPE_CHECKING, Any, Self, Unpack, overload
+from typing import Any, Self, TypeForm, Unpack, overload
+
+lazy import httpx
 
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
@@ -42,25 +44,24 @@ from kvorum.client.values import decode
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Range
 from kvorum.client.wire.feeds import HEARTBEAT_S, Pager, WatchFeed, WatchOptions
-from kvorum.client.wire.http import Identity, RenewToken, authorization, short_socket_path
+from kvorum.client.wire.http import (
+    Identity,
+    RenewToken,
+    TracerProvider,
+    authorization,
+    short_socket_path,
+)
 from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
-
-if TYPE_CHECKING:
-    from typing import _SpecialForm
-
-    import httpx
-    from opentelemetry.trace import TracerProvider
-
-    from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
-    from kvorum.client.sync.cluster import Cluster
-    from kvorum.client.sync.lease import Lease, OnLost
-    from kvorum.client.sync.leases import Leases
-    from kvorum.client.sync.mirror import Mirror
-    from kvorum.client.sync.recipes import LeaderJob, Registration
-    from kvorum.client.sync.retention import Retention
-    from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
-    from kvorum.client.sync.users import Users
+lazy from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
+lazy from kvorum.client.sync.cluster import Cluster
+lazy from kvorum.client.sync.lease import Lease, OnLost
+lazy from kvorum.client.sync.leases import Leases
+lazy from kvorum.client.sync.mirror import Mirror
+lazy from kvorum.client.sync.recipes import LeaderJob, Registration
+lazy from kvorum.client.sync.retention import Retention
+lazy from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
+lazy from kvorum.client.sync.users import Users
 
 
 class Client:
@@ -238,19 +239,24 @@ class Client:
         return self._executor.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
-    def value[T](
-        self, key: str, default: T = ..., *, type: type[T], **options: Unpack[calls.ReadOptions]
-    ) -> T: ...
-    @overload
     def value(
-        self, key: str, default: Any = ..., *, type: Any = ..., **options: Unpack[calls.ReadOptions]
+        self,
+        key: str,
+        default: Any = ...,
+        *,
+        type: None = ...,
+        **options: Unpack[calls.ReadOptions],
     ) -> Any: ...
+    @overload
+    def value[T](
+        self, key: str, default: T = ..., *, type: TypeForm[T], **options: Unpack[calls.ReadOptions]
+    ) -> T: ...
     def value(
         self,
         key: str,
         default: Any = MISSING,
         *,
-        type: Any = None,
+        type: TypeForm[Any] | None = None,
         revision: int = 0,
         stale: bool = False,
         timeout_s: Duration | None = None,
@@ -398,30 +404,6 @@ class Client:
     def update[T](
         self,
         key: str,
-        function: Callable[[T], T],
-        default: T = ...,
-        *,
-        type: type[T],
-        message: str = ...,
-        changeset: Changeset | None = ...,
-        timeout_s: Duration | None = ...,
-    ) -> T: ...
-    @overload
-    def update[T](
-        self,
-        key: str,
-        function: Callable[[Any], T],
-        default: Any = ...,
-        *,
-        type: UnionType | _SpecialForm,
-        message: str = ...,
-        changeset: Changeset | None = ...,
-        timeout_s: Duration | None = ...,
-    ) -> T: ...
-    @overload
-    def update[T](
-        self,
-        key: str,
         function: Callable[[Any], T],
         default: Json | bytes = ...,
         *,
@@ -442,13 +424,25 @@ class Client:
         changeset: Changeset | None = ...,
         timeout_s: Duration | None = ...,
     ) -> T: ...
+    @overload
+    def update[T](
+        self,
+        key: str,
+        function: Callable[[T], T],
+        default: T = ...,
+        *,
+        type: TypeForm[T],
+        message: str = ...,
+        changeset: Changeset | None = ...,
+        timeout_s: Duration | None = ...,
+    ) -> T: ...
     def update(
         self,
         key: str,
         function: Callable[[Any], Any],
         default: Any = MISSING,
         *,
-        type: Any = None,
+        type: TypeForm[Any] | None = None,
         message: str = "",
         changeset: Changeset | None = None,
         timeout_s: Duration | None = None,
@@ -927,7 +921,7 @@ class Client:
         self,
         prefix: str,
         *,
-        type: type[T],
+        type: TypeForm[T],
         on_change: Callable[[T], object] | None = ...,
         on_error: Callable[[TypeMismatch], object] | None = ...,
         heartbeat_s: int | timedelta = ...,
@@ -950,7 +944,7 @@ class Client:
         self,
         prefix: str,
         *,
-        type: Any = None,
+        type: TypeForm[Any] | None = None,
         on_change: Callable[[Any], object] | None = None,
         on_error: Callable[[TypeMismatch], object] | None = None,
         heartbeat_s: int | timedelta = 5,

@@ -4,7 +4,6 @@ import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from types import MappingProxyType
 from typing import Any, NamedTuple, Protocol
 
 from kvorum.client.errors import ClientError, TypeMismatch
@@ -58,9 +57,9 @@ class Checked(NamedTuple):
     error: TypeMismatch | None
     problems: list[Remark]
     warnings: list[Remark]
-    other_keys: KeysByPrefix = MappingProxyType({})
+    other_keys: KeysByPrefix = frozendict()
     """What the type's sources have read beyond the keys under validation."""
-    unknown: Mapping[FieldPath, Remark] = MappingProxyType({})
+    unknown: Mapping[FieldPath, Remark] = frozendict()
     """The warnings about names that match no field, by their public path in the keys."""
     overridden: Sequence[Remark] = ()
     """The warnings about names whose field gets its value from another name."""

@@ -94,7 +94,7 @@ def variants_of(annotation: Any) -> Iterator[Variant]:
     if origin is Annotated:
         for variant in variants_of(arguments[0]):
             yield variant._replace(metadata=variant.metadata + arguments[1:])
-    elif origin in (Union, UnionType, Final, Required, NotRequired):
+    elif origin in (UnionType, Final, Required, NotRequired):
         for part in arguments or (Any,):
             yield from variants_of(part)
     elif isinstance(origin, TypeVar):

@@ -21,7 +21,7 @@ from contextvars import ContextVar
 from functools import lru_cache, partial
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from urllib.parse import urlsplit
 
 import msgspec
@@ -42,7 +42,7 @@ from kvorum.util.saved_text import with_home
 if TYPE_CHECKING:
     import httpx
     from opentelemetry.context import Context
-    from opentelemetry.trace import Tracer, TracerProvider
+    from opentelemetry.trace import Tracer
 
 _log = logging.getLogger("kvorum.client")
 
@@ -134,6 +134,12 @@ type OnSend = Callable[[str], None]
 
 type MakeSpan = Callable[[Call[Any]], AbstractContextManager[OnSend]]
 """A factory for the context manager that wraps one call and all its attempts."""
+
+
+class TracerProvider(Protocol):
+    """An OpenTelemetry ``TracerProvider``. That package is optional, so its class is not used."""
+
+    def get_tracer(self, name: str, /) -> Any: ...
 
 
 def span_maker(provider: TracerProvider | None) -> MakeSpan:
@@ -528,7 +534,7 @@ def _expiry_of(credentials: Query) -> float:
     for _, value in credentials:
         if value.startswith("Bearer eyJ"):
             with suppress(IndexError, ValueError):  # The node rejects a malformed one.
-                claims = urlsafe_b64decode(value.split(".")[1] + "==")
+                claims = urlsafe_b64decode(value.split(".")[1])
                 return msgspec.json.decode(claims, type=_Claims).exp
     return inf
 

@@ -26,7 +26,6 @@ from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
-from types import MappingProxyType
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -47,7 +46,7 @@ BACKOFF_S_MAX = 2.0
 UNIX = "unix:"
 """The start of an endpoint that is the path of an admin socket."""
 
-_NONE: Mapping[str, int] = MappingProxyType({})
+_NONE: Mapping[str, int] = frozendict()
 
 
 def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
