@@ -1,13 +1,10 @@
 """Exceptions that come from the application, and pass through the client. No I/O.
 
-The sync client treats an ``OSError`` as a network failure, and retries. But a signal handler or a
-gevent timer can raise one too, in the middle of a blocking call, and that one must reach the
-caller. Its class does not show where it came from, so this module reads its traceback:
-
-- A signal handler is a function that is installed as one, or that was called as Python calls a
-  handler: with a signal number, followed by the calling frame.
-- gevent raises the timeouts of its sockets and of the application's timers in the same place. Those
-  with exactly the text of a socket's are network failures.
+The client catches any exception of a validator or a job, and reports it as their failure. But a
+signal handler can raise one in the middle of that code, and that one must reach the caller. Its
+class does not show where it came from, so this module reads its traceback. A signal handler is a
+function that is installed as one, or that was called as Python calls a handler: with a signal
+number, followed by the calling frame.
 """
 
 import signal
@@ -18,13 +15,6 @@ from inspect import getargvalues
 from itertools import pairwise
 from traceback import walk_tb
 from types import CodeType, FrameType
-
-_SOCKET_TIMEOUTS = (
-    "timed out",
-    "The handshake operation timed out",
-    "The read operation timed out",
-    "The write operation timed out",
-)
 
 
 class Aborted(Exception):
@@ -47,20 +37,9 @@ def clean_exit_returns() -> Iterator[None]:
 
 
 def raise_interruption(error: BaseException) -> None:
-    """Raise the exception of a signal handler or gevent timer, if ``error`` is or wraps one."""
-    cause: BaseException | None = error
-    while cause is not None:
-        if is_from_signal_handler(cause) or _is_from_gevent_timer(cause):
-            raise cause
-        cause = _wrapped_by(cause)
-
-
-def _wrapped_by(error: BaseException) -> BaseException | None:
-    """Return the exception that httpx or httpcore has replaced with ``error``, if any."""
-    if not type(error).__module__.startswith(("httpx", "httpcore")):
-        return None
-    wrapped = error.args[0] if error.args else None  # httpcore's pool clears the cause.
-    return wrapped if isinstance(wrapped, BaseException) else error.__cause__
+    """Raise ``error`` if it came from a signal handler."""
+    if is_from_signal_handler(error):
+        raise error
 
 
 def is_from_signal_handler(error: BaseException) -> bool:
@@ -79,12 +58,6 @@ def is_thrown_by_gevent(error: BaseException) -> bool:
     frames = _frames(error)
     module = frames[-1].f_globals.get("__name__", "") if frames else ""
     return module.startswith(("gevent.", "eventlet."))
-
-
-def _is_from_gevent_timer(error: BaseException) -> bool:
-    """Recognize ``gevent.Timeout(seconds, TimeoutError)``."""
-    is_timeout = isinstance(error, TimeoutError) and error.errno is None
-    return is_timeout and str(error) not in _SOCKET_TIMEOUTS and is_thrown_by_gevent(error)
 
 
 def _frames(error: BaseException) -> list[FrameType]:
