@@ -141,7 +141,7 @@ def _plan(env_file: Path, settings: Settings) -> NodePlan:
     return NodePlan(settings, env_file, command, env_file.parent)
 
 
-_ADDED_ETCD_PORTS = range(23791, 24000)
+_FIRST_ADDED_ETCD_PORT = 23791
 """Not 2379, so that the same commands work beside a real etcd, and never write to it."""
 
 
@@ -152,20 +152,16 @@ def with_etcd_api(
 ) -> list[NodePlan]:
     """Give a free etcd port to each node that does not set ETCD_ADDRESS, not even to ""."""
     configured = {split_address(address)[1] for node in nodes for _, address in _listeners(node)}
+    lacking = [node for node in nodes if "etcd_address" not in node.settings.model_fields_set]
 
-    def free_addresses() -> Iterator[str]:
-        for port in _ADDED_ETCD_PORTS:
-            if port in configured or is_taken(f"localhost:{port}"):
-                report(f"port {port} is in use, so the etcd API takes the next free port")
-            else:
-                yield f"localhost:{port}"
+    def is_unavailable(address: str) -> bool:
+        return split_address(address)[1] in configured or is_taken(address)
 
-    free = free_addresses()
+    free = iter(
+        _free_addresses("etcd", _FIRST_ADDED_ETCD_PORT, len(lacking), is_unavailable, report)
+    )
     return [
-        node
-        if "etcd_address" in node.settings.model_fields_set
-        else node._replace(added_etcd_address=next(free, ""))
-        for node in nodes
+        node._replace(added_etcd_address=next(free)) if node in lacking else node for node in nodes
     ]
 
 
@@ -295,7 +291,10 @@ def generated_files(
         with locked_directory(directory.parent):  # Another `kvorum dev` may be creating it.
             if directory.exists() and not _is_empty(directory):
                 return _present(directory, size, by_tls=by_tls, has_users=has_users), False
-            by_kind = (_free_addresses(kind, size, is_taken, report) for kind in _FIRST_PORTS)
+            by_kind = (
+                _free_addresses(kind, port, size, is_taken, report)
+                for kind, port in _FIRST_PORTS.items()
+            )
             addresses = [_Addresses(*own) for own in zip(*by_kind, strict=True)]
             _generate(directory, addresses, by_tls=by_tls, has_users=has_users)
     except OSError as error:
@@ -306,10 +305,10 @@ def generated_files(
 def _generate(
     directory: Path, addresses: Sequence[_Addresses], *, by_tls: bool, has_users: bool
 ) -> None:
-    # Do not replace an existing directory: it may be a mount point or a shell's working directory.
-    unfinished = directory / _UNFINISHED if directory.exists() else Path(f"{directory}.tmp")
+    """Write the files to a subdirectory first, so that an interrupted run leaves no cluster."""
+    unfinished = directory / _UNFINISHED
     shutil.rmtree(unfinished, ignore_errors=True)
-    unfinished.mkdir()
+    unfinished.mkdir(parents=True)
     for number, own in enumerate(addresses, 1):
         others = ",".join(other.peer for other in addresses if other != own)
         text = _ENV_FILE.format(number=number, size=len(addresses), own=own, others=others)
@@ -324,21 +323,14 @@ def _generate(
         password.parent.mkdir(0o700)
         password.touch(0o600)
         password.write_text(f"{secrets.token_urlsafe(12)}\n", encoding="utf-8")
-    _finish(unfinished, directory)
+    for made in sorted(unfinished.iterdir(), reverse=True):  # move the numbered env files last
+        made.replace(directory / made.name)
+    unfinished.rmdir()
 
 
 def _is_empty(directory: Path) -> bool:
     """Return whether a directory is empty, apart from the leftovers of a crashed run."""
     return directory.is_dir() and all(entry.name == _UNFINISHED for entry in directory.iterdir())
-
-
-def _finish(unfinished: Path, directory: Path) -> None:
-    if unfinished.parent != directory:
-        unfinished.replace(directory)
-        return
-    for made in sorted(unfinished.iterdir(), reverse=True):  # move the numbered env files last
-        made.replace(directory / made.name)
-    unfinished.rmdir()
 
 
 def _present(directory: Path, size: int, *, by_tls: bool, has_users: bool) -> list[Path]:
@@ -362,12 +354,16 @@ def _present(directory: Path, size: int, *, by_tls: bool, has_users: bool) -> li
 
 
 def _free_addresses(
-    kind: str, size: int, is_taken: Callable[[str], bool], report: Callable[[str], None]
+    kind: str,
+    usual_port: int,
+    size: int,
+    is_taken: Callable[[str], bool],
+    report: Callable[[str], None],
 ) -> list[str]:
     """Return consecutive free addresses for one kind of port, and report a move."""
     taken: list[int] = []
     for attempt in range(_ATTEMPTS):
-        first = _FIRST_PORTS[kind] + attempt * _STEP
+        first = usual_port + attempt * _STEP
         addresses = {port: f"localhost:{port}" for port in range(first, first + size)}
         if in_use := [port for port, address in addresses.items() if is_taken(address)]:
             taken += in_use

@@ -117,8 +117,8 @@ def test_a_cluster_keeps_its_size(tmp_path: Path) -> None:
 
 
 def test_leftovers_of_an_interrupted_run_are_ignored(tmp_path: Path) -> None:
-    leftover = tmp_path / "dev.tmp"
-    leftover.mkdir()
+    leftover = tmp_path / "dev" / ".unfinished"
+    leftover.mkdir(parents=True)
     (leftover / "4.env").touch()
     files, _ = generated_files(tmp_path / "dev", 3, lambda _: False)
     assert [file.name for file in files] == ["1.env", "2.env", "3.env"]
@@ -210,15 +210,15 @@ def test_nodes_without_an_etcd_address_get_a_free_one(directory: Directory) -> N
     nodes = plan_nodes(find_env_files(directory.path), {})
     reported: list[str] = []
     served = with_etcd_api(nodes, lambda address: address == "localhost:23792", reported.append)
-    assert reported == ["port 23792 is in use, so the etcd API takes the next free port"]
-    assert [node.etcd_address for node in served] == [f"localhost:2379{n}" for n in (1, 3, 4)]
+    assert reported == ["port 23792 is in use, so the etcd ports start at 23891"]
+    assert [node.etcd_address for node in served] == [f"localhost:2389{n}" for n in (1, 2, 3)]
 
 
 def test_a_configured_etcd_address_is_kept_even_if_empty(directory: Directory) -> None:
     directory.write_env(2, ETCD_ADDRESS="localhost:23791")
     directory.write_env(3, ETCD_ADDRESS="")
     nodes = with_etcd_api(plan_nodes(find_env_files(directory.path), {}), lambda _: False)
-    assert [node.etcd_address for node in nodes] == ["localhost:23792", "localhost:23791", ""]
+    assert [node.etcd_address for node in nodes] == ["localhost:23891", "localhost:23791", ""]
     assert [node.added_environ for node in nodes[1:]] == [{}, {}]
 
 
