@@ -481,21 +481,31 @@ class TestTls:
         assert settings.tls_key_file == Path("/etc/tls.key")
 
 
+ETCD_TABLE = "docs/reference/etcd.md#server-settings"
+
+
+def etcd_equivalents() -> dict[str, str]:
+    """Return what the manual says to use instead of each of etcd's variables."""
+    page = (Path(__file__).parents[3] / ETCD_TABLE.partition("#")[0]).read_text()
+    section = page.partition("## Server settings\n")[2].partition("\n## ")[0]
+    rows = re.findall(r"^\| (`.+?) \| (.+) \|$", section, re.MULTILINE)
+    return {f"ETCD_{name}": ours for names, ours in rows for name in re.findall(r"\w+", names)}
+
+
 class TestVariablesOfEtcd:
-    def test_each_one_in_the_environment_names_its_replacement(self) -> None:
+    def test_each_one_in_the_environment_causes_a_warning(self) -> None:
         settings = load(
             ETCD_INITIAL_CLUSTER="a=https://a:2380",
             ETCD_CLIENT_CERT_AUTH="false",
             ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL="5s",
             ETCD_DISCOVERY_PASSWORD="hunter2",
         )
-        assert [
-            text.split(" is a setting of etcd and has no effect: ") for text in settings.warnings
-        ] == [
-            ["ETCD_DISCOVERY_PASSWORD", "kvorum has no such setting"],
-            ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL", "use ETCD_PROGRESS_INTERVAL_S"],
-            ["ETCD_INITIAL_CLUSTER", "use OTHER_NODES"],
+        assert [text.split()[0] for text in settings.warnings] == [
+            "ETCD_DISCOVERY_PASSWORD",
+            "ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL",
+            "ETCD_INITIAL_CLUSTER",
         ]
+        assert all(ETCD_TABLE in text and "hunter2" not in text for text in settings.warnings)
 
     @pytest.mark.parametrize(
         ("name", "ours"),
@@ -513,9 +523,11 @@ class TestVariablesOfEtcd:
         ],
     )
     def test_one_for_security_stops_the_start(self, name: str, ours: str) -> None:
-        with pytest.raises(ConfigurationError, match=f"(?s){name} is a security.*{ours}") as error:
+        with pytest.raises(ConfigurationError, match=f"{name} is a security") as error:
             load(**{name: "hunter2"})
         assert "hunter2" not in str(error.value)
+        assert ETCD_TABLE in str(error.value)
+        assert ours in etcd_equivalents()[name]
 
     @pytest.mark.parametrize(
         ("name", "ours"),
@@ -535,7 +547,7 @@ class TestVariablesOfEtcd:
         self, write_env: WriteEnv
     ) -> None:
         [warning] = load_settings(write_env("ETCD_NAME=infra1\n"), CONTRACT).warnings
-        assert warning == "ETCD_NAME is a setting of etcd and has no effect: use SELF_ID"
+        assert warning.startswith("ETCD_NAME is a setting of etcd and has no effect")
         assert "Did you mean ETCD_ADDRESS?" in file_complaint(write_env("ETCD_ADRESS=a:1\n"))
 
     def test_variables_of_kvorum_kubernetes_and_clients_cause_no_warning(self) -> None:
@@ -551,8 +563,11 @@ class TestVariablesOfEtcd:
         )
         assert settings.warnings == ()
 
-    def test_the_advice_names_only_settings_that_exist(self) -> None:
-        assert set(re.findall(r"[A-Z]+_[A-Z_]+", " ".join(ETCD_VARIABLES.values()))) <= set(FIELDS)
+    def test_the_table_names_only_variables_that_exist(self) -> None:
+        table = etcd_equivalents()
+        assert table["ETCD_NAME"] == "`SELF_ID`"
+        assert table.keys() <= ETCD_VARIABLES
+        assert set(re.findall(r"[A-Z]+_[A-Z_]+", " ".join(table.values()))) <= set(FIELDS)
 
 
 class TestUnits:
