@@ -42,9 +42,10 @@ async def open_or_stand_in[T](
     *,
     auto_repair: bool,
 ) -> tuple[Storage[T], CorruptLog | None]:
-    """Open the node's storage or, if its log is damaged, an empty stand-in that ``stack`` closes.
+    """Open the node's storage, and return it with the damage that was found in its log, if any.
 
-    Return the damage too. Without ``auto_repair`` it is raised instead.
+    If the log is damaged, the storage is an empty one in the directory that ``stand_in`` provides,
+    and ``stack`` closes that directory. Without ``auto_repair``, ``CorruptLog`` is raised instead.
     """
     try:
         return await open_in(directory), None

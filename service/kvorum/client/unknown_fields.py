@@ -175,6 +175,10 @@ def _find_in_list(key: str, stored: list[Any], known: list[Any], new: list[Any])
 
 
 def _has_hidden_data(key: str, stored: Any, known: Any) -> bool:
-    """Return whether a changed element has parts that the function could not have seen."""
+    """Return whether reading a stored list element as ``known`` has dropped some of its data.
+
+    That is a field which the type lacks, or digits that a number has lost. The function passed to
+    ``update`` never saw them, so it cannot have kept them.
+    """
     parts = _find(key, stored, known, [known], 0)
     return isinstance(stored, dict | list) and any(part.is_data for part in parts)

@@ -670,7 +670,7 @@ class Stamp(Struct, frozen=True, gc=False):
     history_age_s_max: int = 0
     history_bytes_max: int = 0
     quota_bytes: int = 0
-    history_age_s_min: int = 0  # Other values than 0 require RECENT_HISTORY_LEVEL.
+    history_age_s_min: int = 0  # Other values than 0 require format level 9.
     history_recent_bytes_max: int = 0
     unix_ms: int = 0  # Other values than 0 require ATTRIBUTION_LEVEL.
 

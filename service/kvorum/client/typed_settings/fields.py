@@ -107,7 +107,10 @@ class Validation:
             _thread.validation = outer
 
     def construct(self, values: dict[str, Any]) -> Any:
-        """Call the constructor of a model, which reads the sources of a ``BaseSettings`` class."""
+        """Create the model from these field values.
+
+        A ``BaseSettings`` class also reads its other sources, such as the environment, meanwhile.
+        """
         self.arguments = values
         had_own_source = self.has_own_source
         try:

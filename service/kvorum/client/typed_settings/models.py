@@ -108,7 +108,11 @@ def _scalars(node: Node, shape: Shape, path: FieldPath = ()) -> Iterator[_Part]:
 
 
 def _part_at(location: FieldPath, node: Node, shape: Shape) -> _Part:
-    """Follow the location of an error, without the steps that name the alternatives of unions."""
+    """Return the part of the input at which pydantic has located an error.
+
+    A location also names the alternative of each union on its way. Such steps match no member of
+    the input, and are skipped.
+    """
     path: FieldPath = ()
     for step in location:
         if member := node.member(step):

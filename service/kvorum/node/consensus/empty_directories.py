@@ -43,9 +43,11 @@ class EmptyDirectories:
         self._seen: dict[NodeId, _Sighting] = {}
 
     def admit(self, member: NodeId, incarnation: int) -> bool:
-        """Note a process of ``member`` whose directory is empty; return whether to link to it.
+        """Return whether this node may connect to a member whose data directory is empty.
 
-        A leader starts a ReadIndex round with each heartbeat, so the caller only needs to retry.
+        ``incarnation`` identifies the member's process. A leader returns False until a quorum has
+        confirmed its leadership after the first call for that process. Each heartbeat starts such
+        a confirmation, so the caller only needs to retry.
         """
         seen = self._seen.get(member)
         if seen is None or seen.incarnation != incarnation:
