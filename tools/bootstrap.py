@@ -251,7 +251,7 @@ def install_backend(venv: Path) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         build = Path(scratch) / "build.lock"
         found = re.search(r"^setuptools==(.*\\\n)*.*\n", (ROOT / ALL).read_text(), re.MULTILINE)
-        assert found is not None, f"{ALL} pins setuptools through the dev extra"
+        assert found is not None, f"{ALL} pins setuptools through the group dev"
         build.write_text(found[0])
         pip_install(venv, *LOCKED, str(build))
 

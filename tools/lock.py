@@ -1,8 +1,9 @@
 """Generate cross-platform lock files with hashes from pyproject.toml.
 
-``requirements.lock`` has every extra, for developers and CI. ``requirements-runtime.lock`` has the
-runtime dependencies at the same versions, for the image. ``requirements-release.lock`` has the
-tools for a release. None names an index or a local path, so they work with any package index.
+``requirements.lock`` has every extra and the group ``dev``, for developers and CI.
+``requirements-runtime.lock`` has the runtime dependencies at the same versions, for the image.
+``requirements-release.lock`` has the tools for a release. None names an index or a local path, so
+they work with any package index.
 """
 
 import re
@@ -26,7 +27,10 @@ COMMON_OPTIONS = (
     "--no-emit-find-links",
 )
 LOCKS = {
-    "requirements.lock": ("Every extra", ("pyproject.toml", "--upgrade", "--all-extras")),
+    "requirements.lock": (
+        "What development needs",
+        ("pyproject.toml", "--upgrade", "--all-extras", "--group=dev"),
+    ),
     "requirements-runtime.lock": (
         "What a node needs",
         ("pyproject.toml", "--extra=s3", "--extra=age", "--constraint=requirements.lock"),

@@ -37,5 +37,9 @@ def test_a_file_names_no_other_version(file):
     assert set(named) == {VERSION}
 
 
+def test_version_managers_select_it():
+    assert (ROOT / ".python-version").read_text() == f"{VERSION}\n"
+
+
 def test_the_locks_are_resolved_for_it():
     assert lock.COMMON_OPTIONS[lock.COMMON_OPTIONS.index("--python-version") + 1] == VERSION
