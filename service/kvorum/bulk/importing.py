@@ -19,7 +19,7 @@ from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
-from kvorum.bulk.settings_types.validating import validate_each
+from kvorum.bulk.settings_types.validating import NoKeys, validate_each
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, ValueLimits, batches, check_accepted
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
@@ -129,17 +129,11 @@ class FileImport:
         """Import the file. Raises :class:`ToolError` or the client's errors."""
         source = self._source
         options = self._options
-        if options.replace and not ends_in_separator(source.folder):
-            raise InvalidOption(
-                "--replace deletes all other keys that start with the prefix, so it requires a "
-                "--prefix that ends in a separator, such as app/. If the file's keys have that "
-                "prefix already, use --only app/ instead"
-            )
-        if options.batch > OPERATIONS_MAX or options.parallel > PARALLEL_MAX:
-            raise InvalidOption(
-                f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
-            )
+        self._check_options()
         if options.settings_types:
+            source.keep()  # The entries that are written must be those that were validated.
+            if options.dry_run and not options.must_compare and (why := self._why_unreadable()):
+                return self._validate_alone(options.settings_types, why)
             self._validate(options.settings_types)
         if options.replace:
             return self._replace()
@@ -158,12 +152,25 @@ class FileImport:
                 self._check_overlaps(client)
             return self._load(client, chain(first, entries), total)
 
+    def _check_options(self) -> None:
+        source = self._source
+        options = self._options
+        if options.replace and not ends_in_separator(source.folder):
+            raise InvalidOption(
+                "--replace deletes all other keys that start with the prefix, so it requires a "
+                "--prefix that ends in a separator, such as app/. If the file's keys have that "
+                "prefix already, use --only app/ instead"
+            )
+        if options.batch > OPERATIONS_MAX or options.parallel > PARALLEL_MAX:
+            raise InvalidOption(
+                f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
+            )
+        if options.settings_types and not source.folder:
+            raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
+
     def _validate(self, settings_types: Mapping[str, type]) -> None:
         """Raise ``ToolError`` unless each type accepts the keys that the import would leave."""
         folder = self._source.folder
-        if not folder:
-            raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
-        self._source.keep()  # The entries that are written must be those that were validated.
         entries, deleted = self._final_entries()
         self._skipped = Skipped()  # The import counts them again.
         with self._connect() as client:
@@ -178,6 +185,31 @@ class FileImport:
             warnings = validate_each(settings_types, folder, kept, entries.values(), client)
         for warning in warnings:
             self._reporter.warn(warning)
+
+    def _why_unreadable(self) -> str:
+        """Return why the stored keys cannot be read, or "" if they can."""
+        try:
+            with self._connect() as client:
+                client.count(prefix=self._source.folder)
+        except (ClientError, ToolError) as error:
+            return str(error)
+        return ""
+
+    def _validate_alone(self, settings_types: Mapping[str, type], why: str) -> ImportResult:
+        """Validate the file as if the cluster were empty."""
+        entries, deleted = self._final_entries()
+        if self._options.replace:
+            self._check_not_empty(entries)
+        try:
+            warnings = validate_each(
+                settings_types, self._source.folder, (), entries.values(), NoKeys()
+            )
+        except ToolError:
+            self._warn(f"only the file was validated, without the stored keys: {why}")
+            raise
+        for warning in warnings:
+            self._reporter.warn(warning)
+        return ImportResult(len(entries), self._skipped, deleted=len(deleted), why_not_compared=why)
 
     def _preview(self) -> ImportResult:
         """Check the file, and compare it with the cluster if that is possible."""
@@ -270,8 +302,7 @@ class FileImport:
                 entries[entry.key] = spool.keep(entry)
         return entries, deleted
 
-    def _replace(self) -> ImportResult:
-        entries, _ = self._final_entries()
+    def _check_not_empty(self, entries: Mapping[str, Spooled]) -> None:
         if not entries:
             source = self._source
             selected = "" if source.folder == source.prefix else " that --only selects"
@@ -279,6 +310,10 @@ class FileImport:
                 f"{printable(source.name)} has no keys{selected}; nothing was changed",
                 hint="To delete all keys of a prefix, use `kvorum del --prefix`.",
             )
+
+    def _replace(self) -> ImportResult:
+        entries, _ = self._final_entries()
+        self._check_not_empty(entries)
         prefix = self._source.folder
         check = partial(self._check_doubling, entries)
         with self._connect() as client:

@@ -8,7 +8,7 @@ import re
 from io import StringIO
 from typing import NamedTuple
 
-from kvorum.util.reporting import ToolError
+lazy from dotenv.parser import parse_stream
 
 BLANKS_MAX = 1000
 """The most spaces and tabs in a row. python-dotenv takes quadratic time for them."""
@@ -25,6 +25,7 @@ _ESCAPE = re.compile(r"\\(r\w|.)", re.DOTALL)
 _DOUBLE_QUOTED_ESCAPES = {"\\": "\\", '"': '"', "$": "$", "`": "`", "n": "\n", "r": "\r"}
 _DISPUTED_ESCAPES = tuple("'abfrtv\n")
 """python-dotenv or a shell decodes these in double quotes, and the other does not."""
+_EXPORT = re.compile(r"export[ \t]+[^=\s]")
 _DRIVE = re.compile(r"[A-Za-z]:\\[nr]")
 
 
@@ -36,6 +37,11 @@ class Assignment(NamedTuple):
     value: str
     quote: str
     typed: str
+    is_exported: bool
+
+    def unescaped(self, part: str) -> str:
+        """Decode a part of a value without single quotes, in the same way as the whole value."""
+        return part if self.value == self.typed else _unescaped(part)
 
 
 class InvalidLine(Exception):
@@ -49,12 +55,6 @@ class InvalidLine(Exception):
 
 def assignments(text: str) -> list[Assignment]:
     """Parse an env file, without expanding variables. Raises :class:`InvalidLine`."""
-    try:
-        from dotenv.parser import parse_stream  # noqa: PLC0415  # not in kvorum-client
-    except ModuleNotFoundError as error:
-        advice = "run `pip install python-dotenv`"
-        raise ToolError(f"reading an env file requires python-dotenv: {advice}") from error
-
     # In a file with both kinds of line end, an export may have written a value's carriage return.
     if text.count("\r\n") == text.count("\n"):
         text = text.replace("\r\n" if "\n" in text else "\r", "\n")
@@ -94,8 +94,9 @@ def _is_rest_of(previous: Assignment, statement: str) -> bool:
 
 def _assignment(line: int, name: str, parsed: str, statement: str) -> Assignment:
     quoted = _QUOTED.match(statement)
+    is_exported = _EXPORT.match(statement) is not None
     if quoted is None:
-        return Assignment(line, name, parsed, "", parsed)
+        return Assignment(line, name, parsed, "", parsed, is_exported)
     quote, typed = quoted[1][0], quoted[1][1:-1]
     value = _double_quoted(typed) if quote == '"' else _single_quoted(typed, parsed)
     if value is None:
@@ -103,14 +104,18 @@ def _assignment(line: int, name: str, parsed: str, statement: str) -> Assignment
         if quote == '"' and "\\r" in typed:
             advice += ". If \\r is a carriage return, as in an export, write the character itself"
         raise InvalidLine(line, f"the backslashes in the value of {name} are ambiguous. {advice}")
-    return Assignment(line, name, value, quote, typed)
+    return Assignment(line, name, value, quote, typed, is_exported)
+
+
+def _unescaped(typed: str) -> str:
+    return _ESCAPE.sub(lambda escape: _DOUBLE_QUOTED_ESCAPES[escape[1]], typed)
 
 
 def _double_quoted(typed: str) -> str | None:
     r"""Decode a value whose backslashes are all escapes, or all literal as in ``\d+``."""
     escapes = set(_ESCAPE.findall(typed))
     if escapes <= _DOUBLE_QUOTED_ESCAPES.keys() and not _DRIVE.match(typed):
-        return _ESCAPE.sub(lambda escape: _DOUBLE_QUOTED_ESCAPES[escape[1]], typed)
+        return _unescaped(typed)
     decoded = (*_DOUBLE_QUOTED_ESCAPES, *_DISPUTED_ESCAPES)
     return None if any(escape.startswith(decoded) for escape in escapes) else typed
 

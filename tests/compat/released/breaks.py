@@ -30,6 +30,9 @@ BREAKS: tuple[Break, ...] = (
             f"kvorum.client.{kind}Changeset.has_message is gone" for kind in ("", "Async")
         ),
     ),
+    Break("Scripts whose `--format` contradicts the file's extension"),
+    Break("Imports of env files that use their own names as `$NAME`"),
+    Break("Applications files with `locks: yes` or `on`"),
 )
 
 UNNOTICEABLE: tuple[str, ...] = ()

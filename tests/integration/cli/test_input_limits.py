@@ -58,10 +58,10 @@ def doubling(template: str) -> str:
 @pytest.mark.parametrize(
     ("command", "text", "reason"),
     [
-        pytest.param("auth apply", doubling("[{0}, {0}]"), "100,000 values", id="aliases"),
-        pytest.param("auth apply", doubling("{{<<: [{0}, {0}]}}"), "100,000 values", id="merges"),
-        pytest.param("auth apply", "&a [*a]", "100,000 values", id="cycle"),
-        pytest.param("auth apply", "- " * 100_000, "nested too deeply", id="deep YAML"),
+        pytest.param("auth apply", doubling("[{0}, {0}]"), "aliases expand to", id="aliases"),
+        pytest.param("auth apply", doubling("{{<<: [{0}, {0}]}}"), "unknown field", id="merges"),
+        pytest.param("auth apply", "a: &a [*a]", "or recursive", id="cycle"),
+        pytest.param("auth apply", "a:\n" + "- " * 100_000, "nested too deeply", id="deep YAML"),
         pytest.param(
             "txn", '{"then": [{"put": {"value": ' + "[" * 10**6, "invalid", id="deep JSON"
         ),

@@ -41,6 +41,9 @@ def error_of(text: str, form: str, **options) -> str:
     [
         ("a.json", "json"),
         ("a.JSON", "json"),
+        ("a.jsonc", "json"),
+        ("a.ini", "ini"),
+        ("a.properties", "properties"),
         ("a.jsonl", "jsonl"),
         ("a.ndjson", "jsonl"),
         ("a.env", "env"),
@@ -70,7 +73,7 @@ class TestJson:
             ("[1] 2", "line 1: Extra data"),
             ('{"a": 1\n "b": 2}', "line 2: Expecting ',' delimiter"),
             ('{"a":\n\n nope}', "line 3: Expecting value"),
-            ('\n// note\n{"a": 1}', "line 2: Expecting value"),
+            ('\n# note\n{"a": 1}', "line 2: Expecting value"),
             ('{"a": [NaN]}', "JSON has no NaN"),
             ('{"a": -Infinity}', "JSON has no -Infinity"),
             ('{"db": 1, "a": 2, "db": 3}', "has the name db twice"),
@@ -90,7 +93,7 @@ class TestJson:
         assert texts(f'{{"a": {"7" * 5000}}}', "json") == {"a": "7" * 5000}
 
 
-@pytest.mark.parametrize("form", ["json", "env", "yaml", "toml"])
+@pytest.mark.parametrize("form", ["json", "env", "yaml", "toml", "ini", "properties"])
 def test_a_document_has_a_size_limit(form: str, monkeypatch: pytest.MonkeyPatch, tmp_path) -> None:
     path = tmp_path / "large"
     with path.open("wb") as file:
@@ -106,8 +109,13 @@ def test_a_document_has_a_size_limit(form: str, monkeypatch: pytest.MonkeyPatch,
     ("form", "text"),
     [
         *(("env", line) for line in ('A="hunter2', "A: hunter2", "hunter2", r'A="hunter2\a"')),
-        *(("env", line) for line in ("A=${hunter2}", "A=hunter2 B=1", "A=hunter2\nA=hunter2")),
+        *(
+            ("env", line)
+            for line in ("A=${hunter2}", "export A=hunter2 B=1", "A=hunter2\nA=hunter2")
+        ),
         *(("yaml", f"a: {value}") for value in ("*hunter2", "!hunter2", "'hunter2", "@hunter2")),
+        *(("ini", text) for text in ("hunter2", "[a]\nhunter2", "a=hunter2\na=hunter2")),
+        *(("properties", text) for text in (r"a=\uhunter2", "a=hunter2\na=hunter3")),
         *(("toml", f"a = {value}") for value in ("hunter2", '"hunter2')),
         *(("json", text) for text in ('{"a": hunter2}', '"hunter2"', '[{"key": "hunter2"}]')),
     ],
@@ -498,11 +506,6 @@ class TestYaml:
     def test_a_small_file_cannot_expand_to_many_keys(self) -> None:
         levels = [f"k{n + 1}: &k{n + 1} {{a: *k{n}, b: *k{n}}}\n" for n in range(17)]
         assert "aliases expand" in error_of("k0: &k0 1\n" + "".join(levels), "yaml", flatten=True)
-
-    def test_without_pyyaml(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setitem(sys.modules, "yaml", None)
-        with pytest.raises(ToolError, match="pip install pyyaml"):
-            read("a: 1", "yaml")
 
 
 class TestToml:

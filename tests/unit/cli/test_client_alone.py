@@ -20,9 +20,8 @@ from importlib.abc import MetaPathFinder
 
 OURS = ("kvorum.version", "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.util",
     "kvorum.schemas", "kvorum.bulk", "kvorum.rollout")
-LIBRARIES = {"google_crc32c",
-             "httptools", "httpx", "msgspec", "httpcore", "h11", "anyio", "idna",
-    "certifi", "typing_extensions", "sniffio"}
+LIBRARIES = {"google_crc32c", "httptools", "httpx", "msgspec", "httpcore", "h11", "anyio", "idna",
+    "certifi", "typing_extensions", "sniffio", "dotenv", "javaproperties", "jsonc", "yaml"}
 
 class Rest(MetaPathFinder):
     def find_spec(self, name, path, target=None):
@@ -43,6 +42,12 @@ for line in sys.argv[1:]:
 MAIN = """
 from kvorum.cli.main import main
 sys.exit(main(sys.argv[1:]))
+"""
+IMPORT = """
+from kvorum.cli.main import main
+code = main(sys.argv[1:])
+readers = {"configparser", "dotenv", "javaproperties", "jsonc", "tomllib", "yaml"}
+print(code, *readers & sys.modules.keys())
 """
 ITS_COMMANDS = (
     "put a b",
@@ -136,20 +141,24 @@ def test_another_command_says_what_to_install(command: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("command", "name", "package"),
+    ("name", "text", "library"),
     [
-        ("import", "a.env", "python-dotenv"),
-        ("import", "a.yaml", "pyyaml"),
-        ("auth apply", "a.yaml", "pyyaml"),
+        ("a.json", '{"a": 1}', ""),
+        ("a.jsonc", '{"a": 1,}', "jsonc"),
+        ("a.env", "a=1", "dotenv"),
+        ("a.yaml", "a: 1", "yaml"),
+        ("a.toml", "a = 1", "tomllib"),
+        ("a.ini", "a = 1", "configparser"),
+        ("a.properties", "a=1", "javaproperties"),
     ],
 )
-def test_a_file_format_names_the_library_that_it_needs(
-    command: str, name: str, package: str, tmp_path: Path
+def test_an_import_has_the_library_of_each_format_and_loads_no_other(
+    name: str, text: str, library: str, tmp_path: Path
 ) -> None:
-    (file := tmp_path / name).write_text("A=1\n" if name == "a.env" else "a: 1\n")
-    done = alone(MAIN, *command.split(), str(file), "--endpoint", f"127.0.0.1:{free_port()}")
-    assert done.returncode == 1
-    assert f"`pip install {package}`" in done.stderr
+    (file := tmp_path / name).write_text(text)
+    endpoint = f"127.0.0.1:{free_port()}"
+    done = alone(IMPORT, "import", str(file), "--dry-run", "--endpoint", endpoint)
+    assert done.stdout.splitlines()[-1] == f"0 {library}".strip(), done.stderr
 
 
 def test_both_projects_are_of_one_version() -> None:

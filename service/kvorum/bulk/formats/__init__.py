@@ -2,7 +2,8 @@
 
 - ``source``: the input of an import, with its encoding, format and conversions.
 - ``entries``: what the readers return, and the keys that no file may carry.
-- ``json_files``, ``settings_files``: the readers. ``writers``: the formats of exports.
+- ``json_files``, ``env_files``, ``yaml_files`` with ``yaml_tabs``, ``settings_files``: the readers.
+- ``writers`` with ``yaml_export``: the formats of exports.
 - ``spool``: a temporary file for values that may exceed the memory.
 
 The lines of JSON Lines are independent, so a bad one does not stop the others. Every other input is

@@ -1,6 +1,6 @@
 """The entries of a file, and the keys that imports and exports leave out."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -8,9 +8,15 @@ from msgspec import Raw, Struct
 
 from kvorum.client.model import JSON_TYPE
 from kvorum.schemas.verdicts import RECORDS, is_record
+from kvorum.util.reporting import ToolError
+from kvorum.util.text import printable
+
+SETTINGS_BYTES_MAX = 32 << 20
+"""The limit of a file in another format than plain JSON or JSON Lines."""
+_LISTED_MAX = 20
 
 INCOMPLETE = "ERROR - the export failed, so this output is incomplete"
-"""The last line of a failed export to a stream. It is invalid in every format, also on its own."""
+"""The last line of a failed export to a stream. Every reader rejects it, also on its own."""
 INCOMPLETE_ERROR = (
     "the export that wrote this input has failed, so keys are missing. If a later attempt "
     "succeeded, remove this line"
@@ -100,3 +106,19 @@ class Unreadable(Exception):
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}" if line else reason)
         self.line = line
+
+
+class Unwritable(ToolError):
+    """A format cannot represent some keys of an export. ``reasons`` has the reason of each."""
+
+    def __init__(self, form: str, reasons: Mapping[str, str]) -> None:
+        keys = listed([printable(f"{key} ({reason})") for key, reason in reasons.items()])
+        super().__init__(
+            f"these keys cannot be written as {form}: {keys}. Use --format json or jsonl"
+        )
+
+
+def listed(names: Sequence[str]) -> str:
+    """Join the first names, and count the rest."""
+    more = len(names) - _LISTED_MAX
+    return ", ".join(names[:_LISTED_MAX]) + (f" and {more} more" if more > 0 else "")

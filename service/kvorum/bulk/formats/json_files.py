@@ -4,23 +4,29 @@ Entries may be one per line, span several lines, or form an array. This covers t
 `kvorum export`, `ls -o json` and `get -o json` (also after `jq`); `consul kv export`, which has
 ``flags`` and Base64 values; Consul's ``/v1/kv/?recurse``, which has the same in other names; and
 `etcdctl get -w json`, which is one response with Base64 keys and values.
+
+A document may have comments and trailing commas, as .NET and editors allow.
 """
 
 import json
 import re
 from base64 import b64decode
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from enum import Enum
+from itertools import accumulate
 from typing import Any, NoReturn, TextIO
 
 import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
+lazy import jsonc
 
 from kvorum.bulk.formats.entries import (
     INCOMPLETE,
     INCOMPLETE_ERROR,
+    SETTINGS_BYTES_MAX,
     Entry,
     EtcdEntry,
     InvalidEntry,
@@ -30,6 +36,7 @@ from kvorum.bulk.formats.entries import (
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.text import json_text, shortened
+lazy from kvorum.util.sizes import size_text
 
 LINE_CHARS_MAX = 16 << 20
 """The longest entry to read. No node accepts a value this large."""
@@ -121,7 +128,7 @@ _decode_bare = msgspec.json.Decoder(_BarePair).decode
 
 def read_document(text: str) -> list[Entry]:
     """Read an object of keys, or an array of entries. Raises :class:`Unreadable`."""
-    check_document(text)
+    text = _strict(text)
     try:
         found = msgspec.json.decode(text, type=dict[str, Raw] | list[Raw])
     except (ValueError, RecursionError) as error:
@@ -143,17 +150,68 @@ def _may_be_base64(items: Sequence[Raw]) -> bool:
         return False
 
 
+def _strict(text: str) -> str:
+    """Check a document, and return it without its comments and trailing commas."""
+    try:
+        _check(text)
+    except json.JSONDecodeError as error:
+        if not (text.startswith(("//", "/*"), error.pos) or "trailing comma" in error.msg):
+            raise _invalid(error, error.lineno) from None
+        if len(text) > SETTINGS_BYTES_MAX:
+            limit = size_text(SETTINGS_BYTES_MAX)
+            reason = f"JSON with comments or trailing commas has a limit of {limit}; remove them"
+            raise Unreadable(error.lineno, reason) from None
+    else:
+        return text
+    strict = _without_comments(text)
+    try:
+        _check(strict)
+    except json.JSONDecodeError as error:
+        raise _invalid(error, _line_before_removal(text, error.pos)) from None
+    return strict
+
+
+class _Unparsed(json.JSONDecoder):
+    """A decoder that returns its input, so that values keep their digits and their escapes."""
+
+    def decode(self, s: str, *_: object) -> str:
+        return s
+
+
+def _without_comments(text: str) -> str:
+    # The added comment ends an open one, for which the library would take quadratic time.
+    strict: str = jsonc.loads(f"{text}/* */", cls=_Unparsed)
+    return strict
+
+
+def _line_before_removal(text: str, position: int) -> int:
+    """Return the line of ``text`` that has this position once the comments are removed."""
+    ends = list(accumulate(len(line) + 1 for line in text.split("\n")))
+    before = bisect_right(ends, position + 1, key=lambda end: len(_without_comments(text[:end])))
+    return min(before + 1, len(ends))
+
+
 def check_document(text: str) -> None:
     """Raise :class:`Unreadable` for invalid JSON, or a repeated name, which msgspec accepts."""
+    try:
+        _check(text)
+    except json.JSONDecodeError as error:
+        raise _invalid(error, error.lineno) from None
+
+
+def _check(text: str) -> None:
     try:
         json.loads(
             text, object_pairs_hook=_check_names, parse_constant=_reject_constant, parse_int=len
         )
-    except json.JSONDecodeError as error:
-        reason = INCOMPLETE_ERROR if text.startswith(INCOMPLETE, error.pos) else error.msg
-        raise Unreadable(error.lineno, reason) from None  # The error has the text.
     except RecursionError as error:
         raise Unreadable(0, "it is nested too deeply") from error
+
+
+def _invalid(error: json.JSONDecodeError, line: int) -> Unreadable:
+    """Convert a syntax error. The caller must not chain it, because it has the text."""
+    is_failed_export = error.doc.startswith(INCOMPLETE, error.pos)
+    return Unreadable(line, INCOMPLETE_ERROR if is_failed_export else error.msg)
 
 
 def _check_names(members: list[tuple[str, object]]) -> None:

@@ -1,62 +1,36 @@
-"""Readers for env files, TOML and YAML."""
+"""Readers for TOML, INI and Java's properties."""
 
 import re
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
-from itertools import takewhile
-from typing import Any
+from io import StringIO
+lazy import configparser
+lazy import tomllib
 
-import msgspec
-from msgspec import Raw
+lazy import javaproperties
 
-from kvorum.bulk.formats.entries import INCOMPLETE, INCOMPLETE_ERROR, Entry, Unreadable, encode
-from kvorum.util.env_files import Assignment, InvalidLine, assignments
-from kvorum.util.reporting import ToolError
-from kvorum.util.sizes import size_text
-from kvorum.util.text import json_text
+from kvorum.bulk.formats.entries import (
+    INCOMPLETE,
+    INCOMPLETE_ERROR,
+    Entry,
+    Unreadable,
+    encode,
+    listed,
+)
+from kvorum.util.text import json_text, printable
 
-_VARIABLE = re.compile(r"(?<!\\)\$\{[^{}]*\}")
-_SECOND_ASSIGNMENT = re.compile(r"[ \t][A-Z_][A-Z0-9_]*=")
+INHERITED_KEYS_MAX = 100_000
+"""The most keys that the sections of an INI file get from ``[DEFAULT]``, in total."""
+CONTINUED_LINES_MAX = 2000
+"""The most lines of one property. javaproperties takes quadratic time for them."""
 
-
-def read_env(text: str) -> list[Entry]:
-    """Read an env file, whose values are all strings. Raises :class:`Unreadable`."""
-    try:
-        found = assignments(text)
-    except InvalidLine as error:
-        is_failed_export = INCOMPLETE in text.splitlines()
-        raise Unreadable(error.line, INCOMPLETE_ERROR if is_failed_export else error.why) from None
-    entries: dict[str, Entry] = {}
-    for each in found:
-        if earlier := entries.get(each.name):
-            raise Unreadable(each.line, f"{each.name} is already set in line {earlier.line}")
-        _check_meaning(each)
-        entries[each.name] = Entry(each.line, each.name, encode(each.value))
-    return list(entries.values())
-
-
-def _check_meaning(assignment: Assignment) -> None:
-    """Reject a value that a shell would not read as it is typed."""
-    line, name = assignment.line, assignment.name
-    if assignment.quote != "'" and _VARIABLE.search(assignment.typed):
-        raise Unreadable(
-            line,
-            f"the value of {name} has a variable, which an import does not expand. Replace it with "
-            "its value, or use single quotes to store it as it is",
-        )
-    if not assignment.quote and _SECOND_ASSIGNMENT.search(assignment.value):
-        raise Unreadable(
-            line,
-            f"the value of {name} has another assignment. Move that to its own line, or put the "
-            "value in quotes",
-        )
+_LINE_END = re.compile(r"\r\n?|\n")
+_UNDECODED = re.compile("[\udc80-\udcff]")
+_INLINE_COMMENT = re.compile(rb"(?: |\\t)[;#]")
 
 
 def read_toml(text: str) -> list[Entry]:
     """Read TOML 1.1, in which each top-level name is a key. Raises :class:`Unreadable`."""
-    import tomllib  # noqa: PLC0415  # slow, and few commands need it
-
     try:
         table = tomllib.loads(text, parse_float=Decimal)
         return [_toml_entry(key, value) for key, value in table.items()]
@@ -73,142 +47,83 @@ def _toml_entry(key: str, value: object) -> Entry:
         raise Unreadable(0, f"{key} contains inf or nan, which JSON lacks") from error
 
 
-ALIASED_BYTES_MAX = 16 << 20
-ALIAS_GROWTH_MAX = 200
-"""Aliases may expand to this many times the file's size."""
-
-_decode_merged = msgspec.json.Decoder(dict[str, Raw] | list[dict[str, Raw]]).decode
-_YAML_TAG = "tag:yaml.org,2002:"
-_YAML_TYPES = ("str", "int", "float", "bool", "null", "timestamp", "map", "seq")
-_YAML_WORDS = re.compile("null|Null|NULL|true|True|TRUE|false|False|FALSE")
-_YAML_NUMBER = re.compile(
-    r"[-+]?(?:(?:0|[1-9][0-9]*)(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
-)
-_YAML_OTHER_BASE = re.compile("0x[0-9a-fA-F]{1,16}|0o[0-7]{1,22}")
+# --- INI -------------------------------------------------------------------------------------
 
 
-def read_yaml(text: str, document: int | None = None) -> list[Entry]:
-    """Read the mapping of a document, counting from 1. Raises :class:`Unreadable`."""
+def read_ini(text: str) -> list[Entry]:
+    """Read INI, whose sections are folders and whose values are strings. Raises ``Unreadable``."""
+    parser = configparser.ConfigParser(interpolation=None, allow_unnamed_section=True)
+    parser.optionxform = str  # type: ignore[assignment, method-assign]  # Names keep their case.
     try:
-        import yaml  # noqa: PLC0415  # not in kvorum-client
-    except ModuleNotFoundError as error:
-        raise ToolError("reading YAML requires PyYAML: run `pip install pyyaml`") from error
-    events = yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
-    reader = _YamlReader(events, min(ALIASED_BYTES_MAX, ALIAS_GROWTH_MAX * len(text)))
-    try:
-        return list(reader.document(document).values())
-    except yaml.MarkedYAMLError as error:
-        line = error.problem_mark.line + 1 if error.problem_mark else reader.line
-        has_tab = re.match(" *\t", "".join(text.splitlines()[line - 1 : line]))
-        reason = f"{error.problem} {error.context or ''}".strip()
-        raise Unreadable(line, "indent with spaces, not tabs" if has_tab else reason) from None
-    except (yaml.YAMLError, msgspec.DecodeError) as error:
-        raise Unreadable(reader.line, str(error).partition("\n")[0]) from error
-    except RecursionError as error:
-        raise Unreadable(reader.line, "it is nested too deeply") from error
+        parser.read_file(StringIO(text, newline=None))
+    except configparser.DuplicateSectionError as error:
+        raise Unreadable(error.lineno or 0, f"[{error.section}] appears twice; join them") from None
+    except configparser.DuplicateOptionError as error:
+        raise Unreadable(error.lineno or 0, f"{error.option} is set twice; keep one") from None
+    except configparser.ParsingError as error:  # It quotes the line.
+        raise Unreadable(error.errors[0][0], "expected [section] or name = value") from None
+    if len(parser.defaults()) * len(parser.sections()) > INHERITED_KEYS_MAX:
+        raise Unreadable(0, f"its sections inherit over {INHERITED_KEYS_MAX:,} keys from [DEFAULT]")
+    return list(_ini_entries(parser))
 
 
-class _YamlReader:
-    """A converter from the events of PyYAML's safe loader to JSON text.
+def _ini_entries(parser: configparser.ConfigParser) -> Iterator[Entry]:
+    for section, options in parser.items():
+        if isinstance(section, str):
+            yield from (Entry(0, f"{section}/{name}", encode(options[name])) for name in options)
+    if parser.has_section(configparser.UNNAMED_SECTION):
+        parser[parser.default_section].clear()  # The lines before the first section inherit none.
+        for name, value in parser.items(configparser.UNNAMED_SECTION):
+            yield Entry(0, name, encode(value))
 
-    PyYAML's own constructors follow YAML 1.1, in which `no` is false and `1:30` is 90. They also
-    round numbers, drop duplicate keys silently, and do not limit the expansion of aliases.
+
+def inline_comment_warning(entries: Sequence[Entry]) -> str:
+    """Name the INI values that other readers, such as PHP's, would cut at a comment."""
+    keys = [printable(entry.key) for entry in entries if _INLINE_COMMENT.search(entry.raw)]
+    if not keys:
+        return ""
+    return (
+        f"the text after a space and ; or # is part of the value of {listed(keys)}. If it is a "
+        "comment, move it to its own line"
+    )
+
+
+# --- Properties ------------------------------------------------------------------------------
+
+
+def read_properties(text: str) -> list[Entry]:
+    """Read Java's properties, whose values are strings. Raises :class:`Unreadable`.
+
+    ``text`` has surrogate escapes for the bytes that are not UTF-8. Such a file is read as
+    ISO 8859-1, as by Java's ``PropertyResourceBundle``.
     """
-
-    def __init__(self, events: Iterator[Any], aliased_bytes_max: int) -> None:
-        self._events = events
-        self._anchors: dict[str, bytes] = {}
-        self._aliased_bytes = 0
-        self._aliased_bytes_max = aliased_bytes_max
-        self.line = 1
-
-    def document(self, chosen: int | None) -> dict[str, Entry]:
-        """Consume the stream, and return the chosen document or the only one that is not empty."""
-        found: dict[str, Entry] | None = None
-        count = 0
-        for event in self._events:
-            kind = type(event).__name__
-            line = event.start_mark.line + 1
-            count += kind == "DocumentStartEvent"
-            # Only the events that start a value have an anchor attribute.
-            if chosen not in (None, count) or not hasattr(event, "anchor"):
-                continue
-            if kind == "MappingStartEvent" and found is None:
-                found = self._members()
-            elif kind != "ScalarEvent" or self._value(event) != b"null":
-                reason = "expected one document with a mapping of keys to values"
-                if chosen is None and (count > 1 or self._has_more_documents()):
-                    reason += f"; this is document {count}. Choose one with --document N"
-                raise Unreadable(line, reason)
-        if chosen is not None and chosen > count:
-            reason = f"there is no document {chosen}: the file has {count}"
-            raise Unreadable(1, reason)
-        return found or {}
-
-    def _has_more_documents(self) -> bool:
-        return any(type(event).__name__ == "DocumentStartEvent" for event in self._events)
-
-    def _children(self) -> Iterator[Any]:
-        return takewhile(lambda event: hasattr(event, "anchor"), self._events)  # until its end
-
-    def _members(self) -> dict[str, Entry]:
-        """Consume a mapping. Its own members take precedence over those merged with `<<`."""
-        own: dict[str, Entry] = {}
-        merged: dict[str, Entry] = {}
-        for event in self._children():
-            line = event.start_mark.line + 1
-            if not hasattr(event, "value"):
-                raise Unreadable(line, "a key must be text; put a value such as {{ x }} in quotes")
-            self._value(event)  # A key can define an anchor too.
-            key = event.value
-            raw = self._value(next(self._events))
-            if key == "<<" and not event.style:
-                sources = _decode_merged(raw)
-                for source in sources if isinstance(sources, list) else [sources]:
-                    for name, value in source.items():
-                        merged.setdefault(name, Entry(line, name, bytes(value)))
-            elif key in own:
-                raise Unreadable(line, f"{key} is already set in line {own[key].line}")
-            else:
-                own[key] = Entry(line, key, raw)
-        return merged | own
-
-    def _value(self, event: Any) -> bytes:
-        """Consume the node that starts with ``event``, and return it as JSON text."""
-        self.line = event.start_mark.line + 1
-        kind = type(event).__name__
-        if kind == "AliasEvent":
-            if event.anchor not in self._anchors:
-                reason = "the alias is undefined or recursive; quote text that starts with *"
-                raise Unreadable(self.line, reason)
-            self._aliased_bytes += len(self._anchors[event.anchor])
-            if self._aliased_bytes > self._aliased_bytes_max:
-                limit = size_text(self._aliased_bytes_max)
-                raise Unreadable(self.line, f"aliases expand to over {limit}, this file's limit")
-            return self._anchors[event.anchor]
-        tag = (event.tag or "").removeprefix(_YAML_TAG)
-        if tag and tag not in _YAML_TYPES:
-            raise Unreadable(self.line, "the tag is not supported; quote text that starts with !")
-        if kind == "SequenceStartEvent":
-            raw = b"[%b]" % b",".join([self._value(item) for item in self._children()])
-        elif kind == "MappingStartEvent":
-            raw = encode({key: Raw(entry.raw) for key, entry in self._members().items()})
-        else:
-            is_string = tag == "str" or (event.style and not tag)
-            raw = encode(event.value) if is_string else _yaml_scalar(event.value)
-        if event.anchor:
-            self._anchors[event.anchor] = raw
-        return raw
+    if _UNDECODED.search(text):
+        text = text.encode(errors="surrogateescape").decode("iso-8859-1")
+    _check_lines(text)
+    entries: dict[str, Entry] = {}
+    line = 1
+    try:
+        for element in javaproperties.parse(text):
+            if isinstance(element, javaproperties.KeyValue):
+                element.key.encode()  # Like the value, it can have half of a surrogate pair.
+                entry = Entry(line, element.key, encode(element.value))
+                if (earlier := entries.setdefault(entry.key, entry)).raw != entry.raw:
+                    raise Unreadable(line, f"{entry.key} has another value in line {earlier.line}")
+            line += len(_LINE_END.findall(element.source))
+    except javaproperties.InvalidUEscapeError, UnicodeEncodeError:
+        reason = "\\u does not start a valid character; in a path, double each backslash"
+        raise Unreadable(line, reason) from None
+    return list(entries.values())
 
 
-def _yaml_scalar(text: str) -> bytes:
-    """Resolve a plain scalar as in YAML 1.2, except that `010`, `.inf` and `.nan` are strings."""
-    if text in ("", "~"):
-        return b"null"
-    if _YAML_WORDS.fullmatch(text):
-        return text.lower().encode()
-    if _YAML_NUMBER.fullmatch(text):
-        with suppress(ValueError):
-            return json_text(text)
-        return encode(Decimal(text))  # +1, .5 or 1.
-    return encode(int(text, 0) if _YAML_OTHER_BASE.fullmatch(text) else text)
+def _check_lines(text: str) -> None:
+    """Reject what is no properties file, although the format accepts any line."""
+    continued = 0
+    for number, line in enumerate(_LINE_END.split(text), 1):
+        if line == INCOMPLETE:
+            raise Unreadable(number, INCOMPLETE_ERROR)
+        if "\0" in line:
+            raise Unreadable(number, "it is not text. Unpack it if it is compressed")
+        continued = continued + 1 if line.endswith("\\") else 0
+        if continued >= CONTINUED_LINES_MAX:
+            raise Unreadable(number, f"a value has more than {CONTINUED_LINES_MAX:,} lines")

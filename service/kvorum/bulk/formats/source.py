@@ -14,9 +14,11 @@ from typing import TextIO
 import msgspec
 
 from kvorum.bulk.formats.entries import (
+    INCOMPLETE,
     INCOMPLETE_ERROR,
     INTERNAL_PREFIXES,
     LOCK_PREFIXES,
+    SETTINGS_BYTES_MAX,
     Entry,
     EtcdEntry,
     InvalidEntry,
@@ -24,9 +26,16 @@ from kvorum.bulk.formats.entries import (
     flattened,
     is_internal,
 )
+from kvorum.bulk.formats.env_files import read_env
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
-from kvorum.bulk.formats.settings_files import read_env, read_toml, read_yaml
+from kvorum.bulk.formats.settings_files import (
+    inline_comment_warning,
+    read_ini,
+    read_properties,
+    read_toml,
+)
 from kvorum.bulk.formats.spool import Spool, Spooled
+from kvorum.bulk.formats.yaml_files import SeveralDocuments, read_yaml
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -37,8 +46,7 @@ from kvorum.util.text import ends_in_separator, printable, shortened
 READ_BYTES = 1 << 20
 """The read size. It is large because each read makes this thread wait for the writer threads."""
 JSON_BYTES_MAX = 256 << 20
-SETTINGS_BYTES_MAX = 32 << 20
-"""The limits of a JSON document, and of the other formats that are read whole."""
+"""The limit of a JSON document."""
 EXPORT_BYTES_MAX = 2 << 30
 """The limit of a JSON file that starts as an export does. It is a store's default quota."""
 KEY_CHARS_MAX = 65_535
@@ -48,19 +56,25 @@ PREFIXED_KEYS_MAX = 1000
 
 _FORMATS = {
     ".json": "json",
+    ".jsonc": "json",
     ".jsonl": "jsonl",
     ".ndjson": "jsonl",
     ".env": "env",
     ".yaml": "yaml",
     ".yml": "yaml",
     ".toml": "toml",
+    ".ini": "ini",
+    ".properties": "properties",
 }
+_JSON_FORMATS = frozenset({"json", "jsonl"})
 _DESCRIPTORS = ("/dev/stdin", "/dev/fd/", "/proc/self/fd/")
 _EXPORTED = re.compile(r'\{"key":".*","value')
-"""The start of JSON Lines, which `kvorum export --format jsonl` writes under any name."""
+"""The start of JSON Lines, which a stored export can have under any name."""
+_ARRAY = re.compile(r"\s*\[\s*(?:[{\]/]|\Z)")
+"""The start of an array of entries, unlike that of a section in INI or TOML."""
 _SNAPSHOT = re.compile(rb"KVORUMS1|.{16}\xed\xda\x0c\xed", re.DOTALL)
 """The start of a backup, or of etcd's snapshot."""
-_FORMAT_HINT = "set the format with --format json, jsonl, env, yaml or toml"
+_FORMAT_HINT = "set the format with --format json, jsonl, env, yaml, toml, ini or properties"
 _SPLIT_IT = "Split it, or use JSON Lines, which has no limit"
 _NOT_TEXT = "it is not text in UTF-8 or UTF-16. Unpack it if it is compressed, or save it as UTF-8"
 
@@ -74,8 +88,17 @@ def named_format(name: str) -> str | None:
     return _FORMATS.get(path.suffix, "env" if is_env else None)
 
 
-def format_of(name: str) -> str:
-    return named_format(name) or "jsonl"
+def format_of(name: str, chosen: str | None = None) -> str:
+    """Return a file's format. Raise ``InvalidOption`` if its name contradicts the chosen one."""
+    named = named_format(name)
+    if chosen and named and chosen != named and not {chosen, named} <= _JSON_FORMATS:
+        raise InvalidOption(
+            printable(
+                f"--format {chosen} contradicts the name {name}, which means {named}. Omit "
+                "--format, or rename the file"
+            )
+        )
+    return chosen or named or "jsonl"
 
 
 class DoubledPrefix(ToolError):
@@ -90,6 +113,7 @@ class SourceOptions:
     prefix: str = ""
     only: str = ""  # selects entries by the start of their keys, before ``prefix`` is prepended
     document: int | None = None
+    expand: bool = False
     flatten: bool = False
     raw: bool = False
 
@@ -99,7 +123,7 @@ class Source:
 
     def __init__(self, name: str, options: SourceOptions, stdin: TextIO) -> None:
         self.name = name
-        self.form = options.form or format_of(name)
+        self.form = format_of(name, options.form)
         self.prefix = options.prefix
         self.folder = options.prefix + options.only
         """The start of all imported keys."""
@@ -108,6 +132,8 @@ class Source:
         """Whether the input is checked whole, unlike JSON Lines. This is known once it was read."""
         self.is_settings = False
         """Whether it is a mapping of names to values. This is known once it was read."""
+        self.warning = ""
+        """What the file may mean otherwise than it was read. This is known once it was read."""
         self._options = options
         self._document: list[Entry] | None = None  # It is parsed whole, and only once.
         self._kept: list[tuple[Entry, Spooled] | InvalidEntry] | None = None
@@ -121,6 +147,8 @@ class Source:
         self._stdin = stdin
         if options.document and self.form != "yaml":
             raise InvalidOption(f"--document requires YAML, but {name} is read as {self.form}")
+        if options.expand and self.form != "env":
+            raise InvalidOption(f"--expand requires an env file, but {name} is read as {self.form}")
         if self.prefix and not ends_in_separator(self.prefix):
             raise InvalidOption(
                 printable(
@@ -160,6 +188,8 @@ class Source:
         parts = [self.form]
         if self.flattens:
             parts.append("flatten")
+        if self._options.expand:
+            parts.append("expand")
         if self._options.raw:
             parts.append("raw")
         if self._options.document:
@@ -180,7 +210,9 @@ class Source:
             if _SNAPSHOT.match(start):
                 raise ToolError(f"{self.name} is a snapshot; use `kvorum snapshot restore`")
             encoding = json.detect_encoding(start)
-            text = TextIOWrapper(raw, encoding, newline="")
+            may_be_latin1 = self.form == "properties" and encoding == "utf-8"
+            errors = "surrogateescape" if may_be_latin1 else "strict"
+            text = TextIOWrapper(raw, encoding, errors, newline="")
             text._CHUNK_SIZE = READ_BYTES  # type: ignore[attr-defined]  # noqa: SLF001  # no option
             try:
                 yield from self._prepared(self._read(text, start.decode(encoding, "ignore")))
@@ -227,21 +259,43 @@ class Source:
             yield raw
 
     def _read(self, text: TextIO, start: str) -> Iterable[Entry | InvalidEntry]:
-        is_array = start.lstrip().startswith("[")
-        if self._is_guessed and self.form in ("yaml", "toml") and _EXPORTED.match(start):
+        is_array = _ARRAY.match(start) is not None
+        if self._is_guessed and self.form not in _JSON_FORMATS and _EXPORTED.match(start):
             self.form = "jsonl"
+        if self.form not in _JSON_FORMATS:
+            self.is_document = self.is_settings = True
+            return self._read_settings(self._read_whole(text, SETTINGS_BYTES_MAX))
+        is_known = not self._is_guessed or self.is_stream or named_format(self.name)
         if self.form == "jsonl" and not is_array:
-            is_known = not self._is_guessed or self.is_stream or named_format(self.name)
             return read_lines(text) if is_known else _first_is_valid(read_lines(text))
-        is_json = self.form in ("json", "jsonl")
-        whole = self._read_whole(text, self._json_limit(start) if is_json else SETTINGS_BYTES_MAX)
-        if is_json and not is_array and self._is_guessed and _has_lines(whole):
+        whole = self._read_whole(text, self._json_limit(start))
+        if not is_array and self._is_guessed and _has_lines(whole):
             return read_lines(StringIO(whole, newline=""))
         self.is_document = True
-        self.is_settings = not (is_json and is_array)
-        if self.form == "yaml":
-            return read_yaml(whole, self._options.document)
-        return {"env": read_env, "toml": read_toml}.get(self.form, read_document)(whole)
+        self.is_settings = not is_array
+        return read_document(whole)
+
+    def _read_settings(self, text: str) -> list[Entry]:
+        try:
+            match self.form:
+                case "env":
+                    return read_env(text, expands=self._options.expand)
+                case "yaml":
+                    return read_yaml(text, self._options.document)
+                case "toml":
+                    return read_toml(text)
+                case "properties":
+                    return read_properties(text)
+                case _:
+                    entries = read_ini(text)
+                    self.warning = inline_comment_warning(entries)
+                    return entries
+        except SeveralDocuments as error:
+            raise Unreadable(0, f"{error}. Choose one with --document N") from None
+        except Unreadable as error:
+            if INCOMPLETE in text.splitlines():
+                raise Unreadable(error.line, INCOMPLETE_ERROR) from None
+            raise
 
     def _json_limit(self, start: str) -> int:
         if self.is_stream or not start.startswith('{\n  "'):

@@ -1,15 +1,16 @@
-"""Writers for the export formats: JSON Lines, JSON and env files."""
+"""Writers for the export formats: JSON Lines, JSON, env files and YAML."""
 
 import re
 from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from kvorum.bulk.formats.entries import Unreadable
+from kvorum.bulk.formats.entries import Unreadable, Unwritable
 from kvorum.bulk.formats.json_files import check_document
 from kvorum.client.model import KeyValue
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_line, printable
+lazy from kvorum.bulk.formats.yaml_export import yaml_text
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _SHELL_NAME = re.compile(
@@ -21,13 +22,14 @@ _PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
 _CHANGED_ANYWHERE = re.compile(r"[\0\r\ufeff]|\$\{[^}]*\}|[^\S\n]{1001}")
 """What some reader changes in any quotes, or rejects, as an import does so many spaces."""
 _CHANGED_IN_SINGLE_QUOTES = re.compile(r"'|\\\\|\\\Z")
-_NAMED_KEYS_MAX = 20
 
 
 def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
     """Serialize keys to lines. Raise ToolError for a key that the format cannot represent."""
     if form == "json":
         return _object(items)
+    if form == "yaml":
+        return _document(items)
     return _assignments(items) if form == "env" else map(_entry, items)
 
 
@@ -81,18 +83,20 @@ def _check_names(item: KeyValue) -> None:
         ) from None
 
 
+def _document(items: Iterable[KeyValue]) -> Iterator[str]:
+    yield yaml_text(items)
+
+
 def _assignments(items: Iterable[KeyValue]) -> Iterator[str]:
     """Yield the lines of an env file, but none unless all keys can be written."""
-    lines, problems = [], []
+    lines, problems = [], {}
     for item in items:
         try:
             lines.append(_assignment(item))
         except ValueError as error:
-            problems.append(f"{printable(item.key)} ({error})")
+            problems[item.key] = str(error)
     if problems:
-        more = len(problems) - _NAMED_KEYS_MAX
-        named = ", ".join(problems[:_NAMED_KEYS_MAX]) + (f" and {more} more" if more > 0 else "")
-        raise ToolError(f"these keys cannot be written as env: {named}. Use --format json or jsonl")
+        raise Unwritable("env", problems)
     yield from lines
 
 

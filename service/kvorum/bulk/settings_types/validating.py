@@ -36,6 +36,13 @@ def load_type(name: str) -> Any:
     return kind
 
 
+class NoKeys:
+    """Stands in for a cluster that cannot be read, if a type has a source for another prefix."""
+
+    def range(self, *, prefix: str) -> Iterable[KeyValue]:  # noqa: ARG002  # the client's signature
+        return ()
+
+
 def validate_each(
     kinds: Mapping[str, Any],
     prefix: str,

@@ -10,12 +10,14 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
+from kvorum.bulk.formats.entries import Unreadable
+from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.cli.parsers.retention import age_s, budget_bytes
 from kvorum.cli.shell_commands import separator_problem
 from kvorum.client.model import Access
 from kvorum.schemas.conventions import OIDC, ROLES_MAX, SUBJECT_CHARACTERS_MAX
 from kvorum.schemas.verdicts import RECORDS, record_folder
-from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import decoded
 from kvorum.util.text import ends_in_separator, printable
 
@@ -25,10 +27,6 @@ _FILE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,47}")  # It is part of rol
 _LOCKS = ("_locks/", "_elections/")
 
 FILE_BYTES_MAX = 1 << 20
-_NODES_MAX = 100_000
-"""The most values in a file, counting each alias as what it stands for."""
-_QUOTED_TEXT = re.compile(r""" (['"])(?!<|.\1).*\1""")
-"""Text from the file in an error of PyYAML, unlike ``'<scalar>'`` and ``']'``."""
 
 ALL_KEYS = "*"
 """The entry of ``readWrite`` or ``read`` that selects every key."""
@@ -193,55 +191,11 @@ def _retention_problems(
             yield f"retention of {prefix!r}: {error}"
 
 
-def _parse_yaml(raw: bytes, source: Path) -> object:
+def _parse_yaml(raw: bytes, source: Path) -> dict[str, object]:
     try:
-        import yaml  # noqa: PLC0415  # not in kvorum-client
-    except ModuleNotFoundError as error:
-        raise ToolError("reading YAML requires PyYAML: run `pip install pyyaml`") from error
-
-    try:
-        return _load(decoded(raw))
+        entries = read_yaml(decoded(raw), aliased_bytes_max=FILE_BYTES_MAX)
+        return {entry.key: msgspec.json.decode(entry.raw) for entry in entries}
     except UnicodeDecodeError as error:
         raise InvalidOption(f"{source} is not UTF-8; save it as UTF-8") from error
-    except yaml.MarkedYAMLError as error:
-        line = f", line {error.problem_mark.line + 1}" if error.problem_mark else ""
-        reason = ", ".join(filter(None, (error.context, error.problem)))
-        raise InvalidOption(f"{source}{line}: {_QUOTED_TEXT.sub('', reason)}") from None
-    except RecursionError:
-        raise InvalidOption(f"{source} is nested too deeply") from None
-    except yaml.YAMLError, ValueError, LookupError, AttributeError:  # They quote the value.
-        raise InvalidOption(
-            f"{source} has a control character, or an invalid date, number or tagged value"
-        ) from None
-
-
-def _load(text: str) -> object:
-    import yaml  # noqa: PLC0415  # not in kvorum-client
-
-    sizes: dict[int, int] = {}  # of each complete node, by its id
-
-    class Loader(yaml.SafeLoader):
-        count = 0
-
-        def compose_node(self, parent: Any, index: Any) -> Any:
-            """Reject a file that grows too large, before its aliases are expanded."""
-            before, is_alias = self.count, self.check_event(yaml.AliasEvent)
-            node = super().compose_node(parent, index)
-            self.count += sizes.get(id(node), _NODES_MAX) if is_alias else 1
-            sizes[id(node)] = self.count - before
-            if self.count > _NODES_MAX:
-                problem = f"with its aliases, it exceeds the limit of {_NODES_MAX:,} values"
-                raise yaml.MarkedYAMLError(problem=problem)
-            return node
-
-        def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
-            """Reject a repeated key, of which PyYAML would silently keep the last."""
-            node, seen = super().compose_mapping_node(anchor), set()
-            for key, _ in node.value:
-                if str(key.value) in seen:
-                    problem = f"{printable(str(key.value))} appears twice"
-                    raise yaml.MarkedYAMLError(problem=problem, problem_mark=key.start_mark)
-                seen.add(str(key.value))
-            return node
-
-    return Loader(text).get_single_data()
+    except (Unreadable, msgspec.DecodeError) as error:
+        raise InvalidOption(printable(f"{source}: {error}")) from None

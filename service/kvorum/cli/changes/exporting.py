@@ -24,7 +24,7 @@ from kvorum.cli.changes.previews import change_counts, change_fields, change_lin
 from kvorum.cli.errors import as_failure
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.backups import BackupSelection
-from kvorum.cli.parsers.changes import Everything, ExportArguments, has_etcd_options
+from kvorum.cli.parsers.changes import EXPORT_FORMATS, Everything, ExportArguments, has_etcd_options
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
@@ -35,10 +35,7 @@ from kvorum.storage.new_file import gathered
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.text import printable_json
 
-_OTHER_FORMATS = (
-    *(".yaml", ".yml", ".toml", ".ini", ".properties", ".xml", ".csv", ".tsv", ".xlsx"),
-    *(".gz", ".bz2", ".xz", ".zst", ".zip"),
-)
+_OTHER_FORMATS = (".xml", ".csv", ".tsv", ".xlsx", ".gz", ".bz2", ".xz", ".zst", ".zip")
 PAGE_S = 60.0
 """The default timeout per page. It is long enough for a node restart and an election."""
 
@@ -49,7 +46,7 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
     if arguments.source is None and any(option is not None for option in chosen):
         raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
-    form = arguments.format or format_of(arguments.file)
+    form = format_of(arguments.file, arguments.format)
     _check_comparison(arguments, form)
     if arguments.source is not None and (arguments.etcd or arguments.revision):
         raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")
@@ -64,10 +61,10 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
     if arguments.strip and not arguments.prefix:
         raise InvalidOption("--strip requires --prefix")
     suffix = Path(arguments.file).suffix
-    if suffix.lower() in _OTHER_FORMATS and not arguments.format:
+    if form not in EXPORT_FORMATS or (suffix.lower() in _OTHER_FORMATS and not arguments.format):
         raise InvalidOption(
             f"an export cannot write {printable(suffix)} files. Use a name that ends in .jsonl, "
-            ".json or .env, or set --format"
+            ".json, .yaml or .env"
         )
     # A bar would be drawn into the keys, also if a pager or filter shows them.
     is_shown = arguments.file in STANDARD_OUTPUTS and (
@@ -208,7 +205,7 @@ def _write(export: FileExport, file: str, console: Console, parts: Iterable[byte
         parts = chain(parts, [INCOMPLETE_LINE])
     if file in STANDARD_OUTPUTS:
         if console.stdout.isatty():  # Elsewhere, an import must get each value's exact bytes.
-            escaped = _printable_lines if export.form == "env" else printable_json
+            escaped = printable_json if export.form in ("json", "jsonl") else _printable_lines
             parts = (escaped(part.decode()).encode() for part in parts)
         for part in gathered(parts):
             console.write(part)

@@ -61,6 +61,7 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
         raise InvalidOption("--exit-code requires --dry-run")
     if arguments.etcd:
         of_files = {
+            "--expand": arguments.expand,
             "--flatten": arguments.flatten,
             "--document": arguments.document,
             "--type": arguments.type,
@@ -86,6 +87,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         prefix=arguments.prefix,
         only=arguments.only or "",
         document=arguments.document,
+        expand=arguments.expand,
         flatten=arguments.flatten,
         raw=arguments.raw,
     )
@@ -96,7 +98,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         replace=arguments.replace,
         dry_run=arguments.dry_run,
         again=arguments.again,
-        must_compare=arguments.exit_code,
+        must_compare=_needs_cluster(arguments),
         settings_types={name: load_type(name) for name in arguments.type or ()},
     )
     source = Source(file, reading, console.stdin)
@@ -116,6 +118,8 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
         finally:
             reporter.finish()
+        if source.warning:
+            reporter.warning(source.warning)
         if as_json:
             console.say_lines(_json_lines(result, run.undo_fields(), arguments))
         else:
@@ -148,11 +152,15 @@ def _show_verdicts(sent: SentKeys, arguments: ImportArguments, run: MultiWrite) 
         )
 
 
+def _needs_cluster(arguments: ImportArguments) -> bool:
+    """Return whether the command fails without a cluster, instead of checking only the file."""
+    is_only_comparison = arguments.replace and not arguments.type
+    return not arguments.dry_run or arguments.exit_code or is_only_comparison
+
+
 @contextmanager
 def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
-    is_optional = arguments.dry_run and not (
-        arguments.replace or arguments.type or arguments.exit_code
-    )
+    is_optional = not _needs_cluster(arguments)
     connection = arguments.connection
     user = connection.user
     if is_optional and user and not (connection.token_file or password_file_of(user, connection)):

@@ -181,8 +181,8 @@ class RollbackArguments(ValuesArguments, PointArguments):
 
 # --- Import and export -----------------------------------------------------------------------
 
-EXPORT_FORMATS = ("json", "jsonl", "env")
-IMPORT_FORMATS = (*EXPORT_FORMATS, "yaml", "toml")
+EXPORT_FORMATS = ("json", "jsonl", "env", "yaml")
+IMPORT_FORMATS = (*EXPORT_FORMATS, "toml", "ini", "properties")
 _FORMAT = "file format (default: detected from the file name, or jsonl)"
 
 
@@ -198,15 +198,17 @@ class Everything(str):
 IMPORT = """\
 Import keys from a file, in batches. The format is detected from the file name, or set by --format:
 
-  json    one object: {"key": value, ...}; a *.json file may also contain the output of
-          `kvorum export`, `ls -o json`, `get -o json`, `consul kv export`, Consul's
-          `/v1/kv/?recurse` or `etcdctl get -w json`
-  jsonl   one object per key: {"key": ..., "value": ...}, or for bytes
-          {"key": ..., "valueBase64": ..., "contentType": ...};
-          {"key": ..., "delete": true} deletes a key
-  env     KEY=value lines; values are strings, and '${NAME}' needs single quotes
-  yaml    one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
-  toml    one table, read as TOML 1.1; dates and times become strings
+  json        one object: {"key": value, ...}, which may have comments and trailing commas; a
+              *.json file may also contain the output of `kvorum export`, `ls -o json`,
+              `get -o json`, `consul kv export`, Consul's `/v1/kv/?recurse` or `etcdctl get -w json`
+  jsonl       one object per key: {"key": ..., "value": ...}, or for bytes
+              {"key": ..., "valueBase64": ..., "contentType": ...};
+              {"key": ..., "delete": true} deletes a key
+  env         KEY=value lines; values are strings, and a variable needs --expand or single quotes
+  yaml        one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
+  toml        one table, read as TOML 1.1; dates and times become strings
+  ini         read as by Python's configparser; sections are folders, and values are strings
+  properties  read as by Java; values are strings
 
 A file with an invalid line or a repeated name imports nothing. Only in jsonl, invalid lines and
 rejected keys are reported with their line numbers, and the rest is imported.
@@ -222,7 +224,7 @@ line or no keys, nothing is changed. If its keys have the prefix already, as aft
 --prefix`, use --only instead of --prefix.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
-cluster, or if it would have to prompt for a password, a plain --dry-run only checks the file.
+cluster or credentials, a plain --dry-run and one with --type only check the file.
 
 --flatten keeps a mapping in one key if one of its names contains `/`. An import of settings
 fails if a stored key, such as `cache`, conflicts with a new one, such as `cache/size`; use
@@ -234,6 +236,7 @@ so that applications can migrate without downtime.
 examples:
   kvorum import config.json
   kvorum import settings.env --prefix app/
+  kvorum import .env.example --expand --prefix app/
   kvorum import app.yaml --flatten          # db: {port: 5432} becomes db/port
   kvorum import app.yaml --flatten --prefix app/ --replace
   kvorum import exported.jsonl --only app/ --replace
@@ -246,8 +249,11 @@ examples:
 """
 
 EXPORT = """\
-Export keys and values at one revision, as json, jsonl or env (see `kvorum import`). FILE is
+Export keys and values at one revision, as json, jsonl, env or yaml (see `kvorum import`). FILE is
 replaced only when the export is complete and has a key. Only its owner can read a new FILE.
+
+In yaml, folders are nested mappings, which `kvorum import --flatten` reads back. If a format cannot
+represent a key, the export fails and names it.
 
 Keys with a lease are skipped unless you pass --leased, because they would never expire after an
 import. Lock and election keys and mirrors' records are always skipped, but your own keys below
@@ -274,6 +280,7 @@ examples:
   kvorum export backup.jsonl
   kvorum export config.json --prefix config/
   kvorum export app.env --prefix app/ --strip
+  kvorum export app.yaml --prefix app/ --strip
   kvorum export --revision 120 | wc -l
   kvorum export acct.jsonl --prefix acct/ --from /var/backups/kvorum --until '15m ago'
   kvorum export lost.jsonl --from /var/lib/kvorum/before-restore-1 --changes
@@ -362,6 +369,9 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     _migration = Inherited(MigrationArguments)
     only = optional("--only PREFIX", "import only keys that already start with PREFIX")
     prefix = optional("--prefix PREFIX", "prepend PREFIX, such as app/, to each key", default="")
+    expand = flag(
+        "--expand", "replace ${NAME} and $NAME in an env file with the values of its earlier lines"
+    )
     flatten = flag("--flatten", "store each nested member as a key, such as db/port")
     raw = flag(
         "--raw", "store strings as raw bytes, so that etcd clients read them without JSON quotes"

@@ -29,6 +29,9 @@ FILES: dict[str, tuple[str, dict[str, object]]] = {
     "a.jsonl": ('{"key": "a", "value": 1}\n{"key": "b", "value": null}\n', {"a": 1, "b": None}),
     "a.yml": ("a: 1\nb:\n  c: d\n", {"a": 1, "b": {"c": "d"}}),
     "a.toml": ('a = 1\n[b]\nc = "d"\n', {"a": 1, "b": {"c": "d"}}),
+    "a.jsonc": ('// note\n{"a": 1,\n/* b */ "b": "//",\n}\n', {"a": 1, "b": "//"}),
+    "a.ini": ("a = 1\n[b]\nC = d\n", {"a": "1", "b/C": "d"}),
+    "a.properties": ("a.b = #f80\nc: d \\\n  #4\n", {"a.b": "#f80", "c": "d #4"}),
     ".env": ("A=1\nexport B='x y'\n", {"A": "1", "B": "x y"}),
 }
 UNREADABLE = {
@@ -38,6 +41,7 @@ UNREADABLE = {
     "a.toml": (b"a = 1\nb = nan\n", "b contains inf or nan"),
     "a.jsonl.gz": (gzip.compress(b'{"key": "a", "value": 1}'), "Unpack it if it is compressed"),
     "a.csv": (b"key,value\na,1\n", "The file extension is not recognized"),
+    "a.cfg": (b"[db]\nport = 1\n", "toml, ini or properties"),
     "c.json": (b'{"key": "a", "value": 1}', "Choose with --format jsonl or --format json"),
     "a.txt": (
         b"a: 1\nb: 2\n",
@@ -130,7 +134,7 @@ class TestImport:
         ran = kvorum("import", "-", "--prefix", own, stdin=b"A=1\n", code=1)
         assert (
             "kvorum: - was read as jsonl; set the format with --format "
-            "json, jsonl, env, yaml or toml\n"
+            "json, jsonl, env, yaml, toml, ini or properties\n"
         ) in ran.err
 
     def test_a_failed_entry_does_not_stop_the_others(self, kvorum: CommandLine, own: str) -> None:
@@ -357,12 +361,37 @@ class TestExport:
         assert kvorum(*words, "-o", "json").json["leftOut"] == 1
         assert keys(kvorum, f"again/{filled}").keys() == {"A", "B"}
 
-    @pytest.mark.parametrize("ending", ["yaml", "csv", "json.gz"])
+    def test_yaml_is_read_back_with_flatten(
+        self, kvorum: CommandLine, own: str, tmp_path: Path
+    ) -> None:
+        path = tmp_path / "app.yaml"
+        stored = b'{"db/port": 5432, "db/hosts": ["a"], "country": "NO"}'
+        kvorum("import", "-", "--format", "json", "--prefix", own, stdin=stored)
+        kvorum("export", str(path), "--prefix", own, "--strip")
+        written = "country: 'NO'\ndb:\n  hosts:\n  - a\n  port: 5432\n"
+        assert path.read_text() == written
+        words = ("import", str(path), "--flatten", "--prefix", own)
+        kvorum(*words, "--replace", "--dry-run", "--exit-code")
+        kvorum("put", f"{own}db", "1")
+        assert (
+            "db/port (below the key db)"
+            in kvorum("export", str(path), "--prefix", own, "--strip", code=1).err
+        )
+        assert path.read_text() == written
+
+    @pytest.mark.parametrize("command", ["import", "export"])
+    def test_the_format_must_not_contradict_the_name(
+        self, nobody: CommandLine, command: str
+    ) -> None:
+        error = nobody(command, "a.properties", "--format", "env", code=2).err
+        assert "--format env contradicts the name a.properties" in error
+
+    @pytest.mark.parametrize("ending", ["csv", "json.gz"])
     def test_a_misleading_extension_needs_the_format(
         self, kvorum: CommandLine, filled: str, tmp_path: Path, ending: str
     ) -> None:
         path = tmp_path / f"a.{ending}"
-        assert "set --format" in kvorum("export", str(path), "--prefix", filled, code=2).err
+        assert "cannot write" in kvorum("export", str(path), "--prefix", filled, code=2).err
         kvorum("export", str(path), "--prefix", filled, "--format", "jsonl")
         assert "would import 2 keys" in kvorum("import", str(path), "--dry-run").out
 

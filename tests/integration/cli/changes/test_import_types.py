@@ -59,6 +59,16 @@ def test_a_key_that_another_name_overrides_fails_the_import(kvorum: CommandLine,
     kvorum("get", f"{own}RATE", code=3)
 
 
+@pytest.mark.parametrize("options", [(), ("--replace",)])
+def test_a_dry_run_needs_no_cluster(nobody: CommandLine, options: tuple[str, ...]) -> None:
+    words = (*command("app/"), *options, "--dry-run")
+    assert "\nnot compared with the cluster: " in nobody(*words, stdin=b"rate=1").out
+    error = nobody(*words, stdin=b"rate=x", code=1).err
+    assert "only the file was validated" in error
+    assert "would be invalid" in error
+    nobody(*words, "--exit-code", stdin=b"rate=1", code=5)
+
+
 def test_a_stored_key_of_no_type_gets_a_warning(kvorum: CommandLine, own: str) -> None:
     kvorum("put", f"{own}currency", "EUR")
     assert kvorum(*command(own), stdin=b"rate=1").err == "kvorum: currency matches no field\n"

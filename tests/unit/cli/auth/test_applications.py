@@ -30,6 +30,11 @@ def test_an_application_gets_its_prefixes_and_their_locks(encoding: str) -> None
     }
 
 
+def test_tabs_are_white_space() -> None:
+    text = b"applications:\t\n\t\n\t# CI\n  ci:\n    read: [a/]\t# its keys\n"
+    assert parse_applications(text, FILE) == ("", {"ci": Application(read=("a/",))})
+
+
 def test_json_is_accepted() -> None:
     found = parse_applications(b'{"applications":{"ci":{"subject":"repo:a/b"}}}', FILE)
     assert found == ("", {"ci": Application(subject="repo:a/b")})
@@ -74,8 +79,8 @@ def test_an_error_quotes_no_value(entry: str) -> None:
         ("applications:", "write `applications: {}`"),
         ("auth: {applications: {}}", "unknown field `auth`"),
         ("applications:\n\ta: {}", "line 2"),
-        ("applications:\n  a: {}\n  a: {}", "line 3: a appears twice"),
-        ("applications: {}\n---\napplications: {}", "single document"),
+        ("applications:\n  a: {}\n  a: {}", "line 3: a is already set in line 2"),
+        ("applications: {}\n---\napplications: {}", "one document .*; this is document 2$"),
         ("applications: {a: {readwrite: [a/]}}", "'a': .*unknown field `readwrite`"),
         ("applications: {a: {read: a/}}", "Expected `array`"),
         ("applications: {a: {read: [a/*]}}", "not a pattern"),

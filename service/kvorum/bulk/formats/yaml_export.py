@@ -1,0 +1,157 @@
+"""The writer for YAML: a nested file that ``import --flatten`` reads back as the same keys.
+
+The file also means the same in YAML 1.1, which most other tools read. Only a number with an
+exponent but no point, such as ``1e3``, is a string there.
+"""
+
+import json
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+lazy import yaml
+
+from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX, Entry, Unwritable, flattened
+from kvorum.bulk.formats.yaml_files import plain_scalar
+from kvorum.client.model import KeyValue
+from kvorum.util.reporting import ToolError
+from kvorum.util.sizes import size_text
+
+DEPTH_MAX = 100
+"""The most levels of a key's folders, and of its value."""
+_UNWRAPPED_COLUMNS = 1 << 30
+_OTHER_BOOLEANS = ("y", "Y", "n", "N")
+"""PyYAML reads these as strings, but Go's libraries as booleans."""
+
+
+class _Number(NamedTuple):
+    """A number with its exact digits."""
+
+    text: str
+
+
+type _Folder = dict[str, _Folder | list[yaml.Event]]
+"""The subfolders and the values of a folder, by name."""
+
+
+def yaml_text(items: Iterable[KeyValue]) -> str:
+    """Return the keys as nested YAML. Raise ``ToolError`` unless all of them can be written."""
+    root: _Folder = {}
+    problems: dict[str, str] = {}
+    size_bytes = 0
+    for item in items:
+        size_bytes += len(item.raw) + 1
+        _check_size(size_bytes)  # This bounds the memory, before the file's size is known.
+        try:
+            _insert(root, item.key, _events_of(item))
+        except ValueError as error:
+            problems[item.key] = str(error)
+    if problems:
+        raise Unwritable("yaml", problems)
+    events = [
+        yaml.StreamStartEvent(),
+        yaml.DocumentStartEvent(),
+        *_folder_events(root),
+        yaml.DocumentEndEvent(),
+        yaml.StreamEndEvent(),
+    ]
+    text: str = yaml.emit(events, allow_unicode=True, width=_UNWRAPPED_COLUMNS)
+    _check_size(len(text.encode()))
+    return text
+
+
+def _check_size(size_bytes: int) -> None:
+    if size_bytes > SETTINGS_BYTES_MAX:
+        raise ToolError(
+            f"the YAML file would exceed {size_text(SETTINGS_BYTES_MAX)}, the limit of an import. "
+            "Export a smaller --prefix, or use JSON Lines"
+        )
+
+
+def _insert(root: _Folder, key: str, events: list[yaml.Event]) -> None:
+    """Add a key, or raise ``ValueError``."""
+    *path, name = names = key.split("/")
+    if not all(names):
+        raise ValueError("a part of its name is empty")
+    if len(names) > DEPTH_MAX:
+        raise ValueError("nested too deeply")
+    folder = root
+    for depth, part in enumerate(path, 1):
+        child = folder.setdefault(part, {})
+        if not isinstance(child, dict):
+            raise ValueError(f"below the key {'/'.join(path[:depth])}")  # noqa: TRY004
+        folder = child
+    if name in folder:
+        raise ValueError("also a folder")
+    folder[name] = events
+
+
+def _events_of(item: KeyValue) -> list[yaml.Event]:
+    """Convert a key's value, or raise ``ValueError``."""
+    if not item.is_json:
+        raise ValueError("binary")
+    try:
+        value = json.loads(
+            item.raw.decode(), parse_int=_Number, parse_float=_Number, object_pairs_hook=_distinct
+        )
+        events = list(_value_events(value, depth=1))
+    except RecursionError:
+        raise ValueError("nested too deeply") from None
+    if next(flattened(Entry(0, item.key, item.raw.lstrip()))).key != item.key:
+        raise ValueError("an object, which --flatten would split into keys")
+    return events
+
+
+def _distinct(members: list[tuple[str, object]]) -> dict[str, object]:
+    found = dict(members)
+    if len(found) < len(members):
+        raise ValueError("its value has a name twice")
+    return found
+
+
+def _folder_events(folder: _Folder) -> Iterator[yaml.Event]:
+    yield yaml.MappingStartEvent(None, None, implicit=True)
+    for name, child in folder.items():
+        yield _string(name)
+        yield from _folder_events(child) if isinstance(child, dict) else child
+    yield yaml.MappingEndEvent()
+
+
+def _value_events(value: object, depth: int) -> Iterator[yaml.Event]:
+    if depth > DEPTH_MAX:
+        raise ValueError("nested too deeply")
+    match value:
+        case str():
+            yield _string(value)
+        case _Number(text):
+            if plain_scalar(text) != text.encode():
+                raise ValueError("its exponent is too long")
+            yield _scalar(text)
+        case list():
+            yield yaml.SequenceStartEvent(None, None, implicit=True)
+            for member in value:
+                yield from _value_events(member, depth + 1)
+            yield yaml.SequenceEndEvent()
+        case dict():
+            yield yaml.MappingStartEvent(None, None, implicit=True)
+            for name, member in value.items():
+                yield _string(name)
+                yield from _value_events(member, depth + 1)
+            yield yaml.MappingEndEvent()
+        case _:
+            yield _scalar(json.dumps(value))
+
+
+def _string(text: str) -> yaml.Event:
+    """Choose a style in which the text is a string. The emitter adds quotes for YAML's syntax."""
+    if not text.replace("\n", "").isprintable():
+        return _scalar(text, '"')
+    if "\n" in text:
+        return _scalar(text, "|")
+    resolvers = yaml.SafeLoader.yaml_implicit_resolvers.get(text[:1], ())
+    is_other_in_1_1 = text in _OTHER_BOOLEANS or any(rule.match(text) for _, rule in resolvers)
+    is_other_in_1_2 = not plain_scalar(text).startswith(b'"')
+    return _scalar(text, "'" if is_other_in_1_1 or is_other_in_1_2 else None)
+
+
+def _scalar(text: str, style: str | None = None) -> yaml.Event:
+    return yaml.ScalarEvent(None, None, (True, True), text, style=style)

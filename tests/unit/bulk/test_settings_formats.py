@@ -1,0 +1,341 @@
+"""Settings files as teams write them: properties, INI, commented JSON, YAML and env variables."""
+
+import configparser
+import io
+import json
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import javaproperties
+import pytest
+import yaml
+from hypothesis import given
+from hypothesis import strategies as st
+
+from kvorum.bulk.formats import json_files, yaml_export
+from kvorum.bulk.formats.entries import INCOMPLETE, Entry
+from kvorum.bulk.formats.source import Source, SourceOptions
+from kvorum.bulk.formats.writers import lines_of
+from kvorum.client.model import KeyValue
+from kvorum.util.reporting import InvalidOption, ToolError
+
+
+def source_of(text: str | bytes, form: str, **options) -> Source:
+    raw = text.encode() if isinstance(text, str) else text
+    return Source("-", SourceOptions(form=form, **options), io.TextIOWrapper(io.BytesIO(raw)))
+
+
+def raws(text: str | bytes, form: str, **options) -> dict[str, bytes]:
+    found = list(source_of(text, form, **options).entries())
+    assert all(isinstance(entry, Entry) for entry in found)
+    return {entry.key: entry.raw for entry in found}
+
+
+def values(text: str | bytes, form: str, **options) -> dict[str, object]:
+    return {key: json.loads(raw) for key, raw in raws(text, form, **options).items()}
+
+
+def error_of(text: str | bytes, form: str, **options) -> str:
+    with pytest.raises(ToolError) as caught:
+        raws(text, form, **options)
+    return str(caught.value)
+
+
+NAMES = st.text("abcXY.é", min_size=1, max_size=4)
+TRICKY = st.lists(
+    st.sampled_from(
+        [*"\n\t\\'\"#;:=,-/*[]{}é1 ", "//", "/*", "*/", "no", "1e3", "<<", "~", "%(a)s"]
+    )
+).map("".join)
+TEXTS = TRICKY | st.text()
+JSON_VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers() | TEXTS,
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(TEXTS, inner, max_size=3),
+    max_leaves=5,
+)
+
+SAME_SETTINGS = {
+    "properties": "# db\n\ndb/host = é\ndb/port : 1\n",
+    "ini": "; db\n[db]\n\nhost = é\nport: 1\n",
+    "json": '// db\n{"db": {\n\n"host": "é", /* a\nb */\n"port": "1",\n}}\n',
+    "yaml": "# db\ndb:\n\n  host: é\n  port: '1'\n",
+    "env": "# db\n\ndb/host=é\ndb/port='1'\n",
+}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r", " \t\n", "\t\r\n"])
+@pytest.mark.parametrize("form", SAME_SETTINGS)
+def test_the_way_of_saving_changes_no_key(form: str, end: str, encoding: str) -> None:
+    text = SAME_SETTINGS[form].replace("\n", end)
+    rest = end.rstrip("\r\n") if form == "properties" else ""  # Java keeps it too.
+    expected = {"db/host": f"é{rest}", "db/port": f"1{rest}"}
+    assert values(text.encode(encoding), form, flatten=True) == expected
+
+
+@pytest.mark.parametrize("form", SAME_SETTINGS)
+def test_a_failed_export_is_recognized(form: str) -> None:
+    assert "has failed" in error_of(f"{SAME_SETTINGS[form]}\n{INCOMPLETE}\n", form)
+
+
+@pytest.mark.parametrize("name", ["a.yaml", "a.properties"])
+def test_json_lines_are_recognized_under_any_name(name: str, tmp_path: Path) -> None:
+    (path := tmp_path / name).write_text('{"key":"a","value":1}\n')
+    assert list(Source(str(path), SourceOptions(), sys.stdin).entries()) == [Entry(1, "a", b"1")]
+
+
+class TestProperties:
+    def test_values_are_read_as_by_java(self) -> None:
+        text = (
+            "! note\ncolour = #ff8800\npassword=blue #42\nurl:${a}\\:1\nempty\nempty=\n"
+            "a\\ b c\\u00e9\\t\nlist = 1,\\\n       2\n"
+        )
+        assert values(text, "properties") == {
+            "colour": "#ff8800",
+            "password": "blue #42",
+            "url": "${a}:1",
+            "empty": "",
+            "a b": "cé\t",
+            "list": "1,2",
+        }
+
+    def test_a_file_that_is_not_utf8_is_latin1(self) -> None:
+        assert values("a=Grüße\n".encode("iso-8859-1"), "properties") == {"a": "Grüße"}
+
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [
+            ("a=1\\\n2\nb=2\na=3", "line 4: a has another value in line 1"),
+            ("\na=C:\\users", "line 2: \\u does not start a valid character"),
+            ("a=\\ud800", "line 1: \\u does not"),
+            ("\\ud800=a", "line 1: \\u does not"),
+            ("=1", "the key is empty"),
+            (b"\x1f\x8b\x08\x00\x00", "not text"),
+            ("a=" + "x\\\n" * 2000, "more than 2,000 lines"),
+        ],
+        ids=lambda text: repr(text[:20]),
+    )
+    def test_errors(self, text: str | bytes, words: str) -> None:
+        assert words in error_of(text, "properties")
+
+    @given(st.dictionaries(NAMES | TRICKY.filter(bool), TEXTS))
+    def test_round_trip(self, pairs: dict[str, str]) -> None:
+        assert values(javaproperties.dumps(pairs, timestamp=False), "properties") == pairs
+
+
+class TestIni:
+    def test_sections_are_folders_and_inherit_the_defaults(self) -> None:
+        text = "top = 1\n[DEFAULT]\nTtl = 5%\n[db main]\nhosts =\n  a\n  b\n[log]\nTtl: %(x)s\n"
+        assert values(text, "ini") == {
+            "top": "1",
+            "DEFAULT/Ttl": "5%",
+            "db main/Ttl": "5%",
+            "db main/hosts": "\na\nb",
+            "log/Ttl": "%(x)s",
+        }
+
+    def test_a_possible_comment_stays_in_the_value_with_a_warning(self) -> None:
+        source = source_of("a = 1 ; note\nb = #f80\nc = x;y\nd = 1\t# note\n", "ini")
+        assert next(source.entries()) == Entry(0, "a", b'"1 ; note"')
+        assert "the value of a, d. If" in source.warning
+
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [
+            ("[a]\nb=1\nb=2", "line 3: b is set twice"),
+            ("[a]\n[a]", "line 2: [a] appears twice"),
+            ("[a]\n\nskip-networking", "line 3: expected [section] or name = value"),
+            (
+                "[DEFAULT]\n"
+                + "".join(f"a{n}=1\n" for n in range(400))
+                + "".join(f"[s{n}]\n" for n in range(400)),
+                "inherit over 100,000 keys",
+            ),
+        ],
+        ids=lambda text: repr(text[:20]),
+    )
+    def test_errors(self, text: str, words: str) -> None:
+        assert words in error_of(text, "ini")
+
+    @given(st.dictionaries(NAMES, st.dictionaries(NAMES, TRICKY.filter(lambda t: "\n" not in t))))
+    def test_round_trip(self, sections: dict[str, dict[str, str]]) -> None:
+        writer = configparser.RawConfigParser()
+        writer.optionxform = str
+        writer.read_dict(sections)
+        writer.write(file := io.StringIO())
+        assert values(file.getvalue(), "ini") == {
+            f"{section}/{name}": value.strip()
+            for section, options in sections.items()
+            for name, value in options.items()
+        }
+
+
+class TestCommentedJson:
+    def test_values_keep_their_text(self) -> None:
+        text = '{"a": 1e3, // one\n"b": 1.10, "c": "\\u00e9 //", /* two */ "d": [1e-7,],} // end'
+        assert raws(text, "json") == {
+            "a": b"1e3",
+            "b": b"1.10",
+            "c": b'"\\u00e9 //"',
+            "d": b"[1e-7]",
+        }
+
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [
+            ('{"a": 1, // x\n"a": 2}', "has the name a twice"),
+            ('/* 1\n2\n3 */ {"a": [1,\n],\n"b": 2\n"c": 3\n}\n', "line 6: Expecting ','"),
+            ('// x\n{"a": "C:\\dir"\n\n}', "line 2: Invalid \\escape"),
+            ('// x\n{"a": NaN}', "JSON has no NaN"),
+            ('{"a": 1,,}', "line 1: "),
+            ("{" + "/* " * 50_000, "line 1: "),
+        ],
+        ids=lambda text: repr(text[:20]),
+    )
+    def test_errors(self, text: str, words: str) -> None:
+        assert words in error_of(text, "json")
+
+    def test_only_plain_json_may_be_larger_than_other_settings(
+        self, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        monkeypatch.setattr(json_files, "SETTINGS_BYTES_MAX", 8)
+        assert values('{"a": 1234}', "json") == {"a": 1234}
+        assert "with comments or trailing commas has a limit" in error_of('{"a": 1234,}', "json")
+
+    @given(st.dictionaries(NAMES, JSON_VALUES, min_size=1), TRICKY)
+    def test_round_trip(self, pairs: dict[str, object], comment: str) -> None:
+        line, block = comment.replace("\n", ""), comment.replace("*/", "* /")
+        text = json.dumps(pairs, indent=1).removesuffix("\n}") + ",\n}"
+        assert values(text.replace("\n", f" //{line}\n/*{block} */"), "json") == pairs
+
+
+class TestYamlTabs:
+    @pytest.mark.parametrize(
+        ("text", "value"),
+        [
+            ("\t# c\na:\n\t\n  b: 1\t\n \t \n\t\t# c\n  c: [2]\t# c\n\t", {"b": 1, "c": [2]}),
+            ("a:\n-\t\n  b: 1\n-\t# c\n  - \t# c\n    2\n", [{"b": 1}, [2]]),
+            ("a: one\n\t\n  two\n", "one\ntwo"),
+            ('a: "one\n\t\n  -\t# two"\n', "one\n-\t# two"),
+            (
+                "a: |\n  all:\n  \t# x\n  \t\n  \tcc\n\t\n  -\t\n\t\t\t# c\n",
+                "all:\n\t# x\n\t\n\tcc\n\n-\t\n",
+            ),
+            ("a: |1\n   x\n \t# y\n\t# c\nb: 1", "  x\n\t# y\n"),
+            ("a: |\n\t\nb: 1\n", ""),
+        ],
+    )
+    @pytest.mark.parametrize("end", ["\n", "\r\n"])
+    def test_tabs_matter_only_in_scalars(self, text: str, value: object, end: str) -> None:
+        assert values(text.replace("\n", end), "yaml")["a"] == value
+
+    def test_an_error_keeps_its_line(self) -> None:
+        assert "line 3: indent with spaces" in error_of("a:\n\t\n\tb: 1\n", "yaml")
+
+
+class TestEnvVariables:
+    @pytest.mark.parametrize(
+        "value",
+        ["Server=db;User ID=shop;PWD=x", "CN=reader, OU=Services", "$2b$12$Abc.def", "pa$$word"],
+    )
+    def test_other_text_is_stored_as_typed(self, value: str) -> None:
+        assert values(f"USER=a\nB={value}\n", "env")["B"] == value
+
+    @pytest.mark.parametrize("typed", ["$USER@db", '"x$USER"', r'"\\$USER"', "$LATER", "${X}"])
+    def test_a_variable_needs_the_option(self, typed: str) -> None:
+        error = error_of(f"USER=a\nB={typed}\nLATER=1", "env")
+        assert "line 2: the value of B has a variable. Pass --expand" in error
+
+    @pytest.mark.parametrize(
+        ("typed", "value"),
+        [
+            ("db://$USER@${USER}/$USERS", "db://a$b@a$b/$USERS"),
+            (r'"\$USER \\$USER\n${EMPTY}"', "$USER \\a$b\n"),
+            (r'"\d+$USER"', r"\d+a$b"),
+            ("'${USER}'", "${USER}"),
+            ("$2b$12$Abc", "$2b$12$Abc"),
+            ("${EMPTY:-x}${EMPTY-y}${PATH-z}${B:-${USER}}", "xza$b"),
+        ],
+    )
+    def test_expansion(self, typed: str, value: str) -> None:
+        assert values(f"USER='a$b'\nEMPTY=\nB={typed}", "env", expand=True)["B"] == value
+
+    @pytest.mark.parametrize(
+        ("typed", "words"),
+        [
+            ("${PATH}", "never reads the environment"),
+            ("$B:x", "no earlier line sets"),
+            ("$LATER", "before line 3 sets it"),
+            ("${USER:?unset}", "another form"),
+            ("${A:-${B:-${USER}}}", "another form"),
+            ("$$2y$$05", "has $$"),
+            (r"C:\${USER}", "backslash before a variable"),
+        ],
+    )
+    def test_what_cannot_be_expanded_is_rejected(self, typed: str, words: str) -> None:
+        error = error_of(f"USER=a\nB={typed}\nLATER=1", "env", expand=True)
+        assert "line 2: the value of B " in error
+        assert words in error
+
+    def test_the_expansion_is_limited(self) -> None:
+        text = "A0=x\n" + "".join(f"A{n + 1}=${{A{n}}}${{A{n}}}\n" for n in range(60))
+        assert "variables expand to over 16" in error_of(text, "env", expand=True)
+
+    def test_other_formats_are_not_expanded(self) -> None:
+        with pytest.raises(InvalidOption, match="--expand requires an env file"):
+            source_of("a=1", "properties", expand=True)
+
+    @given(st.lists(TRICKY, min_size=1, max_size=3))
+    def test_round_trip(self, parts: list[str]) -> None:
+        quoted = [part.replace("\\", "\\\\").replace('"', '\\"') for part in parts]
+        lines = [f'A{number}="{part}"\n' for number, part in enumerate(quoted)]
+        joined = "".join(f"${{A{number}}}{part}" for number, part in enumerate(quoted))
+        found = values("".join(lines) + f'B="{joined}"\n', "env", expand=True)
+        assert found["B"] == "".join(part * 2 for part in parts)
+
+
+def as_yaml(stored: dict[str, bytes]) -> str:
+    items = [KeyValue(key, raw, 1, 1, 1) for key, raw in sorted(stored.items())]
+    return "".join(lines_of(items, "yaml"))
+
+
+class TestYamlExport:
+    def test_the_file_is_nested_and_numbers_keep_their_digits(self) -> None:
+        stored = {"a/b/c": b"1.10", "a/d": b'"x\\ny\\n"', "e": b"{}", "f": b'"010"', "g": b'"y"'}
+        text = as_yaml(stored)
+        assert text == "a:\n  b:\n    c: 1.10\n  d: |\n    x\n    y\ne: {}\nf: '010'\ng: 'y'\n"
+        assert raws(text, "yaml", flatten=True) == stored
+
+    def test_each_key_that_would_change_is_named(self) -> None:
+        stored = {
+            "a/b": b"1",
+            "c//d": b"1",
+            "e": b'{"f": 1}',
+            "g": b'[{"h": 1, "h": 2}]',
+            "i": b"1e9999",
+            "j": b"[" * 200 + b"]" * 200,
+        }
+        with pytest.raises(ToolError, match="cannot be written as yaml") as caught:
+            as_yaml({"a": b"1", "ok": b"1", **stored})
+        assert [key for key in (*stored, "ok") if f" {key} (" in str(caught.value)] == list(stored)
+        with pytest.raises(ToolError, match=r"a \(binary\)"):
+            next(lines_of([KeyValue("a", b"\xff", 1, 1, 1, "", "image/png")], "yaml"))
+
+    def test_no_file_is_larger_than_an_import_reads(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr(yaml_export, "SETTINGS_BYTES_MAX", 10)
+        with pytest.raises(ToolError, match="the limit of an import"):
+            as_yaml({"a/b/c/d": b"1"})
+
+    @given(
+        st.dictionaries(st.lists(NAMES | TRICKY, min_size=1, max_size=3).map("/".join), JSON_VALUES)
+    )
+    def test_round_trip(self, pairs: dict[str, object]) -> None:
+        accepted: dict[str, bytes] = {}
+        for key, value in pairs.items():
+            with suppress(ToolError):
+                as_yaml(more := accepted | {key: json.dumps(value).encode()})
+                accepted = more
+        text = as_yaml(accepted)
+        assert values(text, "yaml", flatten=True) == {key: pairs[key] for key in accepted}
+        assert yaml.safe_load(text) == values(text, "yaml"), "YAML 1.1 reads the same"
