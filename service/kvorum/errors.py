@@ -86,10 +86,6 @@ class LeaseNotFound(InvalidRequest):
 class Full(InvalidRequest):
     """The store has reached its quota or its limit on leases. Deletes are still allowed."""
 
-    def __init__(self, *args: object, is_lease_limit: bool = False) -> None:
-        super().__init__(*args)
-        self.is_lease_limit = is_lease_limit
-
 
 class AttemptTooOld(InvalidRequest):
     """The write may be a late duplicate of one whose outcome was evicted.

@@ -14,8 +14,9 @@ from kvorum.mvcc import keys as ordered
 from kvorum.mvcc import store as reads
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.hashing import PRIME, combine, event_factor, record_digest
-from kvorum.mvcc.store import ALL, Store, charge_of
+from kvorum.mvcc.store import ALL, Store
 from kvorum.mvcc.types import Change, Event, KeyRange, Record
+from kvorum.mvcc.usage import charge_of
 from tests.support.mvcc.store_steps import Compact, Evict, Rebase, Step, Tick, Write, run, steps
 
 KEYS = [b"", b"a", b"a\0", b"b", b"ba", b"\xfe", b"\xff", b"\xff\xff"]

@@ -9,7 +9,7 @@ from random import Random
 from msgspec import Struct
 
 from kvorum.errors import OutcomeUnknown, Rejected, SnapshotDamaged
-from kvorum.mvcc.format_level import RETENTION_LEVEL
+from kvorum.mvcc.format_level import RETENTION_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.service import KvService
@@ -82,7 +82,7 @@ def check_saved(oracle: Oracle, saved: Sequence[Saved]) -> None:
         if found != expected:
             raise WrongAnswer(f"a backup at {revision} has {found}, but the log says {expected}")
         check_declarations(oracle, machine, machine.applied_index)
-        if machine.level >= RETENTION_LEVEL:
+        if RETENTION_LEVEL <= machine.level < TEAMS_LEVEL:
             raise WrongAnswer(f"a backup has format level {machine.level}, which 0.10 cannot read")
 
 

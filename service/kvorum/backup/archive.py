@@ -56,8 +56,9 @@ from kvorum.mvcc.changes import (
     lasting_users,
 )
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.snapshot import UsersBlock, decode_block
+from kvorum.mvcc.snapshot import decode_block
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.users import UsersBlock
 from kvorum.raft.types import EntryId, Index
 from kvorum.restore.load import Backup, BackupLoader, Download
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError

@@ -45,7 +45,7 @@ from kvorum.mvcc.commands import (
     parts_of,
 )
 from kvorum.mvcc.etcd_txn import Decision
-from kvorum.mvcc.types import BranchRejected, Outcome, Record, Status
+from kvorum.mvcc.types import CommandRejected, Outcome, Record, Status
 from kvorum.net.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.node.api import (
     Action,
@@ -74,7 +74,7 @@ def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, Outcome]:
     decision = Decision(node.local_store, has_lease)
     try:
         yield from decision.evaluate(txn)
-    except BranchRejected as error:
+    except CommandRejected as error:
         return Outcome("", error.status, error.message, decision.revision, 0)
     return decision.outcome("", decision.revision, 0, 0)
 

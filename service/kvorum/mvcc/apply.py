@@ -1,8 +1,9 @@
-"""The effect of each command on the state: comparisons, quota, writes and lease expiry.
+"""The effect of the commands on keys and leases: comparisons, writes and lease expiry.
 
 :class:`Execution` applies one command and returns its outcome. A command is fully validated before
 it changes a key, so a rejected command changes none. :class:`PlainPuts` is a fast path for runs of
-simple puts. :func:`expire_leases` runs after every batch.
+simple puts. :func:`expire_leases` runs after every batch. Other commands are applied by their
+tables (:mod:`kvorum.mvcc.tables`).
 
 Work of unbounded size is a generator, which pauses so that the node can send heartbeats and serve
 reads. It pauses in the middle of a revision only while the store hides its changes.
@@ -10,14 +11,10 @@ reads. It pauses in the middle of a revision only while the store hides its chan
 
 import re
 from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
-from typing import Final, assert_never
+from typing import Final
 
-from kvorum.mvcc.auth import AuthChangeRejected, UsersTable, change_users
 from kvorum.mvcc.commands import (
-    UNSTAMPED,
-    Advertise,
     Begin,
-    ChangeUsers,
     Compact,
     Compare,
     CompareAndSet,
@@ -25,10 +22,8 @@ from kvorum.mvcc.commands import (
     DeleteOp,
     EtcdTxn,
     Field,
-    ForgetKey,
     Increment,
     IncrementWithTtl,
-    Introduce,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseKeepAlives,
@@ -36,41 +31,29 @@ from kvorum.mvcc.commands import (
     PlainCommand,
     Put,
     PutOp,
-    RecordProgress,
     Relation,
-    RemoveRetention,
-    RetentionCommand,
-    SetAlarm,
-    SetRetention,
-    Stamp,
     Txn,
     WriteOp,
 )
 from kvorum.mvcc.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Leases, attach_key
-from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.retention import Retention
-from kvorum.mvcc.store import LEASE_BYTES, Store, charge, charge_of, charge_of_puts
+from kvorum.mvcc.quota import Quota
+from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import (
-    FULL_MESSAGE,
     LEASE_RESERVED_MESSAGE,
     LEASE_TAKEN_MESSAGE,
     LEASES_FULL_MESSAGE,
-    MEMBER_TAKEN_MESSAGE,
     MISMATCH_MESSAGE,
-    NO_ROOM_FOR_BUDGET_MESSAGE,
     NOT_AN_INTEGER_MESSAGE,
     OTHERWISE_MESSAGE,
     OVERFLOW_MESSAGE,
-    PREFIX_MISSING_MESSAGE,
     SUCCESS_MESSAGE,
     TOO_MANY_COMPARED_MESSAGE,
     TOO_MANY_DELETED_MESSAGE,
-    BranchRejected,
+    CommandRejected,
     Incremented,
-    Introduction,
     KeyRange,
     Lease,
     Outcome,
@@ -85,6 +68,7 @@ from kvorum.mvcc.types import (
     missing_key_message,
     missing_lease_message,
 )
+from kvorum.mvcc.usage import charge_of_put
 
 # --- Comparisons --------------------------------------------------------------------------
 
@@ -173,98 +157,6 @@ def _attribute(field: Field, record: Record | None) -> bytes | int:
     if field is _VERSION:
         return record.version
     return record.create_revision if field is _CREATE_REVISION else record.mod_revision
-
-
-# --- Quota --------------------------------------------------------------------------------
-
-RELIEF_PERCENT: Final = 90
-"""A full store accepts growth again once its size is at or below this share of the quota."""
-
-
-class Quota:
-    """The store's size limit and alarms.
-
-    Once a write is rejected for size, the store is full and nothing may grow until its size drops
-    to ``RELIEF_PERCENT``. Without this hysteresis, writes near the limit would succeed at random.
-
-    ``is_full`` and ``alarms`` (the members with a NOSPACE alarm) are replicated state; the quota
-    itself comes with each batch. ``lease_bytes`` is the cost of a granted lease in that batch.
-    """
-
-    __slots__ = (
-        "_leases",
-        "_quota_bytes",
-        "_retention",
-        "_store",
-        "alarms",
-        "is_full",
-        "lease_bytes",
-    )
-
-    def __init__(
-        self,
-        store: Store,
-        leases: Leases,
-        retention: Retention,
-        *,
-        is_full: bool = False,
-        alarms: Iterable[int] = (),
-    ) -> None:
-        self._store = store
-        self._retention = retention
-        self._leases = leases
-        self.is_full = is_full
-        self.alarms = frozenset(alarms)
-        self._quota_bytes = 0
-        self.lease_bytes = 0
-
-    def begin(self, stamp: Stamp, *, counts_leases: bool) -> None:
-        """Use the storage quota in a new batch's stamp. An unstamped batch has no quota."""
-        self.lease_bytes = LEASE_BYTES if counts_leases else 0
-        self._quota_bytes = stamp.quota_bytes
-        if self.is_full and not stamp.quota_bytes and stamp != UNSTAMPED:
-            self.is_full = False
-
-    def has_room(self, growth_bytes: int) -> bool:
-        """Return whether the store may grow by this much. This changes nothing."""
-        if self.alarms:
-            return False
-        if not self._quota_bytes:
-            return True
-        return not self.is_full and self._used_bytes() + growth_bytes <= self._quota_bytes
-
-    def rejects(self, added_bytes: int, replaced_keys: Iterable[bytes]) -> bool:
-        """Return whether a write must be rejected for lack of space.
-
-        It adds ``added_bytes`` and frees the current records of ``replaced_keys``. A write that
-        would exceed the quota marks the store full.
-        """
-        if self.has_room(added_bytes):  # This spares most writes the lookups below.
-            return False
-        if self.alarms:
-            return True
-        freed_bytes = sum(charge_of(key, self._store.get(key)) for key in replaced_keys)
-        if added_bytes <= freed_bytes:
-            return False
-        self.settle()
-        self.is_full = not self.has_room(added_bytes - freed_bytes)
-        return self.is_full
-
-    def settle(self) -> None:
-        """Clear ``is_full`` once the store has shrunk to ``RELIEF_PERCENT`` of the quota."""
-        quota_bytes = self._quota_bytes
-        if self.is_full and quota_bytes:
-            self.is_full = self._used_bytes() * 100 > quota_bytes * RELIEF_PERCENT
-
-    def set_alarm(self, member: int, *, is_on: bool) -> bool:
-        """Raise or clear a member's NOSPACE alarm, and return whether that changed anything."""
-        before = self.alarms
-        self.alarms = before | {member} if is_on else before - {member}
-        return self.alarms != before
-
-    def _used_bytes(self) -> int:
-        leases_bytes = self.lease_bytes * self._leases.granted
-        return self._store.size_bytes + leases_bytes + self._retention.reserved_bytes
 
 
 # --- Writes -------------------------------------------------------------------------------
@@ -462,7 +354,7 @@ class PlainPuts:
             if put.lease or put.ttl_ms or put.after_index < forgotten_index:
                 return None
         request_ids = [put.request_id for put in puts]
-        if not (self._quota.has_room(charge_of_puts(puts)) and self._outcomes.are_new(request_ids)):
+        if not (self._quota.has_room_for_puts(len(puts)) and self._outcomes.are_new(request_ids)):
             return None
         first_revision = store.revision + 1
         checksums: list[int] = []  # These are the fingerprints of puts without a TTL.
@@ -478,7 +370,7 @@ class PlainPuts:
 class Branch:
     """The planned writes of a transaction branch, validated against the state before it.
 
-    The constructor raises :class:`BranchRejected`: LEASE_NOT_FOUND or TOO_MANY for the first
+    The constructor raises :class:`CommandRejected`: LEASE_NOT_FOUND or TOO_MANY for the first
     offending operation, or else FULL if the writes together exceed the quota.
     """
 
@@ -497,13 +389,12 @@ class Branch:
                 self._delete(op)
                 continue
             if op.lease and leases.get(op.lease, now_ms) is None:
-                raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
+                raise CommandRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
             changes.pop(op.key, None)  # The last operation wins, and takes its own position.
             changes[op.key] = op
             has_put = True
-        added_bytes = charge_of_puts(filter(None, changes.values()))
-        if has_put and quota.rejects(added_bytes, self._changes):
-            raise BranchRejected(Status.FULL, FULL_MESSAGE)
+        if has_put:
+            quota.admit(sum(map(charge_of_put, filter(None, changes.values()))), changes)
 
     def apply(self, writes: Writes, leases: Leases, now_ms: int) -> int:
         """Apply the transaction branch's writes at one new revision, and return their count.
@@ -536,11 +427,11 @@ class Branch:
             span = KeyRange(op.key, op.end or None)
             page = self._store.range(span, limit=limit, bytes_max=_UNBOUNDED)
             if page.more and limit != op.limit:
-                raise BranchRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
+                raise CommandRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
             keys = [key for key, _ in page.items]
         self._deletions_left -= len(keys)
         if self._deletions_left < 0:
-            raise BranchRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
+            raise CommandRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
         for key in keys:
             self._changes.pop(key, None)
             self._changes[key] = None
@@ -559,31 +450,24 @@ _INTEGER: Final = re.compile(rb"\s*(-?[0-9]+)\s*")
 
 
 class Execution:
-    """Executes deduplicated commands against the store, leases, members, users and tables."""
+    """Executes deduplicated commands on keys and leases."""
 
-    __slots__ = ("_leases", "_members", "_quota", "_retention", "_store", "_users", "_writes")
+    __slots__ = ("_leases", "_quota", "_store", "_writes")
 
-    def __init__(
-        self,
-        store: Store,
-        leases: Leases,
-        quota: Quota,
-        *,
-        members: Introductions,
-        users: UsersTable,
-        retention: Retention,
-        writes: Writes,
-    ) -> None:
-        self._retention = retention
+    def __init__(self, store: Store, leases: Leases, quota: Quota, writes: Writes) -> None:
         self._store = store
         self._leases = leases
         self._quota = quota
-        self._members = members
-        self._users = users
         self._writes = writes
 
-    def execute(self, command: PlainCommand, time_ms: int, index: int) -> Outcome:  # noqa: PLR0911
-        """Apply a command from log entry ``index`` at log time ``time_ms``."""
+    def execute(self, command: PlainCommand, time_ms: int) -> Outcome:
+        """Apply a command at log time ``time_ms``."""
+        try:
+            return self._execute(command, time_ms)
+        except CommandRejected as error:
+            return self.rejected(command, error, time_ms)
+
+    def _execute(self, command: PlainCommand, time_ms: int) -> Outcome:  # noqa: PLR0911
         match command:
             case Put():
                 return self._put(command, time_ms)
@@ -597,10 +481,14 @@ class Execution:
                 return self._increment(command, time_ms)
             case LeaseGrant() | LeaseKeepAlive() | LeaseKeepAlives() | LeaseRevoke():
                 return self._change_lease(command, time_ms)
-            case EtcdTxn():
-                raise AssertionError("an EtcdTxn is executed in steps")
+            case Compact():
+                return self._compact(command, time_ms)
+            case Begin():
+                if not self._store.revision:
+                    self._store.add_empty_first_revision()
+                return self.succeeded(command, time_ms, 0)
             case _:
-                return self._execute_rare(command, time_ms, index)
+                raise AssertionError("an EtcdTxn is executed in steps, and the rest by a table")
 
     def execute_in_steps(
         self, command: EtcdTxn | LeaseRevoke, time_ms: int
@@ -616,76 +504,13 @@ class Execution:
         decision = Decision(lambda: store, lambda lease: leases.get(lease, time_ms) is not None)
         try:
             yield from decision.evaluate(command)
-        except BranchRejected as error:
-            return self._outcome(command, error.status, error.message, time_ms)
-        puts = [op for op in decision.writes if isinstance(op, PutOp)]
-        if puts and self._quota.rejects(charge_of_puts(puts), [put.key for put in puts]):
-            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+            puts = [op for op in decision.writes if isinstance(op, PutOp)]
+            if puts:
+                self._quota.admit(sum(map(charge_of_put, puts)), [put.key for put in puts])
+        except CommandRejected as error:
+            return self.rejected(command, error, time_ms)
         changed = yield from self._writes.write_all(decision.writes)
         return decision.outcome(command.request_id, store.revision, time_ms, changed)
-
-    def _execute_rare(
-        self,
-        command: Introduce
-        | Compact
-        | ChangeUsers
-        | Begin
-        | SetAlarm
-        | Advertise
-        | RecordProgress
-        | RetentionCommand,
-        time_ms: int,
-        index: int,
-    ) -> Outcome:
-        changed = 0
-        match command:
-            case Introduce() | Advertise() | RecordProgress():
-                return self._describe_member(command, time_ms)
-            case SetAlarm():
-                changed = int(self._quota.set_alarm(command.member, is_on=command.is_on))
-            case Begin():
-                if not self._store.revision:
-                    self._store.add_empty_first_revision()
-            case Compact():
-                return self._compact(command, time_ms)
-            case ChangeUsers():
-                return self._change_users(command, time_ms, index)
-            case SetRetention() | RemoveRetention() | ForgetKey():
-                return self._change_retention(command, time_ms)
-            case _:
-                assert_never(command)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
-
-    def _change_users(self, command: ChangeUsers, time_ms: int, index: int) -> Outcome:
-        has_keys = len(self._store) > 0
-        try:
-            change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
-        except AuthChangeRejected as error:
-            return self._outcome(command, Status.USERS_REFUSED, error.reason.value, time_ms)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
-
-    def _change_retention(self, command: RetentionCommand, time_ms: int) -> Outcome:
-        retention, store = self._retention, self._store
-        if isinstance(command, SetRetention):
-            conflict = retention.conflict(command.prefix)
-            if conflict:
-                return self._outcome(command, Status.CONFLICT, conflict, time_ms)
-            declaration = retention.declaration_after(command)
-            growth_bytes = retention.growth_bytes(declaration)
-            # Unlike a put, a budget that is too large does not mark the store as full.
-            if growth_bytes > 0 and not self._quota.has_room(growth_bytes):
-                return self._outcome(command, Status.FULL, NO_ROOM_FOR_BUDGET_MESSAGE, time_ms)
-            retention.declare(declaration, store.revision, time_ms)
-        elif isinstance(command, RemoveRetention):
-            table = retention.named(command.prefix)
-            if table is None:
-                return self._outcome(command, Status.KEY_NOT_FOUND, PREFIX_MISSING_MESSAGE, time_ms)
-            retention.remove(table)
-        else:
-            retention.forget(command.key)
-            # Mirrors replace their copies after the change, and those events hold the value too.
-            store.compact(store.revision)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     # --- Keys -----------------------------------------------------------------------------
 
@@ -695,14 +520,13 @@ class Execution:
             lease = self._leases.get(command.lease, time_ms)
             if lease is None:
                 return self._missing_lease(command, time_ms)
-        if self._quota.rejects(charge_of_puts((command,)), (command.key,)):
-            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        self._quota.admit(charge_of_put(command), (command.key,))
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
         self._writes.put(revision, command.key, command.value, lease, command.content_type)
         self._writes.remove_empty_leases()
-        return self._success(command, time_ms, 1, result)
+        return self.succeeded(command, time_ms, 1, result)
 
     def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:
         record = self._store.get(command.key)
@@ -738,10 +562,9 @@ class Execution:
         time_ms: int,
     ) -> Outcome:
         """Write a JSON value to a key that stays attached to ``lease``, if the quota allows it."""
-        if self._quota.rejects(charge(command.key, value, lease, ""), (command.key,)):
-            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        self._quota.admit(charge_of_put(PutOp(command.key, value, lease)), (command.key,))
         self._store.put(command.key, value, lease)
-        return self._success(command, time_ms, 1, result)
+        return self.succeeded(command, time_ms, 1, result)
 
     def _delete(self, command: Delete, time_ms: int) -> Outcome:
         old = self._store.delete(command.key)
@@ -756,26 +579,11 @@ class Execution:
         if holds is None:
             return self._outcome(command, Status.TOO_MANY, TOO_MANY_COMPARED_MESSAGE, time_ms)
         ops = command.then if holds else command.orelse
-        try:
-            branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
-        except BranchRejected as error:
-            return self._outcome(command, error.status, error.message, time_ms)
+        branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
         changed = branch.apply(self._writes, self._leases, time_ms)
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
         return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)
-
-    def _describe_member(
-        self, command: Introduce | Advertise | RecordProgress, time_ms: int
-    ) -> Outcome:
-        members = self._members
-        if isinstance(command, RecordProgress):
-            members.record_progress(command.progress)
-        elif isinstance(command, Advertise):
-            members.advertise(command.member, command.etcd_address)
-        elif not members.introduce(command.member, Introduction(command.uid, command.name)):
-            return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     def _compact(self, command: Compact, time_ms: int) -> Outcome:
         store, revision = self._store, command.revision
@@ -797,13 +605,13 @@ class Execution:
             return self._grant(command, time_ms)
         if isinstance(command, LeaseKeepAlives):
             ttls_ms = tuple([self._renew(lease_id, time_ms) for lease_id in command.leases])
-            return self._success(command, time_ms, 0, Renewed(ttls_ms))
+            return self.succeeded(command, time_ms, 0, Renewed(ttls_ms))
         lease = self._leases.get(command.lease, time_ms)
         if lease is None:
             return self._missing_lease(command, time_ms)
         if isinstance(command, LeaseKeepAlive):
             self._leases.renew(lease, time_ms)
-            return self._success(command, time_ms, 0, Renewed((lease.ttl_ms,)))
+            return self.succeeded(command, time_ms, 0, Renewed((lease.ttl_ms,)))
         changed = self._writes.end(lease, self._store.thresholds.delete_keys_max)
         if lease.key_count:
             self._leases.kill(lease, time_ms)
@@ -823,10 +631,9 @@ class Execution:
             return self._outcome(command, Status.CONFLICT, LEASE_RESERVED_MESSAGE, time_ms)
         if leases.find(command.lease) is not None:  # even if it has expired but still has keys
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
-        if leases.granted >= self._store.thresholds.leases_max and not self._quota.alarms:
+        if leases.granted >= self._store.thresholds.leases_max and not self._quota.has_alarm:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
-        if self._quota.rejects(self._quota.lease_bytes, ()):
-            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        self._quota.admit_lease()
         leases.grant(command.lease, command.ttl_ms, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
@@ -840,8 +647,13 @@ class Execution:
         message = missing_lease_message(command.lease)
         return self._outcome(command, Status.LEASE_NOT_FOUND, message, time_ms)
 
-    def _success(
-        self, command: PlainCommand, time_ms: int, changed: int, result: Result | None
+    def rejected(self, command: PlainCommand, error: CommandRejected, time_ms: int) -> Outcome:
+        """Return the outcome of a command that has changed nothing."""
+        request_id, revision = command.request_id, self._store.revision
+        return Outcome(request_id, error.status, error.message, revision, time_ms, 0, error.result)
+
+    def succeeded(
+        self, command: PlainCommand, time_ms: int, changed: int, result: Result | None = None
     ) -> Outcome:
         request_id, revision = command.request_id, self._store.revision
         return Outcome(request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, changed, result)

@@ -18,13 +18,21 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
-from kvorum.mvcc.members import Introductions, declaration_entries
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.snapshot import BLOCK_BYTES, BLOCK_ITEMS, UsersBlock
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
+from kvorum.mvcc.tables.catalog import TABLES
+from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.fullness import FULLNESS
+from kvorum.mvcc.tables.interface import BLOCK_BYTES, BLOCK_ITEMS
+from kvorum.mvcc.tables.leases import LEASES
+from kvorum.mvcc.tables.members import MEMBERS
+from kvorum.mvcc.tables.outcomes import OUTCOMES
+from kvorum.mvcc.tables.store import STORE
+from kvorum.mvcc.tables.users import USERS, UsersBlock
 from kvorum.mvcc.types import Event, Record, Row, is_implicit
 
 _LENGTH: Final = Layout("<I")
@@ -187,6 +195,8 @@ def _event_frames(events: Iterator[tuple[Event, int]], machine: StateMachine) ->
 
 UNKNOWN_TTL_MS: Final = 3_600_000
 """The TTL of a lease that no batch recorded. It gives an operator time to correct it."""
+_NOT_INHERITED: Final = (STORE, LEASES, USERS, OUTCOMES, MEMBERS, CLUSTER_RECORDS, FULLNESS)
+"""The tables that a replay rebuilds or leaves empty. The others are those of the full backup."""
 
 
 class Replay:
@@ -218,7 +228,8 @@ class Replay:
         self.is_done = False
         """Whether a revision beyond the limits was found."""
         self._until_revision, self._until_ms = until_revision, until_ms
-        self._declarations = base.declarations
+        self._level = base.level
+        self._inherited = {each: base.table(each) for each in TABLES if each not in _NOT_INHERITED}
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
         self._leases = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in leases}
@@ -327,14 +338,11 @@ class Replay:
         users.counters = self.users.counters
         users.load(self.users.users, self.users.roles, self.users.tokens)
         store.time_ms = self._log_ms
+        outcomes = OutcomeTable(now_ms=self._log_ms)
         return StateMachine(
+            {**self._inherited, STORE: store, LEASES: leases, USERS: users, OUTCOMES: outcomes},
             applied_index=self._users_index,
-            level=users.least_level,
-            store=store,
-            leases=leases,
-            outcomes=OutcomeTable(now_ms=self._log_ms),
-            members=Introductions(declaration_entries(self._declarations)),
-            users=users,
+            level=self._level if self._level >= TEAMS_LEVEL else users.least_level,
         )
 
     def use_users(self, index: int, users: UsersBlock) -> None:

@@ -33,7 +33,7 @@ from kvorum.mvcc.types import (
     OTHERWISE_MESSAGE,
     SUCCESS_MESSAGE,
     Branches,
-    BranchRejected,
+    CommandRejected,
     KeyRange,
     Outcome,
     Record,
@@ -81,7 +81,7 @@ class Decision:
     def evaluate(self, txn: EtcdTxn | NestedOp) -> Iterator[None]:
         """Evaluate a transaction in steps, without changing anything.
 
-        Raises ``BranchRejected`` at the first operation that cannot be performed.
+        Raises ``CommandRejected`` at the first operation that cannot be performed.
         """
         succeeded = True
         for compare in txn.compares:
@@ -139,13 +139,13 @@ class Decision:
 
     def _put(self, put: PutOp) -> None:
         if put.lease and not self._has_lease(put.lease):
-            raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(put.lease))
+            raise CommandRejected(Status.LEASE_NOT_FOUND, missing_lease_message(put.lease))
         self.writes.append(put)
 
     def _update(self, op: UpdateOp) -> None:
         put, record = op.put, self._get(op.put.key)
         if record is None:
-            raise BranchRejected(Status.KEY_NOT_FOUND, missing_key_message(put.key))
+            raise CommandRejected(Status.KEY_NOT_FOUND, missing_key_message(put.key))
         if op.keeps_value:
             put = replace(put, value=record.value, content_type=record.content_type)
         if op.keeps_lease:  # If that lease has just expired, the key is about to go with it.
@@ -157,6 +157,6 @@ class Decision:
         """Require a revision that etcd clients may read, which means that its events remain."""
         oldest = min(self._store().compacted_revision + 1, self.revision)
         if revision > self.revision:
-            raise BranchRejected(Status.FUTURE_REVISION, future_message(revision, self.revision))
+            raise CommandRejected(Status.FUTURE_REVISION, future_message(revision, self.revision))
         if revision < oldest:
-            raise BranchRejected(Status.COMPACTED, compacted_message(revision, oldest))
+            raise CommandRejected(Status.COMPACTED, compacted_message(revision, oldest))

@@ -27,18 +27,21 @@ level  what it adds
        the cluster's UID (:mod:`kvorum.node.bootstrap.new_cluster`),
        read indexes that may be uncommitted (:mod:`kvorum.raft.early_commit`),
        a minimum age of the history (:class:`kvorum.mvcc.commands.Stamp`),
-       leases that count toward the quota (:class:`kvorum.mvcc.apply.Quota`)
+       leases that count toward the quota (:class:`kvorum.mvcc.quota.Quota`)
 10     the time and author of each revision (:mod:`kvorum.mvcc.attribution`),
        prefixes that retain their history (:mod:`kvorum.mvcc.retention`)
 11     changesets and their messages (:mod:`kvorum.mvcc.changesets`),
        the fingerprints of requests (:mod:`kvorum.mvcc.fingerprints`)
+12     a table of the cluster's records (:mod:`kvorum.mvcc.tables.cluster`),
+       backups at the cluster's level (:func:`kvorum.mvcc.snapshot.backup_of`),
+       the limit that rejected a write (:class:`kvorum.mvcc.types.Exceeded`)
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 11
+NEWEST_LEVEL: Final = 12
 """The highest level that this release supports."""
 COMMON_LEVEL: Final = 11
 """The highest level of the previous minor release, which is the oldest that can be a peer."""
@@ -58,6 +61,7 @@ ATTRIBUTION_LEVEL: Final = 10
 RETENTION_LEVEL: Final = 10
 CHANGESETS_LEVEL: Final = 11
 FINGERPRINTS_LEVEL: Final = 11
+TEAMS_LEVEL: Final = 12
 
 
 def encode_level(level: int) -> bytes:

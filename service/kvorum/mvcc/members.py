@@ -1,15 +1,14 @@
 """The replicated metadata of members (directory UID, name, address, progress) and the cluster.
 
-The member table also stores records that are not members. Any entry of it is valid at every format
-level, so a backup with these records needs no higher one, as it would for a section of their own.
+Below format level 12, the member table also stores records that are not members::
 
     record               member ID                ``uid``            ``name``
     the cluster's UID    empty                    the UID            empty
     a restore record     "#" + its text           empty              empty
     a retained prefix    "=" + the prefix in hex  its byte budget    its age limit in seconds
 
-Each membership change drops the restore records (``restore.in_place.lineage``), and the nodes
-introduce them again. Only backups have entries for retained prefixes.
+Only backups have entries for retained prefixes. At every level, an ``Introduce`` command names the
+cluster's UID and a restore record (``restore.in_place.lineage``) by these IDs.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -91,10 +90,55 @@ CLUSTER: Final = ""
 _RESTORE_RECORD: Final = "#"
 _DECLARATION: Final = "="
 
+_encode = msgspec.msgpack.Encoder().encode
 
-def cluster_entries(uid: str) -> dict[str, Introduction]:
-    """Encode the cluster's UID. A cluster without one has no entry."""
-    return {CLUSTER: Introduction(uid, "")} if uid else {}
+
+class ClusterRecords:
+    """The cluster's permanent UID, or "" until it has one, and the records of its restores."""
+
+    __slots__ = ("digest", "restores", "uid")
+
+    def __init__(self, uid: str = "", restores: Iterable[str] = ()) -> None:
+        self.uid = uid
+        self.restores = frozenset(restores)
+        self.digest = self.compute_digest()
+
+    def set_uid(self, uid: str) -> bool:
+        """Record the UID. Return False if the cluster already has another one."""
+        self.uid = self.uid or uid
+        self.digest = self.compute_digest()
+        return self.uid == uid
+
+    def add_restores(self, records: Iterable[str]) -> None:
+        self.restores = self.restores.union(records)
+        self.digest = self.compute_digest()
+
+    def drop_restores(self) -> None:
+        self.restores = frozenset()
+        self.digest = self.compute_digest()
+
+    def compute_digest(self) -> int:
+        """Hash the records as they are now. ``digest`` is the result after the last change."""
+        return crc32(_encode((self.uid, sorted(self.restores))))
+
+
+def is_member_id(name: str) -> bool:
+    """Return whether an ID of the member table is that of a member."""
+    return name != CLUSTER and not name.startswith((_RESTORE_RECORD, _DECLARATION))
+
+
+def cluster_entries(records: ClusterRecords) -> dict[str, Introduction]:
+    """Encode the cluster's records as entries of the member table."""
+    entries = dict.fromkeys(map(restore_record_id, records.restores), Introduction("", ""))
+    if records.uid:
+        entries[CLUSTER] = Introduction(records.uid, "")
+    return entries
+
+
+def cluster_records_in(members: Mapping[str, Introduction]) -> ClusterRecords:
+    """Decode the cluster's records among the entries of the member table."""
+    uid = members[CLUSTER].uid if CLUSTER in members else ""
+    return ClusterRecords(uid, restore_records_in(members))
 
 
 def restore_record_id(record: str) -> str:
@@ -126,32 +170,31 @@ def declarations_in(members: Mapping[str, Introduction]) -> list[Declaration]:
     return declarations
 
 
-_encode = msgspec.msgpack.Encoder().encode
-
-
 class Introductions:
     """Member metadata by member ID. A member's first UID is kept until the member is removed."""
 
-    __slots__ = ("cluster_uid", "digest", "etcd_addresses", "introductions", "progress")
+    __slots__ = ("digest", "etcd_addresses", "introductions", "progress")
 
-    def __init__(
+    def __init__(self, introductions: Mapping[str, Introduction] = frozendict()) -> None:
+        self.introductions = dict(introductions)
+        self.etcd_addresses: dict[str, str] = {}  # of those that serve etcd's API
+        self.progress: dict[str, tuple[MemberProgress, ...]] = {}
+        self.digest = self.compute_digest()
+
+    def sorted_with(self, others: Mapping[str, Introduction]) -> dict[str, Introduction]:
+        """Return the introductions together with other entries, in the order of their IDs."""
+        return dict(sorted({**self.introductions, **others}.items()))
+
+    def load(
         self,
-        introductions: Mapping[str, Introduction] | None = None,
-        etcd_addresses: Mapping[str, str] | None = None,
-        progress: Mapping[str, tuple[MemberProgress, ...]] | None = None,
+        *,
+        etcd_addresses: Mapping[str, str] = frozendict(),
+        progress: Mapping[str, tuple[MemberProgress, ...]] = frozendict(),
     ) -> None:
-        self.progress = dict(progress or {})
-        self.etcd_addresses = dict(etcd_addresses or {})  # of those that serve etcd's API
-        self.introductions = dict(introductions or {})
-        cluster = self.introductions.pop(CLUSTER, None)
-        self.cluster_uid = "" if cluster is None else cluster.uid
-        self.digest = 0
+        """Add addresses and progress from a snapshot."""
+        self.etcd_addresses.update(etcd_addresses)
+        self.progress.update(progress)
         self._update_digest()
-
-    @property
-    def stored(self) -> dict[str, Introduction]:
-        """The introductions as a snapshot stores them: sorted, and including the cluster's."""
-        return cluster_entries(self.cluster_uid) | dict(sorted(self.introductions.items()))
 
     def advertise(self, member: str, etcd_address: str) -> None:
         """Set the address at which a member serves etcd's API, or clear it with "".
@@ -169,10 +212,6 @@ class Introductions:
 
         Return False if the member is already registered with another UID.
         """
-        if member == CLUSTER:
-            self.cluster_uid = self.cluster_uid or introduction.uid
-            self._update_digest()
-            return self.cluster_uid == introduction.uid
         known = self.introductions.get(member)
         if known is not None and known.uid != introduction.uid:
             return False
@@ -200,9 +239,9 @@ class Introductions:
     def _update_digest(self) -> None:
         self.digest = self.compute_digest()
 
-    def compute_digest(self) -> int:
+    def compute_digest(self, others: Mapping[str, Introduction] = frozendict()) -> int:
         """Hash the metadata as it is now. ``digest`` is the result after the last change."""
-        digest = crc32(_encode(list(self.stored.items())))
+        digest = crc32(_encode(list(self.sorted_with(others).items())))
         if self.etcd_addresses:  # Without addresses, the digest equals that of formats 3 to 6.
             digest = crc32(_encode(sorted(self.etcd_addresses.items())), digest)
         if self.progress:

@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.types import Branches, Incremented, Outcome, Renewed, Result, Status
+from kvorum.mvcc.format_level import RESULTS_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.types import Branches, Exceeded, Incremented, Outcome, Renewed, Result, Status
 
 _INCREMENTED: Final = "the new value is "
 _NESTED: Final = "; nested: "
@@ -32,6 +33,13 @@ def renewed_ttls_ms(outcome: Outcome) -> tuple[int, ...]:
     """Return the TTL of each lease in a successful renewal, or 0 for a lease that is gone."""
     assert isinstance(outcome.result, Renewed), "the outcome is that of a successful renewal"
     return outcome.result.ttls_ms
+
+
+def in_form_of(level: int, outcome: Outcome) -> Outcome:
+    """Convert an outcome that has a result to the form that a format level stores."""
+    if isinstance(outcome.result, Exceeded):
+        return outcome if level >= TEAMS_LEVEL else replace(outcome, result=None)
+    return outcome if level >= RESULTS_LEVEL else with_result_in_message(outcome)
 
 
 def with_result_in_message(outcome: Outcome) -> Outcome:

@@ -4,15 +4,15 @@ The state is a function of the applied entries alone. Nothing here reads a clock
 environment, or depends on the interpreter's limits.
 """
 
-from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Any, Final, cast
 
 from msgspec.structs import force_setattr, replace
 
-from kvorum.mvcc.apply import Execution, PlainPuts, Quota, Writes, expire_leases
+from kvorum.mvcc.apply import Execution, PlainPuts, Writes, expire_leases
 from kvorum.mvcc.attribution import Attributions, authors_of
-from kvorum.mvcc.auth import UsersTable, drop_logins, expire_tokens
+from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     REPEATABLE,
@@ -34,27 +34,29 @@ from kvorum.mvcc.format_level import (
     CHANGESETS_LEVEL,
     FINGERPRINTS_LEVEL,
     FIRST_LEVEL,
-    LEASE_QUOTA_LEVEL,
     OUTCOMES_BYTES_LEVEL,
-    RESULTS_LEVEL,
-    RETENTION_LEVEL,
     WHOLE_LEASES_LEVEL,
 )
-from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.history_sources import HistorySource, choose_source, source_of_changeset
 from kvorum.mvcc.leases import LeaseRow, Leases
-from kvorum.mvcc.members import (
-    Introductions,
-    MemberProgress,
-    declaration_entries,
-    declarations_in,
-    restore_records_in,
-)
+from kvorum.mvcc.members import ClusterRecords, Introductions, MemberProgress
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.results import with_result_in_message
-from kvorum.mvcc.retention import Retention, restored_retention
-from kvorum.mvcc.snapshot import FrozenState, Head, LastingHistory
-from kvorum.mvcc.store import LEASE_BYTES, Store, StoreReads
+from kvorum.mvcc.quota import Quota
+from kvorum.mvcc.results import in_form_of
+from kvorum.mvcc.retention import Retention
+from kvorum.mvcc.snapshot import FrozenState, backup_of, hash_of
+from kvorum.mvcc.store import Store, StoreReads
+from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
+from kvorum.mvcc.tables.catalog import TABLES, contents_with
+from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
+from kvorum.mvcc.tables.interface import Contents, State, Table
+from kvorum.mvcc.tables.leases import LEASES
+from kvorum.mvcc.tables.members import MEMBERS, retain_members
+from kvorum.mvcc.tables.outcomes import OUTCOMES
+from kvorum.mvcc.tables.retention import RETENTION
+from kvorum.mvcc.tables.store import STORE
+from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     ANONYMOUS,
@@ -62,7 +64,9 @@ from kvorum.mvcc.types import (
     EXPIRED_MESSAGE,
     Attribution,
     Author,
+    CommandRejected,
     Declaration,
+    Exceeded,
     Introduction,
     KeyRange,
     Lease,
@@ -70,7 +74,6 @@ from kvorum.mvcc.types import (
     Repeated,
     Status,
 )
-from kvorum.mvcc.verification import Digests, verify_declarations, verify_members
 
 
 class StateReads:
@@ -83,6 +86,8 @@ class StateReads:
 
     __slots__ = (
         "_attributions",
+        "_cluster",
+        "_contents",
         "_leases",
         "_level",
         "_members",
@@ -94,9 +99,12 @@ class StateReads:
         "users",
     )
 
-    _attributions: Attributions
-    _leases: Leases
+    _contents: Contents
     _level: int
+    # The rest are shortcuts into the contents, for the paths that every request takes.
+    _attributions: Attributions
+    _cluster: ClusterRecords
+    _leases: Leases
     _members: Introductions
     _outcomes: OutcomeTable
     _quota: Quota
@@ -106,6 +114,10 @@ class StateReads:
     """The retained histories, for reading only. Installing a snapshot replaces this object."""
     users: UsersTable
     """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
+
+    def table[T](self, table: Table[T]) -> T:
+        """Return a table's contents, for reading only. Installing a snapshot replaces them."""
+        return cast("T", self._contents[table])
 
     @property
     def store(self) -> StoreReads:
@@ -161,9 +173,14 @@ class StateReads:
     @property
     def size_bytes(self) -> int:
         """The bytes that keys, leases and the budgets of declarations count toward the quota."""
-        lease_bytes = LEASE_BYTES if self._level >= LEASE_QUOTA_LEVEL else 0
-        leases_bytes = lease_bytes * self._leases.granted
-        return self._store.size_bytes + leases_bytes + self.retention.reserved_bytes
+        return self._quota.used_bytes
+
+    def exceeded_by(self, growth_bytes: int, own_quota_bytes: int) -> Exceeded | None:
+        """Return the limit that would reject this growth of the store as a whole, if one would.
+
+        The leader's quota applies. Until this node has applied a batch with one, its own does.
+        """
+        return self._quota.exceeded_by(growth_bytes, self._quota.max_bytes or own_quota_bytes)
 
     @property
     def data_bytes(self) -> int:
@@ -174,7 +191,7 @@ class StateReads:
     @property
     def declarations(self) -> list[Declaration]:
         """The prefixes that retain their history or, in a loaded backup, will after a restore."""
-        return self.retention.declarations or declarations_in(self.members)
+        return self.retention.declarations
 
     @property
     def granted_leases(self) -> int:
@@ -184,12 +201,12 @@ class StateReads:
     @property
     def is_full(self) -> bool:
         """Whether puts are rejected, because the quota was exceeded or an alarm is raised."""
-        return self._quota.is_full or bool(self._quota.alarms)
+        return self.table(FULLNESS).is_full or self._quota.has_alarm
 
     @property
     def alarms(self) -> Collection[int]:
         """The members that have a NOSPACE alarm."""
-        return self._quota.alarms
+        return frozenset(self.table(ALARMS))
 
     @property
     def lease_count(self) -> int:
@@ -216,12 +233,12 @@ class StateReads:
     @property
     def cluster_uid(self) -> str:
         """The cluster's permanent random UID, or "" until one is recorded at format level 9."""
-        return self._members.cluster_uid
+        return self._cluster.uid
 
     @property
     def restore_history(self) -> frozenset[str]:
         """The clusters that this one has replaced, and the restore requests that it has closed."""
-        return restore_records_in(self.members)
+        return self._cluster.restores
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address that a member last advertised for etcd's API, or ""."""
@@ -260,23 +277,12 @@ RECENT_STEP_MS: Final = 1000
 _TRIM_ENTRIES: Final = 64
 """Compacted times and authors are freed once in this many entries."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
-_CONTENTS: Final = (
-    "applied_index",
-    "_level",
-    "_store",
-    "_leases",
-    "_quota",
-    "_outcomes",
-    "_members",
-    "users",
-    "_attributions",
-    "retention",
-)
-"""The attributes that hold the replicated state. The others are derived from them."""
+_NEVER: Final = 1 << 62
+_TABLE_OF: Final = {command: table for table in TABLES for command in table.commands}
 
 
 class StateMachine(StateReads):
-    """One node's replicated state: the store, leases, members, users and outcomes.
+    """One node's replicated state, which consists of the tables of :mod:`kvorum.mvcc.tables`.
 
     Entries must be applied in log order, each exactly once. ``get``, ``get_at``, ``range``,
     ``count`` and ``events`` are the methods of its :class:`~kvorum.mvcc.store.Store`.
@@ -287,6 +293,7 @@ class StateMachine(StateReads):
         "_puts",
         "_sliced",
         "_steps",
+        "_tables_due_ms",
         "_writes",
         "applied_index",
         "count",
@@ -300,35 +307,19 @@ class StateMachine(StateReads):
     """The index of the last applied entry, or 0."""
     _steps: Generator[None, None, list[Outcome]] | None  # the rest of a partly applied entry
     _sliced: Sequence[Command]  # all of its commands
+    _tables_due_ms: int  # the earliest Table.due_ms
 
     def __init__(
         self,
+        contents: Mapping[Table[Any], Any] | None = None,
         *,
         applied_index: int = 0,
         level: int = FIRST_LEVEL,
-        store: Store | None = None,
-        leases: Leases | None = None,
-        is_full: bool = False,
-        alarms: Iterable[int] = (),
-        outcomes: OutcomeTable | None = None,
-        members: Introductions | None = None,
-        users: UsersTable | None = None,
-        attributions: Attributions | None = None,
-        retention: Retention | None = None,
     ) -> None:
-        """Create an empty state machine, or one that owns the given store, leases and tables."""
+        """Create a state machine that owns the given contents. The other tables are empty."""
         self.applied_index = applied_index
         self._level = level
-        self._store = Store() if store is None else store
-        self._leases = Leases() if leases is None else leases
-        self._attributions = Attributions() if attributions is None else attributions
-        self.retention = Retention() if retention is None else retention
-        self._quota = Quota(
-            self._store, self._leases, self.retention, is_full=is_full, alarms=alarms
-        )
-        self._outcomes = OutcomeTable() if outcomes is None else outcomes
-        self._members = Introductions() if members is None else members
-        self.users = UsersTable() if users is None else users
+        self._contents = contents_with(contents or {})
         self._connect()
 
     @property
@@ -359,39 +350,7 @@ class StateMachine(StateReads):
     @property
     def state_hash(self) -> int:
         """A 64-bit hash that is equal on all nodes that applied the same entries. It costs O(1)."""
-        alarms = sorted(self._quota.alarms)
-        return self._hash(self._store.digest, self._outcomes, self._members, self._level, alarms)
-
-    def _hash(
-        self,
-        store_digest: int,
-        outcomes: OutcomeTable,
-        members: Introductions,
-        level: int,
-        alarms: Iterable[int],
-    ) -> int:
-        leases = self._leases
-        return combine(
-            self.applied_index,
-            self._store.revision,
-            store_digest,
-            len(leases),
-            leases.digest,
-            self._quota.is_full,
-            len(outcomes),
-            outcomes.digest,
-            outcomes.now_ms,
-            outcomes.forgotten_index,
-            members.digest,
-            *((level,) if level > FIRST_LEVEL else ()),
-            *(() if self.users.is_untouched else (self.users.digest,)),
-            *alarms,
-            *(self._lasting_digests() if level >= RETENTION_LEVEL else ()),
-        )
-
-    def _lasting_digests(self) -> list[int]:
-        runs, oldest = self._attributions, self.compacted_revision
-        return [runs.digest(oldest) ^ runs.labels.digest(oldest), self.retention.digest]
+        return hash_of(self._state())
 
     def use_thresholds(self, thresholds: Thresholds) -> None:
         """Replace the limits and slice sizes, between entries. :meth:`adopt` keeps them."""
@@ -406,15 +365,17 @@ class StateMachine(StateReads):
     def apply_membership(self, index: int, members: Collection[str]) -> None:
         """Apply a membership entry, dropping the metadata of removed members."""
         self._check_next(index)
-        self._members.retain(members)
+        retain_members(self._state(), members)
         self.applied_index = index
 
     def apply_level(self, index: int, level: int) -> None:
         """Apply an entry that raises the format level, which all members support by then."""
         self._check_next(index)
-        if self._level < CHANGESETS_LEVEL <= level:
-            self.retention.start_changesets(self._store.revision)
-        self._level = max(self._level, level)
+        former_level, self._level = self._level, max(self._level, level)
+        state = self._state()
+        for table in TABLES:
+            table.upgrade(state, former_level)
+        self._after_table_change(state)
         self.applied_index = index
 
     def apply(self, index: int, data: bytes) -> list[Outcome]:
@@ -448,7 +409,7 @@ class StateMachine(StateReads):
         stamp, commands = decode_batch(data)
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
-        self._quota.begin(stamp, counts_leases=self._level >= LEASE_QUOTA_LEVEL)
+        self._quota.begin(stamp, len(data))
         authors: list[Author] = []
         if self.users.counters.mode is not _OFF:
             if _is_outdated(data, self.users):
@@ -497,7 +458,7 @@ class StateMachine(StateReads):
                     outcome = self._earlier_outcome(write.command)
                     if outcome is None:
                         author = authors[len(results)] if authors else ANONYMOUS
-                        outcome = yield from self._execute_in_changeset(write, author, index)
+                        outcome = yield from self._execute_in_changeset(write, author)
                         outcome = self._record(write.command, outcome, index)
                     results.append(outcome)
             elif kind is EtcdTxn or (kind is LeaseRevoke and whole):
@@ -521,7 +482,7 @@ class StateMachine(StateReads):
         return self._finish(index, stamp, results)
 
     def _execute_in_changeset(
-        self, write: InChangeset, author: Author, index: int
+        self, write: InChangeset, author: Author
     ) -> Generator[None, None, Outcome]:
         """Execute a new write of a changeset, and label the revision that it creates."""
         command, store, time_ms = write.command, self._store, self._outcomes.now_ms
@@ -532,7 +493,7 @@ class StateMachine(StateReads):
         if isinstance(command, LeaseRevoke):
             outcome = yield from self._execution.execute_in_steps(command, time_ms)
         else:
-            outcome = self._execution.execute(command, time_ms, index)
+            outcome = self._execution.execute(command, time_ms)
         if not outcome.changed:
             return outcome
         self._attributions.labels.add(outcome.revision, label)
@@ -579,8 +540,8 @@ class StateMachine(StateReads):
 
     def _finish(self, index: int, stamp: Stamp, results: list[Outcome]) -> list[Outcome]:
         time_ms = self._outcomes.now_ms
-        if self.users.tokens:
-            expire_tokens(self.users, index, time_ms)
+        if self._tables_due_ms <= time_ms:
+            self._run_due_tables()
         self._quota.settle()
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
@@ -589,6 +550,14 @@ class StateMachine(StateReads):
             self._attributions.trim(self.compacted_revision)
         self.applied_index = index
         return results
+
+    def _run_due_tables(self) -> None:
+        state = self._state()
+        for table in TABLES:
+            due_ms = table.due_ms(state)
+            if due_ms is not None and due_ms <= state.time_ms:
+                table.run_due(state)
+        self._after_table_change(state)
 
     def _compact_history(self, stamp: Stamp, time_ms: int) -> None:
         """Enforce the history's limits, but spare recent revisions up to their own size limit."""
@@ -600,7 +569,7 @@ class StateMachine(StateReads):
         store.evict(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max, spared)
 
     def due_ms(self, stamp: Stamp) -> int | None:
-        """Return the log time at which a lease or token next expires, or history is to be dropped.
+        """Return the log time at which a lease next expires, or a table or history has work.
 
         ``stamp`` supplies the retention limits. The time may be in the past. None means that
         nothing is due.
@@ -618,101 +587,37 @@ class StateMachine(StateReads):
         retained_ms = self.retention.expiry_ms
         if retained_ms is not None:
             retained_ms += HISTORY_STEP_MS
-        due = (self._leases.first_deadline_ms, self.users.tokens.due_ms, oldest_ms, retained_ms)
+        tables_ms = None if self._tables_due_ms == _NEVER else self._tables_due_ms
+        due = (self._leases.first_deadline_ms, tables_ms, oldest_ms, retained_ms)
         return min((due_ms for due_ms in due if due_ms is not None), default=None)
 
     def hold_history(self, revision: int) -> None:
         """Keep the events after ``revision`` in memory. This does not change the state."""
         self._store.hold(revision)
 
-    def rebase(
-        self, bump: int, *, with_users: bool = True, members: Introductions | None = None
-    ) -> None:
+    def rebase(self, bump: int, replaced: Mapping[Table[Any], Any] | None = None) -> None:
         """Turn a restored backup into the first state of a new cluster, ``bump`` revisions later.
 
-        Keys and leases are kept, and so are users if ``with_users`` is set. History, outcomes,
-        member metadata, alarms and login tokens belong to the old cluster and are dropped.
-        ``members`` is the metadata to start with. Declared prefixes start an empty history, and
-        raise the format level to the one that they need.
+        Each table keeps what a new cluster inherits (``Table.for_new_cluster``), which may raise
+        the format level. The ``replaced`` tables get the given contents instead.
         """
         self._store.rebase(bump)
-        self._attributions = Attributions()
-        self.retention = restored_retention(self.declarations, self._store.revision, self.time_ms)
-        if self.retention.tables:
-            self._level = max(self._level, RETENTION_LEVEL)
-        drop_logins(self.users)
-        if not with_users:
-            self.users = UsersTable()
-        self._outcomes, self._members = self._empty_outcomes(), members or Introductions()
-        self._quota = Quota(self._store, self._leases, self.retention, is_full=self._quota.is_full)
+        state = self._state()
+        for table in TABLES:
+            state[table] = table.for_new_cluster(state)
+        self._contents.update(replaced or {})
+        self._level = state.level
         self._connect()
-
-    def _empty_outcomes(self) -> OutcomeTable:
-        """Return an empty outcome table that treats all earlier outcomes as evicted."""
-        return OutcomeTable(now_ms=self.time_ms, forgotten_index=self.applied_index)
 
     def freeze(self, *, with_past: bool = True) -> FrozenState:
         """Return a point-in-time view of the state for a snapshot. Only one may be open.
 
-        Without ``with_past``, history and outcomes are omitted, as :meth:`rebase` would drop them.
-        Such a state uses the lowest format level that its users allow, for older releases to read.
-        It has the declarations among its members.
-        The cost does not depend on the number of keys. This and reading the view raise
-        ``StateDamaged`` if the data no longer matches the state hash.
+        Without ``with_past``, it has only what a backup contains. The cost does not depend on the
+        number of keys.
         """
         assert self._steps is None, "a state is frozen between entries"
-        verify_members(self._members)
-        verify_declarations(self.retention.tables)
-        level = self._level if with_past else self.users.least_level
-        store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
-        alarms = sorted(self._quota.alarms) if with_past else ()
-        members = self._members
-        if not with_past:
-            declared = declaration_entries(self.retention.declarations)
-            members = Introductions(members.stored | declared)
-        store_digest = store.digest if with_past else store.records_only_digest
-        head = Head(
-            applied_index=self.applied_index,
-            revision=store.revision,
-            compacted_revision=store.compacted_revision if with_past else store.revision,
-            time_ms=outcomes.now_ms,
-            forgotten_index=outcomes.forgotten_index,
-            key_count=len(store),
-            size_bytes=store.size_bytes,
-            outcome_count=len(outcomes),
-            lease_count=len(self._leases),
-            is_full=self._quota.is_full,
-            state_hash=self._hash(store_digest, outcomes, members, level, alarms),
-            members=members.stored,
-        )
-        users = None if self.users.is_untouched else self.users.view()
-        records_digest, history_digest = store.part_digests
-        digests = Digests(
-            records=records_digest,
-            history=history_digest if with_past else 0,
-            leases=self._leases.digest,
-            outcomes=outcomes.digest,
-            users=self.users.digest,
-        )
-        return FrozenState(
-            level,
-            head,
-            outcomes.view(),
-            self._leases,
-            store,
-            users=users,
-            alarms=alarms,
-            members=members,
-            digests=digests,
-            lasting=self._lasting_history() if with_past else LastingHistory(),
-            with_past=with_past,
-        )
-
-    def _lasting_history(self) -> LastingHistory:
-        runs, oldest = self._attributions, self.compacted_revision
-        return LastingHistory(
-            runs.view(oldest), runs.digest(oldest), self.retention.views(), runs.labels.view(oldest)
-        )
+        state = self._state()
+        return FrozenState(state if with_past else backup_of(state))
 
     def adopt(self, other: StateMachine) -> None:
         """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
@@ -720,23 +625,21 @@ class StateMachine(StateReads):
         A state that was frozen earlier is unaffected. A partly applied entry is abandoned.
         """
         other._store.thresholds = self._store.thresholds
-        for name in _CONTENTS:
-            mine = getattr(self, name)
-            setattr(self, name, getattr(other, name))
-            setattr(other, name, mine)
+        self.applied_index, other.applied_index = other.applied_index, self.applied_index
+        self._level, other._level = other._level, self._level
+        self._contents, other._contents = other._contents, self._contents
         self._connect()
         other._connect()
 
     def drain(self) -> Iterator[None]:
-        """Discard the keys, history, leases and outcomes in small steps, yielding after each.
+        """Discard the contents of all tables in small steps, yielding after each.
 
         The state machine is unusable after the first step. Freeing a million records at once would
         block for a good part of a second.
         """
-        yield from self._outcomes.drain()
-        yield from self.retention.drain()
-        yield from self._store.drain()
-        yield from self._leases.drain()
+        state = self._state()
+        for table in reversed(TABLES):
+            yield from table.drain(state)
 
     def _execute(self, kind: type[Command], run: list[Any], index: int) -> list[Outcome]:
         """Execute consecutive commands of one type from entry ``index``; return their outcomes."""
@@ -749,21 +652,33 @@ class StateMachine(StateReads):
         return [self._execute_one(command, index) for command in run]
 
     def _execute_one(self, command: PlainCommand, index: int) -> Outcome:
-        execution, time_ms = self._execution, self._outcomes.now_ms
         if type(command) in REPEATABLE:
-            return execution.execute(command, time_ms, index)
+            return self._execute_new(command)
         outcome = self._earlier_outcome(command)
         if outcome is None:
-            outcome = self._record(command, execution.execute(command, time_ms, index), index)
+            outcome = self._record(command, self._execute_new(command), index)
         return outcome
+
+    def _execute_new(self, command: PlainCommand) -> Outcome:
+        execution, time_ms = self._execution, self._outcomes.now_ms
+        table = _TABLE_OF.get(type(command))
+        if table is None:
+            return execution.execute(command, time_ms)
+        state = self._state()
+        try:
+            changed = table.execute(state, command, self._quota.admit_budget)
+        except CommandRejected as error:
+            return execution.rejected(command, error, time_ms)
+        self._after_table_change(state)
+        return execution.succeeded(command, time_ms, changed)
 
     def _record(self, command: PlainCommand, outcome: Outcome, index: int) -> Outcome:
         """Store a new outcome in the form of the cluster's format level, and return that form."""
         if self._level >= FINGERPRINTS_LEVEL:
             # The outcome is new, and a copy would cost a single put another percent.
             force_setattr(outcome, "fingerprint", fingerprint_of(command))
-        elif outcome.result is not None and self._level < RESULTS_LEVEL:
-            outcome = with_result_in_message(outcome)
+        if outcome.result is not None:
+            outcome = in_form_of(self._level, outcome)
         self._outcomes.add(outcome, index)
         return outcome
 
@@ -778,22 +693,38 @@ class StateMachine(StateReads):
             return Outcome(command.request_id, Status.EXPIRED, EXPIRED_MESSAGE, revision, time_ms)
         return None
 
+    def _state(self) -> State:
+        return State(
+            contents=self._contents,
+            level=self._level,
+            applied_index=self.applied_index,
+            time_ms=self.table(OUTCOMES).now_ms,
+        )
+
+    def _after_table_change(self, state: State) -> None:
+        """Update what is derived from the tables, so that other entries need not ask them."""
+        self._quota.recount(state)
+        due = [table.due_ms(state) for table in TABLES]
+        self._tables_due_ms = min([due_ms for due_ms in due if due_ms is not None], default=_NEVER)
+
     def _connect(self) -> None:
-        """Build the objects that read and write the state, after parts of it were replaced."""
-        store, leases, quota = self._store, self._leases, self._quota
+        """Build the objects that read and write the state, after its contents were replaced."""
+        state = self._state()
+        store = self._store = state[STORE]
+        leases = self._leases = state[LEASES]
+        self._attributions = state[ATTRIBUTIONS]
+        self._cluster = state[CLUSTER_RECORDS]
+        self._members = state[MEMBERS]
+        self._outcomes = state[OUTCOMES]
+        self.retention = state[RETENTION]
+        self.users = state[USERS]
         self._steps, self._sliced = None, ()
         self._show(store)
+        self._quota = Quota(state)
         self._writes = Writes(store, leases)
-        self._execution = Execution(
-            store,
-            leases,
-            quota,
-            members=self._members,
-            users=self.users,
-            retention=self.retention,
-            writes=self._writes,
-        )
-        self._puts = PlainPuts(store, quota, self._outcomes, self._writes)
+        self._execution = Execution(store, leases, self._quota, self._writes)
+        self._puts = PlainPuts(store, self._quota, self._outcomes, self._writes)
+        self._after_table_change(state)
 
     def _show(self, store: StoreReads) -> None:
         self._visible = store

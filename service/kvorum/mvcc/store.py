@@ -1,4 +1,4 @@
-"""The MVCC key-value store: current records, reads at past revisions, and size accounting.
+"""The MVCC key-value store: current records, and reads at past revisions.
 
 The store has a single revision, which increases by one with every write that changes something. It
 orders all writes and identifies a state. Records are immutable, so readers may keep them.
@@ -38,9 +38,9 @@ from kvorum.mvcc.types import (
     RangePage,
     Record,
     StoreView,
-    is_implicit,
     prefix_range,
 )
+from kvorum.mvcc.usage import Usage
 
 # --- Directory listings -------------------------------------------------------------------
 
@@ -507,50 +507,6 @@ def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[
     yield count
 
 
-# --- Size accounting for the quota --------------------------------------------------------
-
-KEY_BYTES: Final = 256
-"""The fixed quota cost of a key, in addition to its name, value and content type."""
-IMPLICIT_LEASE_BYTES: Final = 320
-"""The extra cost of a key with an implicit lease."""
-LEASE_BYTES: Final = 320
-"""The cost of a granted lease. Changing any of these costs would make replicas diverge."""
-
-
-def charge(key: bytes, value: bytes, lease: str, content_type: str) -> int:
-    """Return the bytes that a key counts toward the quota, which approximate its memory use."""
-    size_bytes = KEY_BYTES + len(key) + len(value)
-    if lease or content_type:  # skipped in the common case
-        size_bytes += len(content_type) + IMPLICIT_LEASE_BYTES * is_implicit(lease)
-    return size_bytes
-
-
-def charge_of(key: bytes, record: Record | None) -> int:
-    """Return the bytes that a key and its record count toward the quota, or 0 for None."""
-    return 0 if record is None else charge(key, record.value, record.lease, record.content_type)
-
-
-def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
-    """Return the total bytes that these keys and records count toward the storage quota."""
-    size_bytes = KEY_BYTES * len(keys) + sum(map(len, keys))
-    for record in records:
-        size_bytes += len(record.value) + len(record.content_type)
-        lease = record.lease
-        if lease and is_implicit(lease):
-            size_bytes += IMPLICIT_LEASE_BYTES
-    return size_bytes
-
-
-def charge_of_puts(puts: Iterable[Put | PutOp]) -> int:
-    """Return the bytes that the records created by ``puts`` would count toward the quota."""
-    size_bytes = 0
-    for put in puts:
-        size_bytes += KEY_BYTES + len(put.key) + len(put.value) + len(put.content_type)
-        if is_implicit(put.lease) if put.lease else put.ttl_ms:
-            size_bytes += IMPLICIT_LEASE_BYTES
-    return size_bytes
-
-
 # --- Writes -------------------------------------------------------------------------------
 
 
@@ -567,12 +523,12 @@ mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a rec
 class Store(StoreReads):
     """The current record of every key, and the history since the last compaction.
 
-    ``size_bytes`` is the total quota cost of all keys. ``time_ms`` is the log time given to new
+    ``usage`` counts what the keys cost in the quota. ``time_ms`` is the log time given to new
     events, and compaction stops at ``compactable_revision``. :meth:`begin` sets both for each
     batch. While a large revision is written in steps, readers must use ``shadow`` instead.
     """
 
-    __slots__ = ("_sum", "_view", "compactable_revision", "shadow", "size_bytes", "time_ms")
+    __slots__ = ("_sum", "_view", "compactable_revision", "shadow", "time_ms", "usage")
 
     def __init__(self, *, compacted_revision: int = 0) -> None:
         self._shards = [{} for _ in range(SHARDS)]
@@ -583,9 +539,14 @@ class Store(StoreReads):
         self._sum = 0
         self.thresholds = THRESHOLDS
         self.revision = compacted_revision
-        self.size_bytes = 0
+        self.usage = Usage()
         self.time_ms = 0
         self.compactable_revision = ALL
+
+    @property
+    def size_bytes(self) -> int:
+        """The bytes that all keys count toward the quota."""
+        return self.usage.size_bytes
 
     @property
     def digest(self) -> int:
@@ -660,7 +621,7 @@ class Store(StoreReads):
         checksums = [] if checksums is None else checksums
         first = self.revision + 1
         self.revision = first if together else self.revision + len(puts)
-        shards, view, size_bytes = self._shards, self._view, self.size_bytes
+        shards, view, usage = self._shards, self._view, self.usage
         events, changes, new, released = [], [], [], []
         revisions: Iterable[_Boxed] = repeat(first) if together else range(first, self.revision + 1)
         for revision, put in zip(revisions, puts, strict=False):
@@ -673,20 +634,15 @@ class Store(StoreReads):
             if old is None:
                 record = Record(value, revision, revision, 1, "", content_type)
                 new.append(key)
-                size_bytes += KEY_BYTES + len(key) + len(value) + len(content_type)
             else:
                 version = old.version + 1
                 record = Record(value, old.create_revision, revision, version, "", content_type)
-                size_bytes += len(value) - len(old.value)
-                if old.lease or content_type != old.content_type:
-                    former = charge(key, value, old.lease, old.content_type)
-                    size_bytes += charge(key, value, "", content_type) - former
-                    if old.lease:
-                        released.append((key, old.lease))
+                if old.lease:
+                    released.append((key, old.lease))
+            usage.account(key, old, record)
             changes.append(put_digest(crc, old, record, checksums))
             shard[key] = record
             events.append(Event(revision, key, record, old))
-        self.size_bytes = size_bytes
         self._sum += sum(changes)
         if new:
             self._keys.add_all(new)
@@ -711,7 +667,7 @@ class Store(StoreReads):
             self._view.records.lose(key, old)
         change = -record_digest(crc, old)
         self._sum += change
-        self.size_bytes -= charge_of(key, old)
+        self.usage.account(key, old, None)
         del shard[key]
         if not shard:
             shard.clear()  # It shrinks the dict. A new one would not be frozen by gc.freeze().
@@ -734,17 +690,18 @@ class Store(StoreReads):
             self._view.records.lose_all(keys, records)
         digests = record_digests(crcs, records)
         self._sum -= sum(digests)
-        self.size_bytes -= charge_of_all(keys, records)
         self._keys.remove_all(keys)
         self._history.add_deletions(keys, records, digests, revision=revision, time_ms=self.time_ms)
         return _keys_by_lease(keys, records)
 
     def _pop_records(self, keys: Sequence[bytes], crcs: list[int]) -> list[Record]:
         """Remove and return the records of existing keys, given the keys' checksums."""
-        shards, records = self._shards, []
+        shards, usage, records = self._shards, self.usage, []
         for key, crc in zip(keys, crcs, strict=True):
             shard = shards[crc & MASK]
-            records.append(shard.pop(key))
+            record = shard.pop(key)
+            records.append(record)
+            usage.account(key, record, None)
             if not shard:
                 shard.clear()
         return records
@@ -770,17 +727,13 @@ class Store(StoreReads):
         if old is None:
             record = Record(value, revision, revision, 1, lease, content_type)
             change = record_digest(crc, record)
-            self.size_bytes += charge(key, value, lease, content_type)
             self._keys.add(key)
         else:
             record = Record(
                 value, old.create_revision, revision, old.version + 1, lease, content_type
             )
             change = overwrite_digest(crc, old, record)
-            self.size_bytes += len(value) - len(old.value)
-            if lease != old.lease or content_type != old.content_type:
-                former = charge(key, value, old.lease, old.content_type)
-                self.size_bytes += charge(key, value, lease, content_type) - former
+        self.usage.account(key, old, record)
         self._sum += change
         shard[key] = record
         return Event(revision, key, record, old), change
@@ -829,11 +782,11 @@ class Store(StoreReads):
         """
         self._keys.extend(keys)
         crcs = list(map(crc32, keys))
-        shards = self._shards
+        shards, usage = self._shards, self.usage
         for crc, key, record in zip(crcs, keys, records, strict=True):
             shards[crc & MASK][key] = record
+            usage.account(key, None, record)
         self._sum += records_digest(crcs, records)
-        self.size_bytes += charge_of_all(keys, records)
 
     def load_event(self, event: Event, time_ms: int) -> None:
         """Append the next event from a snapshot, after all records have been loaded."""

@@ -9,10 +9,11 @@ from itertools import islice
 from typing import Final
 
 from msgspec import Struct
-from msgspec.structs import astuple
+from msgspec.structs import asdict, astuple
 
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
+from kvorum.schemas.space import Limit, describe_limit
 
 
 class Row(Struct, frozen=True, gc=False, array_like=True, forbid_unknown_fields=True):
@@ -195,15 +196,6 @@ class Status(IntEnum):
     CHANGESET_REFUSED = 12  # The write names a changeset that its author has not started.
 
 
-class BranchRejected(Exception):
-    """A transaction branch was rejected, with this status and message."""
-
-    def __init__(self, status: Status, message: str) -> None:
-        super().__init__(message)
-        self.status = status
-        self.message = message
-
-
 class Incremented(Row, frozen=True, tag=1):
     """The value that an increment stored."""
 
@@ -225,7 +217,34 @@ class Renewed(Row, frozen=True, tag=3):
     ttls_ms: tuple[int, ...]
 
 
-type Result = Incremented | Branches | Renewed
+class Exceeded(Row, frozen=True, tag=4):
+    """The limit that rejected a write for lack of space, as it was then (format level 12).
+
+    ``growth_bytes`` is what the write needed. ``budgets_bytes`` is the part of ``used_bytes`` that
+    retention budgets reserve.
+    """
+
+    limit: Limit
+    used_bytes: int
+    max_bytes: int
+    growth_bytes: int
+    budgets_bytes: int
+
+    def describe(self) -> str:
+        return describe_limit(**asdict(self))
+
+
+class CommandRejected(Exception):
+    """A command changes nothing, and its outcome has this status, message and result."""
+
+    def __init__(self, status: Status, message: str, result: Exceeded | None = None) -> None:
+        super().__init__(message)
+        self.status = status
+        self.message = message
+        self.result = result
+
+
+type Result = Incremented | Branches | Renewed | Exceeded
 """What a command returns besides its status. Read it with :mod:`kvorum.mvcc.results`."""
 
 
@@ -252,6 +271,8 @@ class Outcome(Struct, frozen=True, gc=False):
     @property
     def detail(self) -> str:
         """The message with the limit that it concerns, which the stored message cannot gain."""
+        if isinstance(self.result, Exceeded):
+            return self.result.describe()
         limit = _LIMITS.get(self.message)
         return self.message if limit is None else f"{self.message} (the limit is {limit})"
 

@@ -51,11 +51,6 @@ from kvorum.node.kv.watches.feed import (
 )
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import TTL_MS_MAX, WriteRequest, overlap
-from kvorum.node.limits.limit_monitor import (
-    ALARM_RAISED,
-    LEADERS_IS_SMALLER,
-    is_leader_quota_smaller,
-)
 from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX, RANGE_SLICE_KEYS, TXN_OPS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status.load.types import Operation, Served

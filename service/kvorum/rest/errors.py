@@ -14,19 +14,13 @@ from msgspec import Struct
 
 from kvorum import errors
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
-from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.auth import AuthReason
 from kvorum.mvcc.types import Outcome, Repeated, Status
 from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.node.api import (
-    ALARM_RAISED,
-    LEADERS_IS_SMALLER,
     Leadership,
-    StoreInfo,
-    is_leader_quota_smaller,
 )
 from kvorum.rest.schemas import Position, Problem
-from kvorum.schemas.health_issues import advice_for_space
 
 _log = logging.getLogger("kvorum.rest")
 
@@ -330,55 +324,3 @@ def command_error(
         revision=outcome.revision,
         **fields,
     )
-
-
-_UNITS = ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"))
-_UNITS_MIN = 10  # With fewer units, rounding would hide too much.
-_KEY_OVERHEAD_BYTES_MAX = 128 << 10
-"""An upper bound on what a key counts against the quota, apart from its value."""
-
-
-def quota_detail(outcome: Outcome, store: StoreInfo, value_bytes: int | None = None) -> str:
-    """Return :func:`describe_quota` if the quota rejected a write, or "" for any other outcome."""
-    if outcome.status is not Status.FULL or outcome.is_lease_limit:
-        return ""
-    return describe_quota(store, value_bytes)
-
-
-def describe_quota(store: StoreInfo, value_bytes: int | None = None) -> str:
-    """Return a detailed message for a storage quota error, or "" if this node has no quota.
-
-    ``value_bytes`` is the size of the value, if the request wrote exactly one.
-    """
-    if not store.quota_bytes:  # Without a quota, it was the leader's.
-        return ""
-    if store.alarms:
-        return ALARM_RAISED
-    used = f"{_usage(store.size_bytes, store.quota_bytes)} are used"
-    if _fits_local_quota(store, value_bytes):
-        return f"{used} by this node's quota, but {LEADERS_IS_SMALLER}"
-    used += " (QUOTA_BYTES)"
-    if store.is_full:
-        problem = "the store is full"
-        usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or raise the quota"
-    else:
-        what = "the write" if value_bytes is None else f"a value of {value_bytes:,} bytes"
-        problem = f"{what} does not fit"
-        usual = "write less, delete keys, or raise the quota"
-    return f"{problem}: {used}; {advice_for_space(usual, store.reserved_bytes, store.quota_bytes)}"
-
-
-def _fits_local_quota(store: StoreInfo, value_bytes: int | None) -> bool:
-    """Return whether this node's own quota would certainly have allowed the write."""
-    if store.is_full:
-        return is_leader_quota_smaller(store.size_bytes, store.quota_bytes)
-    if value_bytes is None:
-        return False
-    return store.size_bytes + value_bytes + _KEY_OVERHEAD_BYTES_MAX <= store.quota_bytes
-
-
-def _usage(size_bytes: int, quota_bytes: int) -> str:
-    for unit_bytes, unit in _UNITS:
-        if quota_bytes >= _UNITS_MIN * unit_bytes:
-            return f"{size_bytes / unit_bytes:,.0f} of {quota_bytes / unit_bytes:,.0f} {unit}"
-    return f"{size_bytes:,} of {quota_bytes:,} bytes"

@@ -45,7 +45,6 @@ from kvorum.rest.errors import (
     VALUE_MISMATCH,
     RequestFailed,
     command_error,
-    quota_detail,
     replay_headers,
 )
 from kvorum.rest.headers import (
@@ -405,9 +404,6 @@ def write_response(kv: KvService, write: KeyWrite, outcome: Outcome) -> EncodedR
 def _write_error(kv: KvService, write: KeyWrite, outcome: Outcome) -> RequestFailed:
     if outcome.status is Status.KEY_NOT_FOUND and write.conditions:  # A swap with If-Match: *.
         return _precondition_failed(outcome, None)
-    if outcome.status is Status.FULL:
-        size = len(write.new.value) if write.new else 0
-        return command_error(outcome, detail=quota_detail(outcome, kv.store_info(), size))
     if outcome.status is not Status.OTHERWISE:
         return command_error(outcome)
     record = _record_before(kv, write.key, outcome)

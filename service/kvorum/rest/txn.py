@@ -25,7 +25,7 @@ from kvorum.node.api import (
     overlap,
 )
 from kvorum.rest import schemas
-from kvorum.rest.errors import RequestFailed, command_error, quota_detail, replay_headers
+from kvorum.rest.errors import RequestFailed, command_error, replay_headers
 from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_value, new_value, valid_lease, value_bytes
 from kvorum.rest.schemas import PAGE_LIMIT, common_fields
@@ -263,7 +263,7 @@ def txn_response(
 ) -> EncodedResponse:
     """Build the response to a transaction, or raise if neither branch ran."""
     if outcome.status not in BRANCH_RAN:
-        raise _failure(kv, outcome)
+        raise _failure(outcome)
     body = schemas.TxnResponse(
         **common_fields(kv, outcome.request_id),
         succeeded=outcome.status is _SUCCESS,
@@ -276,16 +276,15 @@ def txn_response(
 def batch_response(kv: KvService, outcome: Outcome) -> EncodedResponse:
     """Build the response to a batch, or raise if it did not succeed."""
     if outcome.status is not _SUCCESS:
-        raise _failure(kv, outcome)
+        raise _failure(outcome)
     body = schemas.BatchResponse(
         **common_fields(kv, outcome.request_id), revision=outcome.revision, changed=outcome.changed
     )
     return EncodedResponse(200, encode_json(body), headers=replay_headers(outcome))
 
 
-def _failure(kv: KvService, outcome: Outcome) -> RequestFailed:
-    detail = quota_detail(outcome, kv.store_info())
-    return command_error(outcome, expected=_FAILURES, detail=detail)
+def _failure(outcome: Outcome) -> RequestFailed:
+    return command_error(outcome, expected=_FAILURES)
 
 
 def _result(result: TxnOpResult) -> schemas.TxnOpResult:

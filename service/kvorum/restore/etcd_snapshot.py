@@ -31,6 +31,9 @@ from kvorum.mvcc.commands import Access, Mode, Permission
 from kvorum.mvcc.leases import TTL_MS_MAX, Leases
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
+from kvorum.mvcc.tables.leases import LEASES
+from kvorum.mvcc.tables.store import STORE
+from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.types import KeyRange, Record
 
 # --- bbolt ----------------------------------------------------------------------------------------
@@ -250,7 +253,7 @@ def _state(database: _Database, warnings: list[str]) -> StateMachine:
     store = _store(records, revision, leases, warnings)
     users = _users(entries(b"auth"), entries(b"authUsers"), entries(b"authRoles"), warnings)
     return StateMachine(
-        applied_index=INDEX, level=users.least_level, store=store, leases=leases, users=users
+        {STORE: store, LEASES: leases, USERS: users}, applied_index=INDEX, level=users.least_level
     )
 
 

@@ -33,10 +33,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.members import declaration_entries
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.users import USERS
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
 from kvorum.restore.etcd_snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
@@ -598,7 +600,7 @@ def restore_backup(
     cluster_id = hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
     voters = tuple(NodeId(member) for member in sorted(members))
     head = Head(cluster_id, last, Membership(voters))
-    machine.rebase(revision - former_revision, with_users=with_users)
+    machine.rebase(revision - former_revision, {} if with_users else {USERS: UsersTable()})
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
     origin = RestoreOrigin(cluster_id, revision, backup.head.cluster_id, former_revision)
     identity = replace(

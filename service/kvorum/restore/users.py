@@ -21,8 +21,8 @@ from kvorum.mvcc.auth import Token, UsersTable, change_users
 from kvorum.mvcc.changes import are_same_users, lasting_users
 from kvorum.mvcc.commands import AddRole, AddUser, Change, GrantRole, Mode, SetMode, SetPassword
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.snapshot import UsersBlock
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.users import UsersBlock
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Passwords
 from kvorum.raft.types import EntryId, Index

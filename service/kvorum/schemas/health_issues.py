@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.structs import force_setattr
 
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
+from kvorum.schemas.space import LOWER_A_BUDGET, advice_for_space, is_relieved
 from kvorum.util.shell import in_backticks, positional
 from kvorum.util.sizes import duration_text, size_text
 
@@ -29,9 +30,6 @@ type Severity = Literal["critical", "warning", "notice"]
 
 A notice describes a past or coming event, and the cluster can be healthy despite it.
 """
-FULL_MIN: Final = 0.9
-"""A store at or below this fraction of its quota is not full because of its own size."""
-_LOWER: Final = "lower a budget with `kvorum retention set PREFIX --bytes SIZE`"
 NOTICES_MAX: Final = 5
 SHORT_LIFETIME_S: Final = 12 * 3600
 """A credential with a shorter lifetime is usually meant to expire, so it raises no alert."""
@@ -233,7 +231,9 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
     store = max(stores, key=lambda candidate: (candidate.is_full, _fill(candidate)))
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
     reserved_bytes = store.reserved_bytes
-    if store.is_full and _fill(store) <= FULL_MIN:
+    if store.is_full and (
+        not store.quota_bytes or is_relieved(store.size_bytes, store.quota_bytes)
+    ):
         text = (
             f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
             "with `etcdctl alarm disarm`), or the leader has a smaller QUOTA_BYTES"
@@ -369,22 +369,6 @@ def check_placement(
 # --- The quota that retention budgets reserve ------------------------------------------------
 
 
-def advice_for_space(usual: str, reserved_bytes: int, quota_bytes: int) -> str:
-    """Return how to get space in a store. ``usual`` is the advice for one without budgets.
-
-    A budget counts in full from its declaration on, so deleting keys does not free that space.
-    """
-    if not reserved_bytes:
-        return usual
-    reserved = f"retention budgets reserve {size_text(reserved_bytes)}"
-    if 0 < quota_bytes * FULL_MIN < reserved_bytes:
-        return (
-            f"{reserved}, so deleting keys cannot free enough: {_LOWER}, or raise QUOTA_BYTES on "
-            "all nodes"
-        )
-    return f"{usual}. Of the used space, {reserved}; to free some of that, {_LOWER}"
-
-
 def large_budgets_warning(reserved_bytes: int, quota_bytes: int) -> str:
     """Return a warning if the budgets exceed half of the quota, or else ""."""
     if not 0 < quota_bytes < 2 * reserved_bytes:
@@ -392,8 +376,8 @@ def large_budgets_warning(reserved_bytes: int, quota_bytes: int) -> str:
     left_bytes = max(quota_bytes - reserved_bytes, 0)
     return (
         f"retention budgets reserve {size_text(reserved_bytes)}, more than half of the quota of "
-        f"{size_text(quota_bytes)}, which leaves {size_text(left_bytes)} for keys: {_LOWER}, or "
-        "raise QUOTA_BYTES on all nodes"
+        f"{size_text(quota_bytes)}, which leaves {size_text(left_bytes)} for keys: "
+        f"{LOWER_A_BUDGET}, or raise QUOTA_BYTES on all nodes"
     )
 
 

@@ -1,9 +1,10 @@
 """Mutants of leases, transactions, history, watches, locks and log time."""
 
 from kvorum.mvcc import apply
-from kvorum.mvcc.apply import Quota, Writes
+from kvorum.mvcc.apply import Writes
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.quota import Quota
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import StoreReads
 from kvorum.node.consensus.log_time import EmptyBatches, LogTime
@@ -50,7 +51,7 @@ STATES = (
             Edit(
                 apply.Branch,
                 "__init__",
-                "raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))",
+                "raise CommandRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))",
                 "break",
             ),
         ),
@@ -63,8 +64,8 @@ STATES = (
             Edit(
                 Quota,
                 "settle",
-                "* 100 > quota_bytes * RELIEF_PERCENT",
-                "> quota_bytes",
+                "is_relieved(self.used_bytes, self.max_bytes)",
+                "self.used_bytes <= self.max_bytes",
             ),
         ),
     ),
@@ -72,7 +73,7 @@ STATES = (
         "leases-not-in-quota",
         "existing leases do not count toward the quota",
         ("twin",),
-        (Edit(Quota, "_used_bytes", "self.lease_bytes * self._leases.granted", "0"),),
+        (Edit(Quota, "recount", "lease_cost_bytes(state.level)", "0"),),
     ),
     Mutant(
         "recent-history-unbounded",

@@ -1,8 +1,10 @@
 """Mutants of the verification of stored data, and the kit that detects them."""
 
+from types import ModuleType
+
 from msgspec.structs import replace
 
-from kvorum.mvcc import verification
+from kvorum.mvcc.tables import leases, members, outcomes, store, users
 from kvorum.node.consensus import snapshots
 from kvorum.node.integrity.scrub import DiskScrub, MemoryScrub
 from kvorum.storage.scrub import StoredFiles
@@ -30,18 +32,18 @@ def _mutant(name: str, description: str, *edits: Edit) -> Mutant:
     return Mutant(name, description, ("corruption",), edits)
 
 
-def _unverified(part: str, function: str) -> Mutant:
-    edit = Edit(verification, function, "_require(", "_require(True or ")
+def _unverified(part: str, table: ModuleType, function: str) -> Mutant:
+    edit = Edit(table, function, "require_intact(", "require_intact(True or ")
     return _mutant(f"{part}-not-verified", f"the hash of the {part} is not recomputed", edit)
 
 
 CORRUPTION = (
-    _unverified("records", "verified_records"),
-    _unverified("history", "verified_events"),
-    _unverified("leases", "verified_leases"),
-    _unverified("outcomes", "verified_outcomes"),
-    _unverified("users", "verified_users"),
-    _unverified("members", "verify_members"),
+    _unverified("records", store, "verified_records"),
+    _unverified("history", store, "verified_events"),
+    _unverified("leases", leases, "verified_leases"),
+    _unverified("outcomes", outcomes, "verified_outcomes"),
+    _unverified("users", users, "verified_users"),
+    _unverified("members", members, "_verified"),
     _mutant(
         "memory-not-scrubbed",
         "only snapshots and backups verify the data",

@@ -1,11 +1,11 @@
 """Mutants of times, authors and retained histories, each with the check that must detect it."""
 
-from kvorum.mvcc.apply import Execution
 from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.history_sources import TableSource
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables import retention
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
@@ -52,7 +52,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "forget-spares-the-window",
             "erasing a key leaves its values in the store's history",
-            Edit(Execution, "_change_retention", "store.compact(store.revision)", "pass"),
+            Edit(type(retention.RETENTION), "execute", "store.compact(store.revision)", "pass"),
         ),
         "was not forgotten",
     ),
@@ -68,7 +68,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "backup-without-declarations",
             "a backup lacks the declarations",
-            Edit(StateMachine, "freeze", "self.retention.declarations", "()"),
+            Edit(type(retention.RETENTION), "for_backup", "state[self].declarations", "()"),
         ),
         "a backup declares",
     ),

@@ -8,10 +8,10 @@ import pytest
 from kvorum.mvcc.commands import LeaseGrant, Put, Stamp, encode_batch
 from kvorum.mvcc.commands import encode_command as encoded
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
+from kvorum.schemas.space import KEY_BYTES
 from tests.faults.mutants.coordination import STATES
 from tests.faults.mutants.hunt import fails
 from tests.faults.mutants.mutant import Mutant

@@ -19,7 +19,7 @@ from typing import Any
 
 from kvorum.cli.main import main
 from kvorum.mvcc.leases import Leases
-from kvorum.mvcc.snapshot import RowKind
+from kvorum.mvcc.tables.store_blocks import RowKind
 from kvorum.node.status.load.accounts import SOURCES_MAX, TopK
 from kvorum.node.status.load.exchange import LoadExchange
 

@@ -34,8 +34,8 @@ from kvorum.mvcc.commands import (
     WriteOp,
 )
 from kvorum.mvcc.event_history import EVENT_BYTES
-from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES
 from kvorum.mvcc.types import Event, Outcome, Record, Status
+from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES
 
 _RELATIONS: dict[Relation, Callable[[Any, Any], bool]] = {
     Relation.EQUAL: eq,
@@ -339,7 +339,7 @@ def size_of(records: dict[bytes, Record]) -> int:
 
 
 def counted(key: bytes, value: bytes, lease: str, content_type: str) -> int:
-    own = IMPLICIT_LEASE_BYTES if lease.startswith("ttl-") else 0
+    own = LEASE_BYTES if lease.startswith("ttl-") else 0
     return KEY_BYTES + len(key) + len(value) + len(content_type) + own
 
 

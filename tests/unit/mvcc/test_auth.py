@@ -31,6 +31,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.types import KeyRange, Status, single_key
 from tests.unit.mvcc.users_bench import ALL, READ_A, ROOT, UsersBench, full_bench, restored
 
@@ -306,7 +307,7 @@ def test_a_restored_cluster_has_users_and_service_tokens_but_no_logins() -> None
 
 def test_a_copy_for_tests_can_be_without_users() -> None:
     machine = full_bench().machine
-    machine.rebase(100, with_users=False)
+    machine.rebase(100, {USERS: auth.UsersTable()})
     assert machine.users.is_untouched
     assert machine.users.mode is Mode.OFF
 

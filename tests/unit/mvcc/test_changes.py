@@ -37,8 +37,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.commands import encode_batch as encode_entry
 from kvorum.mvcc.event_history import NOT_HELD
-from kvorum.mvcc.snapshot import BLOCK_ITEMS
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.interface import BLOCK_ITEMS
 from tests.support.mvcc.frozen_blocks import copy_of
 
 UNLIMITED = 1 << 64

@@ -22,6 +22,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import Outcome, Renewed, Status, implicit_lease_id, is_implicit
 
@@ -331,7 +332,7 @@ def test_leases_are_part_of_the_states_hash() -> None:
         leases = Leases()
         for row in rows:
             leases.load(row)
-        return StateMachine(leases=leases).state_hash
+        return StateMachine({LEASES: leases}).state_hash
 
     hashes = {state_hash(), state_hash(("a", 10, 20)), state_hash(("a", 10, 21))}
     assert len(hashes) == 3

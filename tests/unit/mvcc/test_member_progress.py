@@ -89,5 +89,5 @@ def test_snapshots_keep_progress_and_backups_omit_it():
 
 
 def test_a_snapshot_below_the_level_must_not_have_progress():
-    with pytest.raises(SnapshotDamaged, match="records of progress at format level 8"):
+    with pytest.raises(SnapshotDamaged, match="ProgressBlock at format level 8"):
         copy_of(machine_with_progress(level=8))

@@ -23,8 +23,9 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, LEASE_BYTES
+from kvorum.mvcc.tables.fullness import FULLNESS, Fullness
 from kvorum.mvcc.types import Outcome, Status
+from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES
 
 KEEP = (100_000,) * 5
 
@@ -169,12 +170,12 @@ BIG_TYPE = "a/" + "b" * 200
 
 WAYS = [
     (Put("w", b"k", b"1"), 0),
-    (Put("w", b"k", b"1", ttl_ms=9), IMPLICIT_LEASE_BYTES),
-    (Put("w", b"k", b"1", ttl_ms=9, content_type=BIG_TYPE), IMPLICIT_LEASE_BYTES + len(BIG_TYPE)),
+    (Put("w", b"k", b"1", ttl_ms=9), LEASE_BYTES),
+    (Put("w", b"k", b"1", ttl_ms=9, content_type=BIG_TYPE), LEASE_BYTES + len(BIG_TYPE)),
     (Put("w", b"k", b"1", content_type=BIG_TYPE), len(BIG_TYPE)),
     (Put("w", b"k", b"1", lease="granted"), 0),
     (Txn("w", (), (PutOp(b"k", b"1"),)), 0),
-    (Txn("w", (), (PutOp(b"k", b"1", ttl_ms=9),)), IMPLICIT_LEASE_BYTES),
+    (Txn("w", (), (PutOp(b"k", b"1", ttl_ms=9),)), LEASE_BYTES),
     (Txn("w", (), (PutOp(b"k", b"1", content_type=BIG_TYPE),)), len(BIG_TYPE)),
 ]
 
@@ -202,7 +203,7 @@ def test_the_quota_includes_per_key_overhead(
 
 
 def test_the_full_state_is_part_of_the_state_hash() -> None:
-    assert StateMachine(is_full=True).state_hash != StateMachine().state_hash
+    assert StateMachine({FULLNESS: Fullness(is_full=True)}).state_hash != StateMachine().state_hash
 
 
 @pytest.mark.parametrize(("level", "granted"), [(LEASE_QUOTA_LEVEL - 1, 5), (LEASE_QUOTA_LEVEL, 3)])

@@ -64,5 +64,5 @@ def test_a_snapshot_below_level_9_cannot_contain_typed_results() -> None:
     run(machine, *COMMANDS)
     head, outcomes, *_ = machine.freeze().blocks()
     restore.add(bytes((RESULTS_LEVEL - 1,)) + head[1:])
-    with pytest.raises(SnapshotDamaged, match="typed results at format level 8"):
+    with pytest.raises(SnapshotDamaged, match="ResultBlock at format level 8"):
         restore.add(outcomes)

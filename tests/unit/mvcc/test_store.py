@@ -14,8 +14,9 @@ from kvorum.mvcc import store as levels
 from kvorum.mvcc import store as store_reads
 from kvorum.mvcc.commands import PutOp
 from kvorum.mvcc.event_history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, EventHistory
-from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, Store
+from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Folder, KeyRange, Level, Record, implicit_lease_id, prefix_range
+from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES
 
 # --- the present ------------------------------------------------------------------------
 
@@ -47,7 +48,7 @@ def test_size_follows_overwrites_and_deletes(store: Store) -> None:
     store.put(b"key", b"1")
     assert store.size_bytes == KEY_BYTES + 4
     store.put(b"key", b"1", "ttl-4", "a/b")
-    assert store.size_bytes == KEY_BYTES + IMPLICIT_LEASE_BYTES + 7
+    assert store.size_bytes == KEY_BYTES + LEASE_BYTES + 7
     store.put(b"key", b"1", "granted")
     assert store.size_bytes == KEY_BYTES + 4
     store.put(b"", b"")

@@ -7,9 +7,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.members import CLUSTER
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import Introduction
 from kvorum.node.integrity.state_check import CHECKS_KEPT_MAX, StateComparison
 from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
@@ -36,7 +34,7 @@ from tests.unit.node.service_bench import ServiceBench
 def confirmed_bench() -> ServiceBench:
     """Return a follower whose leader has responded to its first ReadIndex request."""
     bench = ServiceBench()
-    bench.machine._members.introduce(CLUSTER, Introduction("uid", ""))
+    bench.machine._cluster.set_uid("uid")
     freshness, state = bench.leadership.freshness, bench.core.state
     read = ReadState(freshness.request_confirmation(), Index(0), Term(0))
     freshness.on_read_state(state.log, read, Term(0))

@@ -198,7 +198,7 @@ async def test_a_full_store_gives_the_same_error_as_for_a_put(
     await post(app, b"/elections/led", b'{"lease":"a"}')
     service.quota_bytes = service.store_info().size_bytes + 1
     put = await call(app, "PUT", b"/key/k", headers=[JSON], body=b'{"value":"%b"}' % (b"x" * 90))
-    assert "are used (QUOTA_BYTES); " in put.json["detail"]
+    assert "are used (the leader's QUOTA_BYTES); " in put.json["detail"]
     claimed = await post(app, b"/%b/n" % kind, b'{"lease":"a"}')
     assert (claimed.status, claimed.json["type"]) == (put.status, put.json["type"])
     assert claimed.json["detail"] == put.json["detail"]

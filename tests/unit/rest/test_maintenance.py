@@ -20,8 +20,8 @@ from kvorum.mvcc.commands import (
     Relation,
     Txn,
 )
-from kvorum.mvcc.store import KEY_BYTES, LEASE_BYTES
 from kvorum.node.consensus.snapshots import Backup
+from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
 from tests.support.rest.stream_client import StreamClient

@@ -10,11 +10,11 @@ from litestar.types import ASGIApp
 
 from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, TooLarge
 from kvorum.mvcc.commands import Compact, Compare, Field, LeaseGrant, Relation, WriteOp
-from kvorum.mvcc.store import KEY_BYTES
 from kvorum.rest import txn
 from kvorum.rest.json_body import decode_body
 from kvorum.rest.schemas import BatchBody, TxnBody
 from kvorum.rest.types import RestOptions, TxnRequest
+from kvorum.schemas.space import KEY_BYTES
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import OPTIONS, FakeService
 from tests.support.rest.routes import DOCUMENT

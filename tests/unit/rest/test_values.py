@@ -8,10 +8,9 @@ from litestar.types import ASGIApp
 from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Compact, LeaseGrant
-from kvorum.mvcc.store import KEY_BYTES
-from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
+from kvorum.mvcc.types import Exceeded
 from kvorum.node.status.views import StoreInfo
-from kvorum.rest.errors import quota_detail
+from kvorum.schemas.space import KEY_BYTES, Limit
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
 
@@ -309,14 +308,14 @@ async def test_a_full_store_returns_507(app: ASGIApp, service: FakeService) -> N
 
 
 @pytest.mark.parametrize(
-    ("method", "path", "body"),
+    ("method", "path", "body", "needed"),
     [
-        ("PUT", b"/key/l", b'{"value":"%b"}' % (b"x" * 398)),
-        ("PATCH", b"/key/zero", b'{"oldValue":0,"newValue":"%b"}' % (b"x" * 398)),
+        ("PUT", b"/key/l", b'{"value":"%b"}' % (b"x" * 398), KEY_BYTES + 401),
+        ("PATCH", b"/key/zero", b'{"oldValue":0,"newValue":"%b"}' % (b"x" * 398), 399),
     ],
 )
 async def test_a_quota_error_reports_the_usage(
-    app: ASGIApp, service: FakeService, method: str, path: bytes, body: bytes
+    app: ASGIApp, service: FakeService, method: str, path: bytes, *, body: bytes, needed: int
 ) -> None:
     service.quota_bytes = 1500
     await call(app, "PUT", b"/key/zero", headers=[JSON], body=b'{"value":0}')
@@ -325,8 +324,8 @@ async def test_a_quota_error_reports_the_usage(
     reply = await call(app, method, path, headers=[JSON], body=body)
     assert reply.status == 507
     assert reply.json["detail"] == (
-        f"a value of 400 bytes does not fit: {used:,} of 1,500 bytes are used (QUOTA_BYTES); "
-        "write less, delete keys, or raise the quota"
+        f"a write that needs {needed} B does not fit: {used:,} of 1,500 bytes are used "
+        "(the leader's QUOTA_BYTES); write less, delete keys, or raise the quota"
     )
     assert (await put(app, b'{"value":"%b"}' % (b"x" * 608))).status == 200
 
@@ -336,7 +335,7 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
     await put(app, b'{"value":"%b"}' % (b"x" * 490))
     reply = await call(app, "PUT", b"/key/l", headers=[JSON], body=b'{"value":1}')
     assert reply.json["detail"] == (
-        "the store is full: 749 of 756 bytes are used (QUOTA_BYTES); "
+        "the store is full: 749 of 756 bytes are used (the leader's QUOTA_BYTES); "
         "delete keys until at most 90 % are used, or raise the quota"
     )
     assert reply.json["message"] == "the store is full: delete keys, or raise its quota"
@@ -351,41 +350,24 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
         (12 << 30, 16 << 30, "12 of 16 GiB"),
     ],
 )
-async def test_the_numbers_are_in_the_quotas_unit(
-    service: FakeService, size_bytes: int, quota_bytes: int, expected: str
+def test_the_numbers_are_in_the_quotas_unit(
+    size_bytes: int, quota_bytes: int, expected: str
 ) -> None:
-    store = replace(service.store_info(), size_bytes=size_bytes, quota_bytes=quota_bytes)
-    outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    detail = quota_detail(outcome, store)
-    assert detail.startswith(f"the write does not fit: {expected} are used (QUOTA_BYTES)")
+    detail = Exceeded(Limit.STORE, size_bytes, quota_bytes, 5 << 20, 0).describe()
+    assert detail.startswith(f"a write that needs 5.0 MiB does not fit: {expected} are used")
 
 
-@pytest.mark.parametrize(("is_full", "value_bytes"), [(True, None), (True, 9), (False, 5 << 20)])
-async def test_a_quota_error_mentions_the_smaller_quota_of_the_leader(
-    service: FakeService, is_full: bool, value_bytes: int | None
-) -> None:
-    store = replace(service.store_info(), size_bytes=1 << 20, quota_bytes=95 << 20, is_full=is_full)
-    outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert quota_detail(outcome, store, value_bytes) == (
-        "1 of 95 MiB are used by this node's quota, but the leader's smaller QUOTA_BYTES "
-        "applies; set the same value on all nodes"
-    )
+def test_a_quota_error_mentions_a_manually_raised_alarm() -> None:
+    assert "NOSPACE alarm" in Exceeded(Limit.ALARM, 1, 95 << 20, 1, 0).describe()
 
 
-async def test_a_quota_error_mentions_a_manually_raised_alarm(service: FakeService) -> None:
-    info = service.store_info()
-    store = replace(info, size_bytes=1, quota_bytes=95 << 20, is_full=True, alarms=(1,))
-    outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert "NOSPACE alarm" in quota_detail(outcome, store)
-
-
-async def test_a_quota_error_has_no_numbers_without_a_local_quota(
+async def test_a_quota_error_has_the_leaders_numbers_without_a_local_quota(
     app: ASGIApp, service: FakeService
 ) -> None:
     service.quota_bytes = KEY_BYTES
     service.store_info = _without_quota(service.store_info)  # type: ignore[method-assign] # only here
     reply = await put(app, b'{"value":1}')
-    assert reply.json["detail"] == "the store is full: delete keys, or raise its quota"
+    assert "0 of 256 bytes are used (the leader's QUOTA_BYTES)" in reply.json["detail"]
 
 
 def _without_quota(store_info: Callable[[], StoreInfo]) -> Callable[[], StoreInfo]:

@@ -2,8 +2,7 @@
 
 A node rejects a transaction that would exceed the quota, and then rejects all growth, by any
 client, until a tenth of the quota is free. A change must therefore fit after each of its
-transactions, and not only at its end. This module repeats the accounting of
-:class:`kvorum.mvcc.apply.Quota`, which the client package must not import.
+transactions, and not only at its end.
 """
 
 from collections.abc import Iterable
@@ -12,11 +11,8 @@ from typing import NamedTuple
 from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.key_changes import KeyChange, Value
 from kvorum.client.model import JSON_TYPE, KeyValue
-from kvorum.schemas.health_issues import FULL_MIN
+from kvorum.schemas.space import RELIEF_PERCENT, charge, is_relieved
 from kvorum.util.sizes import size_text
-
-KEY_BYTES = 256
-TTL_BYTES = 320
 
 
 class Space(NamedTuple):
@@ -29,7 +25,7 @@ class Space(NamedTuple):
     @property
     def has_alarm(self) -> bool:
         """Whether the store rejects puts for a reason that deletes do not remove."""
-        return self.is_full and self.used_bytes <= self.quota_bytes * FULL_MIN
+        return self.is_full and is_relieved(self.used_bytes, self.quota_bytes)
 
     def accepts(self, transactions: Iterable[Iterable[KeyChange]]) -> bool:
         """Return whether the quota allows each of these transactions in turn."""
@@ -42,7 +38,7 @@ class Space(NamedTuple):
             used_bytes += added_bytes
             if added_bytes > 0 and (is_full or used_bytes > self.quota_bytes):
                 return False
-            is_full = is_full and used_bytes > self.quota_bytes * FULL_MIN
+            is_full = is_full and not is_relieved(used_bytes, self.quota_bytes)
         return True
 
     def shortage(self, changes: Iterable[KeyChange]) -> str:
@@ -53,7 +49,7 @@ class Space(NamedTuple):
             text += f", which is {size_text(needed_bytes - self.quota_bytes)} too much"
         text += f", and the quota is {size_text(self.quota_bytes)}"
         if self.is_full:
-            return f"{text}. The store is full until at most {FULL_MIN:.0%} of that is used"
+            return f"{text}. The store is full until at most {RELIEF_PERCENT} % of that is used"
         return text
 
 
@@ -61,12 +57,12 @@ def growth_bytes(change: KeyChange) -> int:
     """Return how much more of the quota the store uses after a change."""
     # Only a TTL's own lease goes with its key. Counting any lease errs towards trying the change.
     has_lease = isinstance(change.old, KeyValue | Spooled) and bool(change.old.lease)
-    freed_bytes = _charge(change.key, change.old) + (TTL_BYTES if has_lease else 0)
-    return _charge(change.key, change.new) - freed_bytes
+    freed_bytes = _charge(change.key, change.old, has_ttl=has_lease)
+    return _charge(change.key, change.new, has_ttl=False) - freed_bytes
 
 
-def _charge(key: str, value: Value | None) -> int:
+def _charge(key: str, value: Value | None, *, has_ttl: bool) -> int:
     if value is None:
         return 0
-    type_bytes = 0 if value.content_type == JSON_TYPE else len(value.content_type)
-    return KEY_BYTES + len(key.encode()) + len(value.raw) + type_bytes
+    content_type = "" if value.content_type == JSON_TYPE else value.content_type
+    return charge(key.encode(), len(value.raw), content_type, has_ttl=has_ttl)

@@ -71,7 +71,7 @@ class SelfIntroduction:
 class OriginRecord:
     """Keeps the record in the replicated state, so that later members and backups have it too.
 
-    Each membership change drops it (:mod:`kvorum.mvcc.members`).
+    Below format level 12, each membership change drops it.
     """
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
@@ -82,7 +82,7 @@ class OriginRecord:
 
     def tick(self) -> None:
         context = self._context
-        if not self._record or restore_record_id(self._record) in context.machine.members:
+        if not self._record or self._record in context.machine.restore_history:
             self._next_attempt_s = 0.0
             return
         now_s = context.clock.monotonic_s()

@@ -164,6 +164,7 @@ class Driver:
         self._periodic_leader: NodeId | None = None  # as the periodic work last saw it
         self._is_starting = True
         self._registered = set(context.machine.members)
+        self._restores = context.machine.restore_history  # It registers the initial members.
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
         self._saving: Save | None = None
@@ -479,8 +480,13 @@ class Driver:
 
     def _save_registrations(self) -> None:
         """Store that new registrations are committed, or a restart would make their voters late."""
-        if self._machine.members.keys() != self._registered:
-            self._registered = set(self._machine.members)
+        machine = self._machine
+        if (
+            machine.members.keys() != self._registered
+            or machine.restore_history is not self._restores
+        ):
+            self._registered = set(machine.members)
+            self._restores = machine.restore_history
             self._core.save_commit()
 
     def _probe_freshness(self) -> None:

@@ -507,7 +507,7 @@ def _is_new_grant(request_id: str, outcome: Outcome) -> bool:
     Raises ``Full`` or ``Conflict`` if it was not granted.
     """
     if outcome.status is Status.FULL:
-        raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
+        raise Full(outcome.detail)
     if outcome.changed:  # a grant never changes keys
         raise Conflict(
             f"the request ID {request_id} was already used by a different kind of request; "
@@ -593,7 +593,7 @@ async def _cancel_withdrawal(store: ReadWriteService, key: bytes, lease: str) ->
         unchanged = _unchanged_since(key, record.create_revision)
         outcome = await store.write(store.new_request_id(), (unchanged,), (again,))
         if outcome.status is Status.FULL:
-            raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
+            raise Full(outcome.detail)
 
 
 def _unchanged_since(key: bytes, revision: int) -> Compare:
@@ -939,7 +939,7 @@ def _check_outcome(outcome: Outcome, lease: str) -> None:
             f"there is no lease {lease!r}: it expired, was revoked or never existed"
         )
     if outcome.status is Status.FULL:
-        raise Full(outcome.detail, is_lease_limit=outcome.is_lease_limit)
+        raise Full(outcome.detail)
 
 
 def _still_queued(request_id: str) -> OutcomeUnknown:

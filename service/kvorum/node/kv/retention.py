@@ -26,7 +26,6 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.history_reads import describe_table, prefix_text
 from kvorum.node.kv.writes import ReadWriteService
 from kvorum.schemas.conventions import DECLARATIONS_MAX
-from kvorum.schemas.health_issues import advice_for_space
 from kvorum.schemas.retention import (
     AGE_S_MAX,
     BUDGET_BYTES_MAX,
@@ -35,13 +34,11 @@ from kvorum.schemas.retention import (
     Discards,
     RetentionItem,
 )
-from kvorum.util.sizes import size_text
 
 _REJECTIONS: Final = (
     PREFIX_OVERLAPS_MESSAGE,
     PREFIXES_FULL_MESSAGE,
     PREFIX_MISSING_MESSAGE,
-    NO_ROOM_FOR_BUDGET_MESSAGE,
 )
 
 
@@ -98,6 +95,8 @@ class RetentionAdmin:
         outcome = await self._service.change_retention(command)
         if outcome.message in _REJECTIONS and not isinstance(command, ForgetKey):
             raise self._error(outcome.message, command)
+        if outcome.message == NO_ROOM_FOR_BUDGET_MESSAGE and isinstance(command, SetRetention):
+            raise _no_room(command, outcome.detail)
         return outcome
 
     async def preview(self, command: RetentionCommand) -> RetentionPreview:
@@ -127,9 +126,8 @@ class RetentionAdmin:
             raise self._error(conflict, command)
         declaration = machine.retention.declaration_after(command)
         growth_bytes = machine.retention.growth_bytes(declaration)
-        exceeds_quota = 0 < quota_bytes < machine.size_bytes + growth_bytes
-        if growth_bytes > 0 and (machine.is_full or exceeds_quota):
-            raise self._error(NO_ROOM_FOR_BUDGET_MESSAGE, command)
+        if growth_bytes > 0 and (exceeded := machine.exceeded_by(growth_bytes, quota_bytes)):
+            raise _no_room(command, exceeded.describe())
         if table is None:
             return retention_table.Discards()
         by_budget = table.beyond_budget(declaration.bytes_max)
@@ -162,17 +160,15 @@ class RetentionAdmin:
                 f"{DECLARATIONS_MAX} prefixes already retain their history, which is the limit; "
                 "remove one, or declare a common parent instead"
             )
-        if message == PREFIX_MISSING_MESSAGE:
-            hint = f"did you mean {others}?" if others else "see `kvorum retention list`"
-            return RetentionNotFound(f"no retention is declared for the prefix {prefix!r}; {hint}")
-        quota_bytes = self._context.options.quota_bytes
-        usage = f"{size_text(machine.size_bytes)} of {size_text(quota_bytes)} are used or reserved"
-        usual = "choose a smaller budget, delete keys, or raise QUOTA_BYTES on all nodes"
-        advice = advice_for_space(usual, machine.retention.reserved_bytes, quota_bytes)
-        return Full(
-            f"the budget for {prefix!r} does not fit into the quota, which reserves it in full "
-            f"({'the store is full' if machine.is_full else usage}); {advice}"
-        )
+        hint = f"did you mean {others}?" if others else "see `kvorum retention list`"
+        return RetentionNotFound(f"no retention is declared for the prefix {prefix!r}; {hint}")
+
+
+def _no_room(command: SetRetention, why: str) -> Full:
+    return Full(
+        f"the budget for {prefix_text(command.prefix)!r} does not fit into the quota, which "
+        f"reserves it in full; choose a smaller one, or make room: {why}"
+    )
 
 
 def _check_declaration(command: SetRetention) -> None:

@@ -20,8 +20,8 @@ from msgspec import Struct
 from kvorum.errors import Overloaded
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import charge_of
 from kvorum.mvcc.types import KeyRange
+from kvorum.mvcc.usage import charge_of
 
 STEP_ITEMS: Final = 256
 """The keys or events that one step examines."""

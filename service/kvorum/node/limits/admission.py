@@ -10,11 +10,11 @@ from math import ceil
 from typing import Final
 
 from kvorum.mvcc.commands import LeaseGrant, decode_command
-from kvorum.mvcc.store import LEASE_BYTES
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.limits.memory import LARGE_WRITE_BYTES, MemoryGuard
+from kvorum.schemas.space import LEASE_BYTES
 
 _SWEPT_PER_S: Final = 25_600
 _SWEPT_MAX: Final = 2560

@@ -7,16 +7,16 @@ from itertools import islice
 from math import inf
 from typing import Final
 
-from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.store import StoreReads
+from kvorum.mvcc.types import FULL_MESSAGE
 from kvorum.net.shared_limits import SharedLimit, top_prefix
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.limits.admission import LockWaiters, WriteAdmission
 from kvorum.node.limits.memory import MemoryGuard
 from kvorum.node.options import QUEUE_LENGTH_MAX
-from kvorum.schemas.health_issues import IssueKind, LimitIssue, advice_for_space
+from kvorum.schemas.health_issues import IssueKind, LimitIssue
 from kvorum.telemetry.metrics.process import LimitSample
 from kvorum.util.logs import Throttle
 from kvorum.util.sizes import size_text
@@ -212,28 +212,5 @@ class FullStore:
             _log.info("the store accepts writes again: it is no longer full", extra=sizes)
 
     def _why(self) -> str:
-        if self._machine.alarms:
-            return ALARM_RAISED
-        if is_leader_quota_smaller(self._machine.size_bytes, self._options.quota_bytes):
-            return f"the store is full: {LEADERS_IS_SMALLER}"
-        usual = "delete keys until a tenth of the quota is free, or raise QUOTA_BYTES on all nodes"
-        reserved_bytes = self._machine.retention.reserved_bytes
-        advice = advice_for_space(usual, reserved_bytes, self._options.quota_bytes)
-        return f"the store is full. {advice[0].upper()}{advice[1:]}"
-
-
-ALARM_RAISED: Final = (
-    "the store is marked full because the NOSPACE alarm was raised; clear it with "
-    "`etcdctl alarm disarm`"
-)
-LEADERS_IS_SMALLER: Final = (
-    "the leader's smaller QUOTA_BYTES applies; set the same value on all nodes"
-)
-
-
-def is_leader_quota_smaller(size_bytes: int, quota_bytes: int) -> bool:
-    """Return whether the store is full only because the leader's quota is below this node's.
-
-    That is so if this node has no quota (0), or ``size_bytes`` is within ``RELIEF_PERCENT`` of it.
-    """
-    return not quota_bytes or size_bytes * 100 <= quota_bytes * RELIEF_PERCENT
+        exceeded = self._machine.exceeded_by(1, self._options.quota_bytes)
+        return FULL_MESSAGE if exceeded is None else exceeded.describe()

@@ -23,7 +23,6 @@ from kvorum.rest.errors import (
     FULL,
     TOO_LARGE,
     command_error,
-    quota_detail,
     replay_headers,
 )
 from kvorum.rest.framework import (
@@ -130,7 +129,7 @@ class ChangesetController(Controller):
         page = await kv.reverts.step(request_id, changeset, _position(cursor), label)
         outcome = page.outcome
         if outcome is not None and not outcome.success:
-            raise command_error(outcome, detail=quota_detail(outcome, kv.store_info()))
+            raise command_error(outcome)
         items = [_item(item, None) for item in page.items]
         body = _response(kv, request_id, changeset, page, items)
         return Response(body, () if outcome is None else replay_headers(outcome))

@@ -39,7 +39,6 @@ from kvorum.rest.errors import (
     VALUE_MISMATCH,
     command_error,
     command_location,
-    quota_detail,
     replay_headers,
 )
 from kvorum.rest.framework import (
@@ -450,8 +449,7 @@ class IncrementController(Controller):
         outcome = await kv.increment(request_id, request.key(key), by, ttl_ms, label)
         value = incremented_value(outcome)
         if value is None:
-            detail = quota_detail(outcome, kv.store_info())
-            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
+            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL))
         body = IncrementResponse(
             **common_fields(kv, request_id), key=key, value=value, revision=outcome.revision
         )

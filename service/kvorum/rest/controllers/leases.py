@@ -17,7 +17,6 @@ from kvorum.rest.errors import (
     FULL,
     LEASE_NOT_FOUND,
     command_error,
-    quota_detail,
     replay_headers,
 )
 from kvorum.rest.framework import Kv, Limit, RequestId, Response, WriteLabel, in_path, in_query
@@ -207,8 +206,7 @@ async def grant_lease(kv: KvService, request_id: str, data: GrantBody) -> Encode
     if outcome.changed:  # A grant changes no keys, so another request used this id.
         raise command_error(outcome, expected=())
     if outcome.status is not Status.SUCCESS:
-        detail = quota_detail(outcome, kv.store_info())
-        raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
+        raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL))
     body = GrantResponse(
         **common_fields(kv, request_id),
         id=lease,

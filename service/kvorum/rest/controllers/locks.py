@@ -3,8 +3,8 @@
 Both are a queue of waiters, each tied to a lease. The first one holds the lock, or is the leader.
 """
 
-from collections.abc import AsyncGenerator, Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import AsyncGenerator
+from contextlib import nullcontext
 from typing import Annotated, ClassVar
 
 from litestar import Controller, delete, get, post, put
@@ -12,7 +12,7 @@ from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType
 from msgspec.structs import asdict
 
-from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
+from kvorum.errors import Conflict, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
 from kvorum.net.asgi import EncodedResponse, cancel_on_disconnect, encode_json
@@ -20,7 +20,7 @@ from kvorum.node.api import KvService, LeaderWatch, LockService, QueueEntry
 from kvorum.rest import schemas
 from kvorum.rest.controllers import watch
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds
-from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, TOO_LARGE, describe_quota
+from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, TOO_LARGE
 from kvorum.rest.framework import Kv, Limit, Request, RequestId, Response, Stream, in_path, in_query
 from kvorum.rest.json_body import json_value
 from kvorum.rest.keys import NULL, as_json, lifetime, valid_lease
@@ -273,8 +273,8 @@ class ElectionController(Controller):
         _check_name(name)
         value = json_value(data.value, "value", request.options.value_bytes_max)
         lease = valid_lease(data.lease, "lease")
-        with _writing(kv, kv.elections, name):
-            claim = await kv.elections.proclaim(name, lease, value, request_id)
+        _check_writer(kv, kv.elections, name)
+        claim = await kv.elections.proclaim(name, lease, value, request_id)
         return _claim_response(kv, request_id, claim)
 
     @delete("/{name:str}", operation_id="resign", status_code=200, responses=_RELEASE_ERRORS)
@@ -374,40 +374,30 @@ async def join(
         )
     if body.value is not UNSET:
         value = json_value(body.value, "value", value_bytes_max)
-    with _writing(kv, claims, name):
-        if lease:
-            claim = await claims.acquire(
-                name, lease, value, wait_s=wait_s, queue=queue, request_id=request_id
-            )
-        else:
-            claim = await claims.acquire_with_new_lease(
-                name,
-                ttl_ms,
-                value,
-                wait_s=wait_s,
-                queue=queue,
-                request_id=request_id,
-                is_repeatable=is_repeatable,
-            )
+    _check_writer(kv, claims, name)
+    if lease:
+        claim = await claims.acquire(
+            name, lease, value, wait_s=wait_s, queue=queue, request_id=request_id
+        )
+    else:
+        claim = await claims.acquire_with_new_lease(
+            name,
+            ttl_ms,
+            value,
+            wait_s=wait_s,
+            queue=queue,
+            request_id=request_id,
+            is_repeatable=is_repeatable,
+        )
     if not (claim.is_held or queue):
         raise Conflict(f"{name!r} is taken; lease {claim.lease} is queued from an earlier request")
     return EncodedResponse(200, encode_json(_claim_response(kv, request_id, claim)))
 
 
-@contextmanager
-def _writing(kv: KvService, claims: LockService, name: str) -> Iterator[None]:
-    """Require read and write permission on the keys of a lock or election.
-
-    Quota errors from the ``with`` block get a detailed message.
-    """
+def _check_writer(kv: KvService, claims: LockService, name: str) -> None:
+    """Require read and write permission on the keys of a lock or election."""
     keys = prefix_range(claims.key_prefix(name))
     kv.checked((Access.READ, keys), (Access.WRITE, keys))
-    try:
-        yield
-    except Full as error:
-        if error.is_lease_limit:
-            raise
-        raise Full(describe_quota(kv.store_info()) or str(error)) from error
 
 
 async def leave(

@@ -15,9 +15,13 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.errors import KvorumError
-from kvorum.mvcc.auth import AuthChangeRejected
+from kvorum.mvcc.auth import AuthChangeRejected, UsersTable
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.members import Introductions, cluster_entries, restore_record_id
+from kvorum.mvcc.members import ClusterRecords, Introductions
+from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.interface import Contents
+from kvorum.mvcc.tables.members import MEMBERS
+from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.types import Introduction
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
@@ -158,14 +162,13 @@ class _Snapshot(Struct, frozen=True):
     inherited_uid: str
 
 
-def _first_members(uid: str, history: RestoreHistory, directories: dict[str, str]) -> Introductions:
-    """Return the new cluster's table of members, which also holds its UID and its history."""
-    table = cluster_entries(uid)
-    for record in history.records():
-        table[restore_record_id(record)] = Introduction("", "")
-    for voter, directory in directories.items():
-        table[voter] = Introduction(directory, "")
-    return Introductions(table)
+def _first_tables(uid: str, history: RestoreHistory, directories: dict[str, str]) -> Contents:
+    """Return the new cluster's records, and its members with their data directories."""
+    members = {voter: Introduction(directory, "") for voter, directory in directories.items()}
+    return {
+        CLUSTER_RECORDS: ClusterRecords(uid, history.records()),
+        MEMBERS: Introductions(members),
+    }
 
 
 class _Agents:
@@ -343,8 +346,10 @@ class _Agents:
         history |= RestoreHistory(
             first_revisions=frozenset({revision}), origins=frozenset({origin})
         )
-        members = _first_members(uid, history, staged_directories(survey, cluster_id))
-        machine.rebase(revision - former, with_users=options.with_users, members=members)
+        tables = _first_tables(uid, history, staged_directories(survey, cluster_id))
+        if not options.with_users:
+            tables[USERS] = UsersTable()
+        machine.rebase(revision - former, tables)
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))
         elif machine.users.mode is Mode.ON:

@@ -10,10 +10,10 @@ import pytest
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Command, Compact, Delete, Put
 from kvorum.mvcc.event_history import EVENT_BYTES
-from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv import usage
 from kvorum.node.kv.usage import Usage, UsageReport
+from kvorum.schemas.space import KEY_BYTES
 from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 

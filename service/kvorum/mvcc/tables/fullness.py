@@ -1,0 +1,86 @@
+"""The two tables that make a store reject writes: its full state, and the NOSPACE alarms."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from kvorum.mvcc.commands import SetAlarm
+from kvorum.mvcc.format_level import ALARMS_LEVEL
+from kvorum.mvcc.tables.interface import (
+    AdmitBudget,
+    Count,
+    EachBlock,
+    Frozen,
+    Head,
+    Loader,
+    State,
+    Table,
+)
+from kvorum.mvcc.types import Row
+
+
+class Fullness(Struct):
+    """Whether the quota has rejected a write, and the store has not been relieved since."""
+
+    is_full: bool = False
+
+    def relieve(self) -> None:
+        self.is_full = False
+
+
+class _Fullness(Table[Fullness]):
+    """The snapshot's head has the flag."""
+
+    hash_position = 3
+
+    def create(self) -> Fullness:
+        return Fullness()
+
+    def digests(self, state: State) -> Sequence[int]:
+        return [state[self].is_full]
+
+    def freeze(self, state: State) -> Frozen:
+        return Frozen()
+
+    def load(self, state: State, head: Head) -> Loader:
+        state[self].is_full = head.is_full
+        return EachBlock(lambda _block: None)
+
+
+class AlarmBlock(Row, frozen=True, tag=6):
+    """The members that have an alarm, sorted. It is present only if there are any."""
+
+    members: Sequence[Count]
+
+
+class _Alarms(Table[set[int]]):
+    blocks = frozendict({AlarmBlock: ALARMS_LEVEL})
+    commands = (SetAlarm,)
+    hash_position = 8
+
+    def create(self) -> set[int]:
+        return set()
+
+    def digests(self, state: State) -> Sequence[int]:
+        return sorted(state[self])
+
+    def freeze(self, state: State) -> Frozen:
+        return Frozen([AlarmBlock(sorted(state[self]))] if state[self] else ())
+
+    def load(self, state: State, head: Head) -> Loader:
+        return EachBlock(lambda block: state[self].update(block.members))
+
+    def for_backup(self, state: State) -> set[int]:
+        return set()
+
+    def execute(self, state: State, command: SetAlarm, admit_budget: AdmitBudget) -> int:
+        alarms = state[self]
+        if command.is_on == (command.member in alarms):
+            return 0
+        alarms.symmetric_difference_update((command.member,))
+        return 1
+
+
+FULLNESS: Final = _Fullness()
+ALARMS: Final = _Alarms()

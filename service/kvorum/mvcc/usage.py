@@ -1,0 +1,49 @@
+"""The accounting of the bytes that stored keys count toward the quota."""
+
+from collections.abc import Sequence
+
+from kvorum.mvcc.commands import Put, PutOp
+from kvorum.mvcc.types import Record, is_implicit
+from kvorum.schemas.space import charge
+
+
+def charge_of(key: bytes, record: Record | None) -> int:
+    """Return the bytes that a key and its record count toward the quota, or 0 for None."""
+    if record is None:
+        return 0
+    lease = record.lease
+    has_ttl = lease != "" and is_implicit(lease)
+    return charge(key, len(record.value), record.content_type, has_ttl=has_ttl)
+
+
+def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
+    """Return the total bytes that these keys and records count toward the quota."""
+    return sum(map(charge_of, keys, records, strict=True))
+
+
+def charge_of_put(put: Put | PutOp) -> int:
+    """Return the bytes that the record created by ``put`` would count toward the quota."""
+    has_ttl = is_implicit(put.lease) if put.lease else put.ttl_ms > 0
+    return charge(put.key, len(put.value), put.content_type, has_ttl=has_ttl)
+
+
+class Usage:
+    """The size of a store's keys. It is derived from them, so no snapshot contains it."""
+
+    __slots__ = ("size_bytes",)
+
+    def __init__(self) -> None:
+        self.size_bytes = 0
+
+    def account(self, key: bytes, old: Record | None, new: Record | None) -> None:
+        """Count the change of a key's record, where None is a missing key.
+
+        The store calls this for every record that it writes, deletes or loads.
+        """
+        if old is None:
+            growth_bytes = charge_of(key, new)
+        elif new is not None and new.lease == old.lease and new.content_type == old.content_type:
+            growth_bytes = len(new.value) - len(old.value)
+        else:
+            growth_bytes = charge_of(key, new) - charge_of(key, old)
+        self.size_bytes += growth_bytes

@@ -1,0 +1,91 @@
+"""What data costs in the store's quota, and the wording of a write that does not fit.
+
+Nodes decide by these costs, so changing one would make replicas of different releases diverge.
+"""
+
+from enum import IntEnum
+from typing import Final
+
+from kvorum.util.sizes import size_text
+
+KEY_BYTES: Final = 256
+"""The fixed cost of a key, in addition to its name, value and content type."""
+LEASE_BYTES: Final = 320
+"""The cost of a granted lease, and of a key's own TTL."""
+RELIEF_PERCENT: Final = 90
+"""A full store accepts growth again once its size is at or below this share of the quota."""
+
+
+def charge(key: bytes, value_bytes: int, content_type: str, *, has_ttl: bool) -> int:
+    """Return the bytes that a key counts toward a quota, which approximate its memory use.
+
+    ``content_type`` is "" for JSON. ``has_ttl`` is false for a key that is attached to a lease.
+    """
+    size_bytes = KEY_BYTES + len(key) + value_bytes + len(content_type)
+    return size_bytes + LEASE_BYTES if has_ttl else size_bytes
+
+
+def is_relieved(used_bytes: int, quota_bytes: int) -> bool:
+    """Return whether a store that was full has shrunk enough to accept growth again."""
+    return used_bytes * 100 <= quota_bytes * RELIEF_PERCENT
+
+
+class Limit(IntEnum):
+    """The limit that rejected a write. The numbers are stored in snapshots."""
+
+    ALARM = 0  # An operator has raised the NOSPACE alarm.
+    STORE = 1  # The write alone would exceed QUOTA_BYTES, but smaller ones still fit.
+    FULL = 2  # The store is full until it is relieved.
+
+
+LOWER_A_BUDGET: Final = "lower a budget with `kvorum retention set PREFIX --bytes SIZE`"
+ALARM_RAISED: Final = (
+    "the store is marked full because the NOSPACE alarm was raised; clear it with "
+    "`etcdctl alarm disarm`"
+)
+
+
+def describe_limit(
+    limit: Limit, *, used_bytes: int, max_bytes: int, growth_bytes: int, budgets_bytes: int
+) -> str:
+    """Say why a write that needs ``growth_bytes`` is rejected, and what to do.
+
+    ``budgets_bytes`` is the part of ``used_bytes`` that retention budgets reserve.
+    """
+    if limit is Limit.ALARM:
+        return ALARM_RAISED
+    used = f"{_usage(used_bytes, max_bytes)} are used (the leader's QUOTA_BYTES)"
+    if limit is Limit.FULL:
+        problem = "the store is full"
+        usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or raise the quota"
+    else:
+        problem = f"a write that needs {size_text(growth_bytes)} does not fit"
+        usual = "write less, delete keys, or raise the quota"
+    return f"{problem}: {used}; {advice_for_space(usual, budgets_bytes, max_bytes)}"
+
+
+_UNITS: Final = ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"))
+_UNITS_MIN: Final = 10  # With fewer units, rounding would hide too much.
+
+
+def _usage(used_bytes: int, max_bytes: int) -> str:
+    for unit_bytes, unit in _UNITS:
+        if max_bytes >= _UNITS_MIN * unit_bytes:
+            return f"{used_bytes / unit_bytes:,.0f} of {max_bytes / unit_bytes:,.0f} {unit}"
+    return f"{used_bytes:,} of {max_bytes:,} bytes"
+
+
+def advice_for_space(usual: str, reserved_bytes: int, quota_bytes: int) -> str:
+    """Return how to get space in a store. ``usual`` is the advice for one without budgets.
+
+    A budget counts in full from its declaration on, so deleting keys does not free that space.
+    """
+    if not reserved_bytes:
+        return usual
+    reserved = f"retention budgets reserve {size_text(reserved_bytes)}"
+    if quota_bytes and not is_relieved(reserved_bytes, quota_bytes):
+        return (
+            f"{reserved}, so deleting keys cannot free enough: {LOWER_A_BUDGET}, or raise "
+            "QUOTA_BYTES on all nodes"
+        )
+    return f"{usual}. Of the used space, {reserved}; to free some of that, {LOWER_A_BUDGET}"
