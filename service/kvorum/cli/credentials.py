@@ -94,10 +94,15 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         cls, given: ConnectionOptions, environ: Mapping[str, str], *, is_signing_in: bool
     ) -> Self:
         """Read from the environment what no option has set. Raises InvalidRequest."""
-        _reject_empty_variables(given, environ)
+        environment = Environment(environ)
+        environment.reject_empty(
+            has_endpoints=bool(given.endpoint),
+            has_cluster_uid=bool(given.cluster_uid),
+            has_caller=bool(given.as_user or given.token_file),
+            has_certificate=bool(given.cert_file),
+        )
         if given.as_user and given.token_file:
             raise InvalidRequest("give --user or --token-file, not both")
-        environment = Environment(environ)
         endpoints = given.endpoint or environment.endpoints()
         names_caller = given.as_user or given.token_file
         connection = cls(
@@ -138,24 +143,6 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         return msgspec.structs.replace(
             self, endpoints=(DEFAULT_ENDPOINT,), socket_file=socket_path(socket)
         )
-
-
-def _reject_empty_variables(given: ConnectionOptions, environ: Mapping[str, str]) -> None:
-    """Reject an empty variable that would select the cluster or the user, unless an option does.
-
-    Ignoring it would run the command against another cluster, or as the saved login.
-    """
-    caller = given.as_user or given.token_file
-    options = {
-        "KVORUM_ENDPOINT": given.endpoint,
-        "KVORUM_CLUSTER_UID": given.cluster_uid,
-        "KVORUM_USER": caller,
-        "KVORUM_TOKEN_FILE": caller,
-        "KVORUM_CERT": caller or given.cert_file,
-    }
-    for name, option in options.items():
-        if name in environ and not (option or environ[name].strip()):
-            raise InvalidRequest(f"{name} is empty; give it a value, or unset it")
 
 
 def credentials_of(connection: Connection) -> ClientOptions:

@@ -8,11 +8,12 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from math import inf
-from pathlib import Path
 from queue import Empty, SimpleQueue
 from time import monotonic
 from types import FrameType
 from typing import TYPE_CHECKING, Final, TextIO
+
+from kvorum.cli.process_tree import descendants, kill_on_windows
 
 if TYPE_CHECKING:
     import subprocess
@@ -58,7 +59,7 @@ def terminate_descendants() -> None:
     pause = threading.Event()
     deadline_s = monotonic() + GRACE_S
     while reap():
-        left = set(_descendants())
+        left = descendants([os.getpid()])
         is_late = monotonic() > deadline_s
         for process in left if is_late else left - signalled:
             # It may have exited, or run as another user (sudo) and have to exit by itself.
@@ -66,22 +67,6 @@ def terminate_descendants() -> None:
                 os.kill(process, signal.SIGKILL if is_late else signal.SIGTERM)
         signalled |= left
         pause.wait(0.02)
-
-
-def _descendants() -> Iterator[int]:
-    """Yield the PIDs of this process's running descendants."""
-    children: dict[int, list[int]] = {}
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            state, parent = stat.read_text(errors="replace").rpartition(")")[2].split()[:2]
-        except OSError:
-            continue  # the process has exited
-        if state not in "ZX":
-            children.setdefault(int(parent), []).append(int(stat.parent.name))
-    found = [os.getpid()]
-    for process in found:
-        found += children.get(process, ())
-    yield from found[1:]
 
 
 # --- Signals ---------------------------------------------------------------------------------
@@ -176,11 +161,7 @@ def stop(child: subprocess.Popen[bytes]) -> None:
     Windows has no such signals, so the child and its descendants are killed at once.
     """
     if sys.platform == "win32":
-        import subprocess  # noqa: PLC0415  # slow, and most commands start no children
-
-        with suppress(OSError):  # Without taskkill, only the child itself is killed.
-            command = ("taskkill", "/F", "/T", "/PID", str(child.pid))
-            subprocess.run(command, capture_output=True, check=False)  # noqa: S603  # a fixed command
+        kill_on_windows(child.pid)
         child.terminate()
         return
     send(child, signal.SIGTERM)

@@ -44,7 +44,7 @@ class ClientOptions(TypedDict, total=False):
 
 
 class Environment:
-    """The connection settings in a process's environment. An empty variable counts as unset.
+    """The connection settings in a process's environment.
 
     KVORUM_CACERT is ignored if its file is missing, and so is KVORUM_USER if the password file is:
     a Helm hook can run before the Secret exists, against nodes without TLS or users.
@@ -67,6 +67,24 @@ class Environment:
             return None
         return self.password_owner
 
+    def reject_empty(
+        self, *, has_endpoints: bool, has_cluster_uid: bool, has_caller: bool, has_certificate: bool
+    ) -> None:
+        """Reject an empty variable that selects the cluster or the user, unless an option does.
+
+        Ignoring it would send requests to another cluster, or as another user.
+        """
+        is_overridden = {
+            "KVORUM_ENDPOINT": has_endpoints,
+            "KVORUM_CLUSTER_UID": has_cluster_uid,
+            "KVORUM_USER": has_caller,
+            "KVORUM_TOKEN_FILE": has_caller,
+            "KVORUM_CERT": has_caller or has_certificate,
+        }
+        for name, has_option in is_overridden.items():
+            if name in self._environ and not (has_option or self._environ[name].strip()):
+                raise InvalidRequest(f"{name} is empty; give it a value, or unset it")
+
     def endpoints(self) -> tuple[str, ...]:
         """Return the URLs of the nodes. Raise ``InvalidRequest`` if one is invalid."""
         if not (text := self._environ.get("KVORUM_ENDPOINT")):
@@ -78,6 +96,13 @@ class Environment:
 
     def options(self, given: ClientOptions) -> ClientOptions:
         """Return a client's arguments: ``given``, completed from the environment."""
+        has_caller = bool(given.keys() & {"user", "token", "socket_file"})
+        self.reject_empty(
+            has_endpoints="endpoints" in given,
+            has_cluster_uid="cluster_uid" in given,
+            has_caller=has_caller,
+            has_certificate="cert_file" in given,
+        )
         found = ClientOptions(
             endpoints=given["endpoints"] if "endpoints" in given else self.endpoints(),
             ca_file=self.ca_file,
@@ -86,7 +111,7 @@ class Environment:
         )
         if self.cluster_uid:
             found["cluster_uid"] = self.cluster_uid
-        if given.keys() & {"user", "token", "socket_file"}:
+        if has_caller:
             return found | given
         if self.token_file:
             found["token"] = read_token(self.token_file)

@@ -27,6 +27,7 @@ from kvorum.client.errors import (
     ClientError,
     Conflict,
     DeadlineExceeded,
+    Full,
     InvalidRequest,
     LeaseNotFound,
     NotFound,
@@ -49,6 +50,9 @@ _log = logging.getLogger("kvorum.client")
 current_worker: ContextVar[object] = ContextVar("current_worker", default=None)
 """The background work of a recipe from which the running code was called, if any."""
 
+current_campaign: ContextVar[object] = ContextVar("current_campaign", default=None)
+"""The ``run_as_leader`` call from which the running code was called, if any."""
+
 
 def is_outage(error: BaseException) -> bool:
     """Return whether an error will pass once the cluster is back or the token has been replaced."""
@@ -56,6 +60,11 @@ def is_outage(error: BaseException) -> bool:
         return all(map(is_outage, error.exceptions))
     passing = (DeadlineExceeded, OutcomeUnknown, NotSignedIn, ServerFault, UnexpectedAnswer)
     return isinstance(error, passing) and not isinstance(error, ClientClosed)
+
+
+def is_temporary(error: BaseException) -> bool:
+    """Return whether a recipe's own request can succeed later: after an outage, or with space."""
+    return is_outage(error) or isinstance(error, Full)
 
 
 def _jitter_s(failures: int, first_s: float, limit_s: float) -> float:

@@ -2,8 +2,8 @@
 
 A run collects only some tests, and the application may write as soon as it is imported. So this
 searches the text of files, and runs none of them. Any mention of a fixture's name in test code
-counts, and so does a test file that cannot be read. A needless redirection is reported and can be
-turned off; a missing one writes to the real cluster.
+counts, and so does a test file that cannot be read. A needless redirection only stops the run
+until a mode is chosen; a missing one writes to the real cluster.
 """
 
 import os

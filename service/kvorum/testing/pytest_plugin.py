@@ -10,7 +10,8 @@ once, when the plugin is loaded:
 
 - ``on`` turns the redirection on at once.
 - ``auto`` turns it on at the first mention of a fixture: in the project's files, in a plugin or in
-  a collected test.
+  a collected test. If that replaces a cluster, a test without a fixture stops the run, because it
+  may be meant for that cluster.
 - ``off`` never does. A fixture replaces the variables only while it is in use.
 """
 
@@ -68,6 +69,7 @@ class _Nodes:
         self._has_taken_over = False
         self._start_error: Exception | None = None
         self._unused_endpoints: tuple[str, ...] = ()  # In place of a node that has not started.
+        self._uid = os.urandom(8).hex()  # Of the single node.
         self._stack = ExitStack()
 
     def start(self) -> None:
@@ -125,7 +127,7 @@ class _Nodes:
         if self._reason and not self._has_taken_over:
             from kvorum.testing.redirect import replace_cluster
 
-            replace_cluster(lambda: self._stand_in_url)
+            replace_cluster(lambda: self._stand_in_url, self._uid)
 
     def _note_environment(self) -> None:
         """Record the variables of the shell and the project. Those that a test sets are its own."""
@@ -202,6 +204,26 @@ class _Nodes:
         self._stack.enter_context(_environment_for(target))
         self._move_clients(target)
 
+    @property
+    def is_in_use(self) -> bool:
+        """Whether one of the plugin's fixtures is active."""
+        return bool(self._active)
+
+    def stop_if_guessing(self, item: pytest.Item) -> None:
+        """Stop the run at a test without a fixture, if only ``auto`` has replaced its cluster."""
+        if self._mode != "auto" or not self._reason:
+            return
+        from kvorum.testing.redirect import replacements
+
+        if replacements():
+            message = (
+                f"KVORUM_ENDPOINT is set, and {item.nodeid} uses no kvorum fixture, but "
+                f"{self._reason}. Say which cluster such tests use: put `kvorum_redirect = on` in "
+                "pytest.ini for test nodes, or pass --kvorum-redirect=off for that cluster"
+            )
+            item.session.shouldfail = "kvorum_redirect must be on or off"
+            pytest.fail(message, pytrace=False)
+
     @contextmanager
     def use(self, size: int, request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
         """Provide an empty cluster, and point the environment and the clients at it."""
@@ -254,7 +276,9 @@ class _Nodes:
         if self._start_error is not None:
             raise RuntimeError(f"the test node has not started: {self._start_error}")
         if (size, applications) not in self._clusters:
-            cluster = LocalCluster(size, applications=applications)
+            is_stand_in = (size, applications) == (1, None)
+            settings = {"INITIAL_CLUSTER_UID": self._uid} if is_stand_in else {}
+            cluster = LocalCluster(size, settings=settings, applications=applications)
             self._clusters[size, applications] = self._stack.enter_context(cluster)
         return self._clusters[size, applications]
 
@@ -370,9 +394,25 @@ def pytest_collectstart(collector: pytest.Collector) -> None:
     _nodes(collector.config).guard_environment()
 
 
+def _requested_names(item: pytest.Item) -> list[str]:
+    return [*getattr(item, "fixturenames", ()), *(mark.name for mark in item.iter_markers())]
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
-    names = [*getattr(item, "fixturenames", ()), *(mark.name for mark in item.iter_markers())]
-    _nodes(item.config).check_fixtures(item.nodeid, names)
+    _nodes(item.config).check_fixtures(item.nodeid, _requested_names(item))
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Run before the test's fixtures, which could skip it because the test node is empty."""
+    if not any(map(fixture_search.NAME.fullmatch, _requested_names(item))):
+        _nodes(item.config).stop_if_guessing(item)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_call(item: pytest.Item) -> None:
+    """Check again, because the project's own fixture or parameter can have one of the names."""
+    if not _nodes(item.config).is_in_use:
+        _nodes(item.config).stop_if_guessing(item)
 
 
 @pytest.hookimpl(tryfirst=True)

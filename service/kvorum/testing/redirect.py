@@ -22,8 +22,8 @@ _REPLACED = "PYTEST_KVORUM_REPLACED"
 """Records the replacements, because an xdist worker never sees the shell's variables."""
 
 
-def replace_cluster(node_url: Callable[[], str]) -> None:
-    """If the environment names a cluster, put a test node's URL in its place.
+def replace_cluster(node_url: Callable[[], str], cluster_uid: str) -> None:
+    """If the environment names a cluster, put a test node's URL and UID in its place.
 
     The URL is spelled differently from the one that the fixtures provide. The plugin can therefore
     treat a client for it like one for the real cluster, and move it to each test's nodes.
@@ -39,7 +39,7 @@ def replace_cluster(node_url: Callable[[], str]) -> None:
     known[url] = sorted(endpoints_in_environment().union(known.get(url, ())))
     os.environ.update({"KVORUM_ENDPOINT": url, _REPLACED: json.dumps(known)})
     if "KVORUM_CLUSTER_UID" in os.environ:
-        os.environ["KVORUM_CLUSTER_UID"] = ""
+        os.environ["KVORUM_CLUSTER_UID"] = cluster_uid
 
 
 def replacements() -> dict[str, list[str]]:

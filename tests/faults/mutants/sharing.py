@@ -45,6 +45,6 @@ SHARING = (
     _mutant(
         "any-block-exits",
         "the exit of a block releases the permit of another block",
-        Edit(Acquisitions, "exit_block", " if each.caller() is caller", ""),
+        Edit(Acquisitions, "innermost_block", " if each.caller() is caller", ""),
     ),
 )

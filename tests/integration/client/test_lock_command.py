@@ -40,3 +40,19 @@ def test_the_command_reads_an_inherited_pipe_until_an_operator_releases_the_lock
         client.locks.release(name, holder.lease)
         assert process.wait(60) == 1
         assert "another client has released it" in process.stderr.read()
+
+
+def test_the_command_and_its_descendants_end_when_kvorum_is_killed(url: str) -> None:
+    """They all hold stdout, so its end shows that none is left."""
+    script = "(sleep 300 &); env -i sleep 300 & echo started; wait"
+    with lock_command(url, uuid4().hex, "--", "sh", "-c", script) as process:
+        assert process.stdout.readline() == "started\n"
+        process.kill()
+        assert "killed the command" in process.communicate(timeout=60)[1]
+
+
+def test_a_daemon_outlives_a_command_that_ends_by_itself(url: str) -> None:
+    script = "exec 3<&0; (read line <&3; echo $line) &"
+    with lock_command(url, uuid4().hex, "--", "sh", "-c", script, stdin=subprocess.PIPE) as process:
+        assert process.wait(60) == 0
+        assert process.communicate("alive\n", timeout=60) == ("alive\n", "")

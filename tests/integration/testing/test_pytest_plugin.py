@@ -13,6 +13,8 @@ from kvorum.client import Client
 from kvorum.testing.cluster import LocalCluster
 
 PLUGIN = "kvorum.testing.pytest_plugin"
+STOPPED = pytest.ExitCode.TESTS_FAILED
+GUESS = "uses no kvorum fixture, but "
 
 type RunPytest = Callable[..., str]
 
@@ -195,7 +197,7 @@ def test_no_test_reaches_the_real_cluster(
     run_pytest: RunPytest, real: LocalCluster, tmp_path: Path, options: str, passed: int
 ) -> None:
     write_files(tmp_path, views=VIEWS, test_a=WITHOUT_A_FIXTURE, test_b=WITH_A_FIXTURE)
-    printed = run_pytest(*options.split())
+    printed = run_pytest("--kvorum-redirect=on", *options.split())
     assert f"{passed} passed" in printed
     assert f"replaced {real.endpoints[0]} (KVORUM_ENDPOINT), because " in printed
     assert "--kvorum-redirect=off" in printed
@@ -221,8 +223,9 @@ def test_tests_that_are_not_collected_count(
     unit = VIEWS + "    kv.put('on import', 1)\n    def test(): kv.put('k', 1); kv.close()"
     write_files(tmp_path / "unit", test_a=unit)
     write_files(tmp_path / "integration", test_b=first_line + dedent(WITH_A_FIXTURE))
-    printed = run_pytest(*options.split())
-    assert "1 passed" in printed
+    code = pytest.ExitCode.INTERRUPTED if "xdist" in options else STOPPED
+    printed = run_pytest(*options.split(), code=code)
+    assert GUESS in printed
     assert f"because {tmp_path / 'integration' / 'test_b.py'} " in printed
     assert "--kvorum-redirect=off" in printed
 
@@ -247,8 +250,19 @@ def test_the_decision_runs_no_code_of_the_project(run_pytest: RunPytest, tmp_pat
         test_a="def test(): pass",
         test_b=record("imported") + dedent(WITH_A_FIXTURE),
     )
-    assert "test_b.py mentions kvorum_client" in run_pytest("test_a.py")
+    assert "test_b.py mentions kvorum_client" in run_pytest("test_a.py", code=STOPPED)
     assert not (tmp_path / "imported").exists()
+
+
+def test_auto_does_not_guess_which_cluster_a_test_without_a_fixture_means(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    write_files(tmp_path, test_a=WITH_A_FIXTURE, test_b="def test_smoke(): 1\ndef test_more(): 1")
+    printed = run_pytest(code=STOPPED)
+    assert f"test_b.py::test_smoke {GUESS}" in printed
+    assert "kvorum_redirect = on" in printed
+    assert "1 passed, 1 error" in printed
+    assert "3 passed" in run_pytest(KVORUM_ENDPOINT="")
 
 
 def test_options_turn_the_redirection_on_and_off(run_pytest: RunPytest, tmp_path: Path) -> None:
@@ -395,7 +409,7 @@ def test_a_collected_test_counts_if_the_search_misses_it(
             pass
     """
     write_files(tmp_path, views=VIEWS, test_a=tests)
-    assert "because test_a.py::test_fixture requests a kvorum fixture" in run_pytest()
+    assert "because test_a.py::test_fixture requests a kvorum fixture" in run_pytest(code=STOPPED)
 
 
 @pytest.mark.parametrize("order", ["earlier", "later"])
@@ -407,7 +421,9 @@ def test_a_plugin_outside_the_project_counts(
     write_files(tmp_path, views=VIEWS, shared=plugin)
     write_files(project, conftest="import views; views.kv.put('k', 1)", test_a="def test(): pass")
     options = ["-pviews", "-pshared"] if order == "earlier" else ["-pviews"]
-    printed = run_pytest(*options, cwd=project, PYTHONPATH=str(tmp_path), PYTEST_PLUGINS="shared")
+    printed = run_pytest(
+        *options, cwd=project, PYTHONPATH=str(tmp_path), PYTEST_PLUGINS="shared", code=STOPPED
+    )
     assert "shared.py mentions kvorum_url" in printed
 
 
@@ -533,7 +549,7 @@ def test_an_earlier_plugin_can_have_the_client_and_the_fixture(
             pass
     """
     write_files(tmp_path, views=VIEWS, early=plugin, test_app=tests)
-    assert "2 passed" in run_pytest("-pearly")
+    assert "2 passed" in run_pytest("-pearly", "--kvorum-redirect=on")
 
 
 def test_with_off_a_project_with_its_own_fixtures_keeps_its_cluster(
@@ -559,7 +575,7 @@ def test_with_off_a_project_with_its_own_fixtures_keeps_its_cluster(
     """
     conftest = "pytest_plugins = ['shop']"
     write_files(tmp_path, views=VIEWS, shop=fixtures, conftest=conftest, test_app=tests)
-    assert "mentions kvorum_client" in run_pytest()
+    assert "mentions kvorum_client" in run_pytest(code=STOPPED)
     printed = run_pytest("--kvorum-redirect=off", real_writes=2)
     assert "1 passed" in printed
     assert "kvorum:" not in printed
@@ -586,7 +602,9 @@ def test_if_the_node_cannot_start_only_the_tests_that_need_it_fail(
                     use()
     """
     write_files(tmp_path, without_server=without_server, test_app=tests)
-    assert "2 passed" in run_pytest("-pwithout_server", REAL=real.endpoints[0])
+    assert "2 passed" in run_pytest(
+        "-pwithout_server", "--kvorum-redirect=on", REAL=real.endpoints[0]
+    )
 
 
 # --- Users -----------------------------------------------------------------------------------
@@ -701,7 +719,7 @@ def test_a_wrong_marker_fails_only_its_test(run_pytest: RunPytest, tmp_path: Pat
     """
     write_files(tmp_path, views=VIEWS, test_app=tests)
     (tmp_path / "shop.yaml").write_text(APPLICATIONS)
-    printed = run_pytest("--tb=line", code=pytest.ExitCode.TESTS_FAILED)
+    printed = run_pytest("--tb=line", "--kvorum-redirect=on", code=pytest.ExitCode.TESTS_FAILED)
     assert "1 passed, 3 errors" in printed
     assert "write the marker as @pytest.mark.kvorum_user(name, applications=FILE)" in printed
     assert "missing.yaml cannot be read" in printed

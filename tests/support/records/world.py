@@ -229,7 +229,7 @@ class Worker:
                 outcome = yield from self._carry_out(step)
             except Outage:
                 self._has_failed = True
-                outcome = plan.Failed(is_outage=True)
+                outcome = plan.Failed(is_temporary=True)
 
     def _carry_out(self, step: plan.Request) -> Process:
         request = self._world.request

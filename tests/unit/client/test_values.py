@@ -255,6 +255,9 @@ def test_arguments_take_precedence_over_variables(tmp_path: Path) -> None:
     ("environ", "message"),
     [
         ({"KVORUM_ENDPOINT": "host"}, "KVORUM_ENDPOINT: 'host' has no port"),
+        ({"KVORUM_ENDPOINT": ""}, "KVORUM_ENDPOINT is empty"),
+        ({"KVORUM_CLUSTER_UID": " "}, "KVORUM_CLUSTER_UID is empty"),
+        ({"KVORUM_TOKEN_FILE": ""}, "KVORUM_TOKEN_FILE is empty"),
         ({"KVORUM_USER": "ann"}, "set KVORUM_PASSWORD_FILE"),
         ({"KVORUM_TOKEN_FILE": "missing"}, "missing cannot be read"),
     ],
@@ -262,3 +265,9 @@ def test_arguments_take_precedence_over_variables(tmp_path: Path) -> None:
 def test_invalid_variables_are_reported(environ: dict[str, str], message: str) -> None:
     with pytest.raises(InvalidRequest, match=message):
         Environment(environ).options({})
+
+
+def test_an_argument_overrides_an_empty_variable() -> None:
+    environment = Environment({"KVORUM_ENDPOINT": "", "KVORUM_CLUSTER_UID": "", "KVORUM_USER": ""})
+    found = environment.options({"endpoints": "a:1", "cluster_uid": "", "token": "t"})
+    assert (found["endpoints"], found["token"]) == ("a:1", "t")

@@ -32,6 +32,7 @@ from kvorum.cli.parsers.leases import (
     RevokeArguments,
     ShowArguments,
 )
+from kvorum.cli.process_tree import guarded
 from kvorum.cli.session import send, with_client
 from kvorum.cli.signals import InterruptibleEvent
 from kvorum.cli.stdio import Console, Exit
@@ -365,8 +366,10 @@ class LockRun:
         result.print(self._arguments.output, self._console)
 
     def _run_command(self) -> int:
-        with signals.waiting() as wait:
+        variable = f"KVORUM_LOCK_LEASE={self.lock.lease_id}"
+        with signals.waiting() as wait, guarded(variable) as watch:
             child = self._child = self._start()
+            watch(child)
             if self._lost.is_set and self._arguments.lost == "kill":
                 self._stop(child)
             code = wait(child, self._forward)

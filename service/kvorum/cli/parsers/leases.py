@@ -76,8 +76,7 @@ The lock is lost if no node is reachable for the TTL, or if an operator releases
 gets SIGTERM, followed by SIGKILL after 10 s, and the exit code is 1. With --lost=warn, it keeps
 running after a warning.
 
-If `kvorum` itself gets SIGKILL, COMMAND keeps running without the lock. On Linux, prevent this
-by prefixing COMMAND with `setpriv --pdeathsig KILL`.
+If `kvorum` itself is killed, COMMAND gets SIGKILL at once. On Linux, so do its descendants.
 
 examples:
   kvorum lock backup -- pg_dump -f dump.sql mydb

@@ -9,8 +9,9 @@ import weakref
 from contextlib import suppress
 from copy import copy
 from functools import partial
-from typing import Any, Self, cast
+from typing import Any, Self
 
+from kvorum.client.aio.background import is_interruption
 from kvorum.client.aio.connections import Lost
 from kvorum.client.aio.executor import Executor, Namespace
 from kvorum.client.aio.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
@@ -217,9 +218,19 @@ class _Held:
         caller = current_caller()
         self._check_acquirer(caller)
         self._acquisitions.begin(caller)
+        made: list[_Acquisition] = []
+        try:
+            return await self._acquire_for(caller, made)
+        except BaseException:
+            self._drop(made[-1] if made else None)
+            raise
+
+    async def _acquire_for(self, caller: Caller, made: list[_Acquisition]) -> Self:
+        """Acquire, and add each acquisition to ``made``, since a result can be lost on its way."""
         started_s = lease_clock()
         while True:
-            acquisition = await self._acquire(caller, started_s)
+            await self._acquire(caller, started_s, made)
+            acquisition = made[-1]
             self._acquisitions.add(acquisition, caller)
             self._mark_superseded()
             held = copy(self)
@@ -254,7 +265,7 @@ class _Held:
                 if earlier.holder.is_held:
                     earlier.entry.mark_removed()
 
-    async def _acquire(self, caller: Caller, started_s: float) -> _Acquisition:
+    async def _acquire(self, caller: Caller, started_s: float, made: list[_Acquisition]) -> None:
         plan, holder = self._new_plan(), Holder(self._new_lost())
         plan.started_s = started_s
         if self._given_lease_id and not await self._executor.take_entry(
@@ -271,6 +282,7 @@ class _Held:
             on_lost = self._on_lost and partial(_notify, table, claim.token, self._on_lost)
             acquisition = _Acquisition(caller, holder, plan, claim.token, on_lost)
             self._watch(acquisition)
+            made.append(acquisition)
         except BaseException as error:
             holder.claim = None
             never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
@@ -280,14 +292,13 @@ class _Held:
                 withdraw = partial(self._withdraw, plan, holder, error)
                 await self._executor.unwind(withdraw, plan.entry)
             raise
-        return acquisition
 
     def _watch(self, acquisition: _Acquisition) -> None:
         """Start the keep-alives or checks by which the holder learns that it has lost the lock."""
         holder = acquisition.holder
         entries = holder.lost.validity.entries
         if acquisition.plan.keeper is not None:
-            acquisition.own_lease = OwnLease(self._executor, acquisition.plan.keeper, holder.lost)
+            acquisition.own_lease = OwnLease(self._executor, acquisition.plan.keeper, holder)
         elif self._shared_lease is None:
             acquisition.checks = EntryChecks(self._executor, entries)
             acquisition.checks.check_every(self._ttl_s / 3, is_wanted=weakref.ref(holder))
@@ -362,12 +373,37 @@ class _Held:
         Call it after a loss too. Does nothing if it was already released, or if it was acquired
         before a fork by the parent.
         """
-        await self._end(self._meant(), is_exit=False)
+        acquisition = None
+        try:
+            acquisition = self._meant()
+            await self._end(acquisition, is_exit=False)
+        except BaseException as error:
+            if is_interruption(error):
+                self._drop(acquisition or self._meant())
+            raise
+
+    def _drop(self, acquisition: _Acquisition | None) -> None:
+        """End an acquisition, wherever a signal has interrupted its hand-over or release."""
+        if acquisition is not None and not acquisition.is_inherited:
+            self._acquisitions.end(acquisition)
+            self._acquisitions.close_block(acquisition)
+            remove = partial(self._remove_dropped, acquisition)
+            self._executor.after_interruption(remove, acquisition.plan.entry)
+
+    async def _remove_dropped(self, acquisition: _Acquisition) -> None:
+        """Remove a queue entry whose release may have begun. That is safe to repeat."""
+        if own_lease := acquisition.own_lease:
+            await own_lease.release(is_exit=True)
+        elif not self._executor.entry_owners.is_displaced(
+            acquisition.plan.entry, acquisition.holder
+        ):
+            await self._release(acquisition, acquisition.checks, is_exit=True)
 
     async def _end(self, acquisition: _Acquisition | None, *, is_exit: bool) -> None:
         """End an acquisition and remove its queue entry, unless it has already ended."""
         if acquisition is None or not self._acquisitions.end(acquisition):
             return
+        self._acquisitions.note_release(acquisition, current_caller())
         entry = acquisition.plan.entry
         own_lease, checks = acquisition.own_lease, acquisition.checks
         acquisition.own_lease = acquisition.checks = None  # They refer to a callback's caller.
@@ -380,16 +416,40 @@ class _Held:
     async def __aenter__(self) -> Self:
         is_acquired = self._tied_to is not None and not self._tied_to.is_released
         held = self if is_acquired else await self.acquire()
-        self._acquisitions.enter_block(cast("_Acquisition", held._tied_to))  # noqa: SLF001
+        acquisition = held._tied_to  # noqa: SLF001  # of this class
+        assert acquisition is not None, "acquire() returns a tied object"
+        try:
+            self._acquisitions.enter_block(acquisition)
+        except BaseException:
+            self._drop(acquisition)
+            raise
         return held
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
-        acquisition = self._acquisitions.exit_block(current_caller(), self._tied_to)
+        block = acquisition = None
+        try:
+            block = self._block()
+            acquisition = self._exiting(block)
+            await self._exit(acquisition, has_raised=_kind is not None)
+        except BaseException as error:
+            if is_interruption(error):
+                self._drop(acquisition or self._exiting(block or self._block()))
+            raise
+
+    def _block(self) -> _Acquisition | None:
+        return self._tied_to or self._acquisitions.innermost_block(current_caller())
+
+    def _exiting(self, block: _Acquisition | None) -> _Acquisition | None:
+        return self._acquisitions.exit_block(
+            current_caller(), block, is_tied=self._tied_to is not None
+        )
+
+    async def _exit(self, acquisition: _Acquisition | None, *, has_raised: bool) -> None:
         try:
             await self._end(acquisition, is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
-            if lives_on and _kind is None:  # The caller's lease may keep it held for long.
+            if lives_on and not has_raised:  # The caller's lease may keep it held for long.
                 raise
             _log.warning(
                 "%s could not be released, and may stay held until its lease expires: %s",
@@ -424,7 +484,7 @@ class Semaphore(_Held):
     def _new_plan(self) -> ClaimPlan:
         return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
 
-    async def _acquire(self, caller: Caller, started_s: float) -> _Acquisition:
+    async def _acquire(self, caller: Caller, started_s: float, made: list[_Acquisition]) -> None:
         """Wait for admission first. A caller whose time is up still gets a permit that is free."""
         admitted = asyncio.Event()
         with self._executor.admission.waiting(self.name, admitted.set):
@@ -432,7 +492,7 @@ class Semaphore(_Held):
                 await admitted.wait()
             else:
                 await wait_for(admitted, started_s + self.wait_s - lease_clock())
-            return await super()._acquire(caller, started_s)
+            await super()._acquire(caller, started_s, made)
 
 
 class Leadership(_Held):

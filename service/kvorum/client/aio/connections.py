@@ -230,6 +230,9 @@ class Connections(ClientState):
             self._state.cleanups.start(undo, about)
             raise
 
+    def after_interruption(self, _work: Work[object], _about: Hashable) -> None:
+        """Do nothing. A task is cancelled only where it awaits, and each such place cleans up."""
+
     async def settled(self, about: Hashable) -> None:
         """Wait for cleanup work that a cancelled asyncio caller left running."""
         self.check_open()

@@ -15,6 +15,7 @@ from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryRemoved,
     HeldEntry,
+    Holder,
     Keeper,
     is_transient,
     lease_clock,
@@ -368,7 +369,9 @@ class Lease:
             if self._keeper is None:
                 self._blocks.remove(block)
             else:
-                await self._leave_block(revokes=not self._renewing.stopped.is_set())
+                del self._blocks[-1:]
+                if not self._renewing.stopped.is_set():
+                    await self._revoke_if_unused()
             raise
 
     async def _enter(self) -> Self:
@@ -379,20 +382,33 @@ class Lease:
         return self
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
-        await self._leave_block(revokes=True)
+        try:
+            del self._blocks[-1:]
+            await self._revoke_if_unused()
+        except BaseException:
+            if not (self._blocks or self._has_ended):
+                self._executor.after_interruption(self._revoke_on_exit, self.id)
+            raise
 
-    async def _leave_block(self, *, revokes: bool) -> None:
-        del self._blocks[-1:]
-        if revokes and not self._blocks and not self._has_ended:
+    async def _revoke_if_unused(self) -> None:
+        if not (self._blocks or self._has_ended):
             await revoke_or_warn(self._executor, self.id, self._revoke_on_exit)
 
 
 class OwnLease(Lease):
     """The lease that a lock granted for itself while it waited. Creating it starts keep-alives."""
 
-    def __init__(self, executor: Executor, keeper: Keeper, lost: Lost) -> None:
-        super().__init__(executor, keeper.ttl_s, lost=lost)
+    def __init__(self, executor: Executor, keeper: Keeper, holder: Holder[Lost]) -> None:
+        super().__init__(executor, keeper.ttl_s, lost=holder.lost)
+        self._holder = holder
         self._keep(keeper)
+
+    async def _renew(self, keeper: Keeper) -> bool:
+        """Renew only for a holder. After an interruption, nothing else may know of this lease."""
+        if self._holder.claim is None:
+            await self.close()
+            return False
+        return await super()._renew(keeper)
 
     async def release(self, *, is_exit: bool) -> None:
         """Revoke the lease. With ``is_exit``, wait only briefly for the cluster."""

@@ -31,10 +31,11 @@ from kvorum.client.aio.runtime import (
     started,
     wait_for,
 )
+from kvorum.client.child_processes import is_importing_for_job, mark_spawned_children
 from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import LeaseNotFound
 from kvorum.client.model import Duration
-from kvorum.client.recipes import Retries, current_worker, is_outage
+from kvorum.client.recipes import Retries, current_worker, is_temporary
 from kvorum.client.request import to_seconds
 from kvorum.client.state import worker_lock
 from kvorum.client.wire.http import WaitingCaller
@@ -102,7 +103,7 @@ class Worker(ABC):
 
     def _retry_delay_s(self, retries: Retries, error: Exception) -> float:
         """Report a failed attempt to ``start`` or else to the log, and return how long to wait."""
-        if not (is_outage(error) or isinstance(error, LeaseNotFound)):
+        if not (is_temporary(error) or isinstance(error, LeaseNotFound)):
             self._fail_start(error)
         # start() stops the worker long before that time has passed.
         return START_WAIT_S if error is self.failure else retries.delay_s(error)
@@ -120,8 +121,11 @@ class Runner[W: Worker]:
         executor: Executor,
         new_worker: Callable[[W | None], W],
         prepare: Callable[[float], Awaitable[None]],
+        *,
+        represents_process: bool,
     ) -> None:
         self.recipe = recipe
+        self.represents_process = represents_process
         self.executor = executor
         self._new_worker = new_worker
         self._prepare = prepare
@@ -158,6 +162,10 @@ class Runner[W: Worker]:
         """Implement :meth:`Recipe.start`."""
         self.executor.check_open()
         limit_s = to_seconds(wait_s)
+        mark_spawned_children()
+        if self.represents_process and is_importing_for_job():
+            _log.info("not starting a %s in a child of a job", type(self.recipe).__name__)
+            return
         if defer_until_fork():
             started[self] = None
             try:
@@ -325,9 +333,18 @@ class Runner[W: Worker]:
 class Recipe[W: Worker](ABC):
     """The base of mirrors, registrations and leader jobs."""
 
+    _represents_process = True
+    """Whether others take it for an instance of the application, which a job's child is not."""
+
     def __init__(self, executor: Executor) -> None:
         self._executor = executor
-        self._runner = Runner(self, executor, self._new_worker, self._prepare)
+        self._runner = Runner(
+            self,
+            executor,
+            self._new_worker,
+            self._prepare,
+            represents_process=self._represents_process,
+        )
 
     @abstractmethod
     def _new_worker(self, parent: W | None) -> W:
@@ -339,10 +356,10 @@ class Recipe[W: Worker](ABC):
     async def start(self, *, wait_s: Duration = START_WAIT_S) -> Self:
         """Start in the background, and return this object. Does nothing if it is already running.
 
-        This waits up to ``wait_s`` for the cluster. During an outage it then returns, and the
-        recipe keeps trying. It raises only errors that no retry would fix, such as
-        ``PermissionDenied``. A leader job waits to become a candidate, not to be elected. If this
-        call raises or is cancelled, the recipe is not started.
+        This waits up to ``wait_s`` for the cluster. During an outage, or if the store is full, it
+        then returns, and the recipe keeps trying. It raises only errors that no retry would fix,
+        such as ``PermissionDenied``. A leader job waits to become a candidate, not to be elected.
+        If this call raises or is cancelled, the recipe is not started.
 
         The recipe runs until :meth:`stop`, until the client is closed, or until the event loop
         ends. With ``Client``, it also runs in every process that is forked from this one.

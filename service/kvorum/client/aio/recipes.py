@@ -5,7 +5,6 @@ import logging
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from contextvars import ContextVar
 from functools import partial
 from typing import Any, Self
 
@@ -31,7 +30,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.interruptions import is_clean_exit, raise_interruption
 from kvorum.client.model import MISSING, Duration, Json, Written
-from kvorum.client.recipes import Retries, current_worker, is_outage
+from kvorum.client.recipes import Retries, current_campaign, current_worker, is_outage
 from kvorum.client.request import Call, frozen_value, to_seconds
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import QueueKind
@@ -197,10 +196,6 @@ class Registration(Recipe[_Registrant]):
 # --- run_as_leader and leader_job ------------------------------------------------------------
 
 
-_running: ContextVar[object] = ContextVar("running_campaign", default=None)
-"""The ``run_as_leader`` call from which the running code was called, if any."""
-
-
 class _Candidacy(Leadership):
     """One term of a leader job, which can be ended from outside even while it waits."""
 
@@ -292,7 +287,7 @@ class Campaign[T](Worker):
         self.settled.set()  # No start() waits for it.
         self._has_resigned.clear()
         self.delays_exit = delays_exit()
-        outer = _running.set(self)
+        outer = current_campaign.set(self)
         try:
             return await self._run(in_background=False)
         except BaseException as error:
@@ -300,7 +295,7 @@ class Campaign[T](Worker):
                 _log.warning("%s has stopped, because it raised %r", self.name, error)
             raise
         finally:
-            _running.reset(outer)
+            current_campaign.reset(outer)
             try:
                 if self.background.stopped.is_set() and self.pid == os.getpid():
                     await self.candidacy.leave()
@@ -388,7 +383,7 @@ class Campaign[T](Worker):
         """
         if self.candidacy.is_held:
             self.interrupt()
-            if _running.get() is not self:
+            if current_campaign.get() is not self:
                 await wait_for(self._has_resigned, JOB_GRACE_S)
 
     async def finish(self, since_s: float) -> None:

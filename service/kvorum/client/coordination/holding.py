@@ -3,7 +3,8 @@
 Each ``acquire()`` queues in the cluster, and gets an acquisition with its own token, fence and
 ``lost`` event. It returns an object that stands for that acquisition alone, in any task or thread.
 On the shared object, a task or thread that has called ``acquire()`` means its own acquisition, even
-after that has ended, and an ``on_lost`` callback means the lost one. Any other caller means the
+after that has ended, and an ``on_lost`` callback means the lost one. But if another caller has
+released that and acquired again, it gets a ``RuntimeError``. Any other caller means the
 latest acquisition if only one task or thread has ever acquired, or if all are released, and
 otherwise gets a ``RuntimeError``. A token or fence must never reach a former holder, so from the
 object's second acquisition on, only the caller that acquired gets one, and a thread that may belong
@@ -40,6 +41,8 @@ class Acquisition:
         self.token = token
         self.fence = key(plan.key).create_revision == token
         self.entry = HeldEntry(plan, holder.lost, on_lost)
+        self.is_replaced = False
+        """Whether another task or thread has released it, and has then acquired in its place."""
         self._pid = os.getpid()
 
     @property
@@ -65,6 +68,9 @@ class Acquisitions[A: Acquisition]:
         self._unreleased: dict[A, bool] = {}
         self._open_blocks: dict[A, bool] = {}
         self._latest_of: weakref.WeakKeyDictionary[Caller, A | None] = weakref.WeakKeyDictionary()
+        self._released_for_another: weakref.WeakKeyDictionary[Caller, A] = (
+            weakref.WeakKeyDictionary()
+        )
         self._first_caller: dict[int, weakref.ref[Caller]] = {}  # Keyed by process ID.
         self._has_several_callers = False
         self._numbers = count()
@@ -72,7 +78,8 @@ class Acquisitions[A: Acquisition]:
 
     def begin(self, caller: Caller) -> None:
         """Record a call of ``acquire()``. If it fails, its caller cannot release another's."""
-        self._latest_of.setdefault(caller, None)
+        if (earlier := self._latest_of.get(caller)) is None or earlier.is_replaced:
+            self._latest_of[caller] = None
 
     def add(self, acquisition: A, caller: Caller) -> None:
         if next(self._numbers):
@@ -80,16 +87,22 @@ class Acquisitions[A: Acquisition]:
         first = self._first_caller.setdefault(os.getpid(), acquisition.caller)
         if first() is not caller:
             self._has_several_callers = True
+        if (released := self._released_for_another.pop(caller, None)) is not None:
+            released.is_replaced = True
         self._unreleased[acquisition] = True
         self._latest_of[caller] = self.latest = acquisition
 
     def end(self, acquisition: A) -> bool:
         """Record a release. Return whether the caller has to remove the entry from the queue."""
-        if not self._unreleased.pop(acquisition, False):
-            return False
+        is_first = self._unreleased.pop(acquisition, False)
         acquisition.holder.claim = None
         acquisition.entry.stop_watching()
-        return not acquisition.is_inherited
+        return is_first and not acquisition.is_inherited
+
+    def note_release(self, acquisition: A, caller: Caller) -> None:
+        """Record that ``caller`` has released an acquisition, which may be another's."""
+        if acquisition.caller() is not caller:
+            self._released_for_another[caller] = acquisition
 
     def unreleased(self) -> list[A]:
         """Return this process's acquisitions that are held or lost, oldest first."""
@@ -107,13 +120,19 @@ class Acquisitions[A: Acquisition]:
         candidates = self.own(caller)
         if not candidates:
             if caller in self._latest_of:
-                return self._latest_of[caller]
+                return self._unless_replaced(self._latest_of[caller])
             candidates = self.unreleased()
             if not candidates:
                 return self.latest
             if self._has_several_callers:
                 raise self._ambiguous("several tasks or threads have acquired it, but not this one")
         return next((each for each in candidates if not each.holder.is_held), candidates[-1])
+
+    def _unless_replaced(self, ended: A | None) -> A | None:
+        """Raise if the caller may mean either its own acquisition or the one that followed it."""
+        if ended is not None and ended.is_replaced and self.unreleased():
+            raise self._ambiguous("another task or thread has released it and acquired it again")
+        return ended
 
     def fenced_by(self, caller: Caller, *, may_be_pooled: bool) -> A | None:
         """Like :meth:`meant_by`, but raise if a former holder could be the one that asks."""
@@ -138,22 +157,28 @@ class Acquisitions[A: Acquisition]:
     def is_in_block(self, acquisition: A) -> bool:
         return acquisition in self._open_blocks
 
-    def exit_block(self, caller: Caller, block: A | None = None) -> A | None:
-        """Close ``block`` or the caller's innermost one, and return the acquisition to release.
+    def innermost_block(self, caller: Caller) -> A | None:
+        """Return the acquisition of the block that the caller is about to exit, if one is open.
 
         A framework can exit a block in another task or thread, if no second block is open.
         """
-        if block is None:
-            blocks = [each for each in tuple(self._open_blocks) if each.caller() is caller][-1:]
-            blocks = blocks or [each for each in tuple(self._open_blocks) if not each.is_inherited]
-            if len(blocks) > 1:
-                raise self._ambiguous("several blocks are open, and none in this task or thread")
-            if not blocks:
-                return self.meant_by(caller)
-            [block] = blocks
+        blocks = [each for each in tuple(self._open_blocks) if each.caller() is caller][-1:]
+        blocks = blocks or [each for each in tuple(self._open_blocks) if not each.is_inherited]
+        if len(blocks) > 1:
+            raise self._ambiguous("several blocks are open, and none in this task or thread")
+        return blocks[0] if blocks else None
+
+    def close_block(self, block: A) -> None:
         self._open_blocks.pop(block, None)
+
+    def exit_block(self, caller: Caller, block: A | None, *, is_tied: bool) -> A | None:
+        """Close ``block``, and return the acquisition to release. This is safe to repeat."""
+        if block is None:
+            return self.meant_by(caller)
+        self.close_block(block)
         if block.is_released:  # Its caller may have acquired again within the block.
-            return next((each for each in self.own(caller) if each.token > block.token), block)
+            later = next((each for each in self.own(caller) if each.token > block.token), None)
+            return later or (block if is_tied else self._unless_replaced(block))
         return block
 
     def _ambiguous(self, reason: str) -> RuntimeError:

@@ -49,7 +49,7 @@ from kvorum.schemas.verdicts import StoredVerdict
 CHECK_S = 60.0
 """The longest time between a worker's checks that the record exists and is not about to expire."""
 RETRY_S = 5.0
-"""The longest wait after an outage or an outdated copy, during which the record is incomplete."""
+"""The longest wait after a temporary failure or an outdated copy, with an incomplete record."""
 VALUE_BYTES = 256 << 10
 """Well below the default limit for values. It is divided by 4 whenever the cluster rejects it."""
 _VALUE_BYTES_MIN = 256  # Ends that shrinking, because a verdict must still fit.
@@ -183,7 +183,8 @@ class Oversized(Struct, frozen=True):
 class Failed(Struct, frozen=True):
     """A step raised an error. After an outage, a write may or may not have been applied."""
 
-    is_outage: bool
+    is_temporary: bool
+    """Whether the cause is an outage or a full store."""
 
 
 type Request = Defer | Read | Renew | Write
@@ -398,7 +399,7 @@ def _after_lost_race(state: RecorderState, inputs: Inputs) -> Decision:
 
 
 def _after_failure(state: RecorderState, failed: Failed, inputs: Inputs) -> Decision:
-    """Retry soon after an outage. A rejection is retried with the next report or check."""
-    if failed.is_outage:
+    """Retry a temporary failure soon, and any other with the next report or check."""
+    if failed.is_temporary:
         state = _check_soon(state, inputs)
     return _idle(replace(state, is_failing=True))

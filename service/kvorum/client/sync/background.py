@@ -205,10 +205,14 @@ class Cleanups:
         """Return the result of ``work``. If it is interrupted, run ``undo`` in a thread."""
         try:
             return work()
-        except BaseException as error:
-            if is_interruption(error):
-                self._start(undo, about)
+        except BaseException:
+            self.start_if_interrupted(undo, about)
             raise
+
+    def start_if_interrupted(self, work: Work[object], about: Hashable) -> None:
+        """Run ``work`` in a thread if the caller is handling an interruption."""
+        if is_interruption(sys.exception()):
+            self._start(work, about)
 
     def unwind(self, work: Work[None], about: Hashable) -> None:
         """Like :meth:`finish`, but wait only briefly if the caller is handling an interruption."""

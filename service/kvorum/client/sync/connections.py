@@ -225,6 +225,10 @@ class Connections(ClientState):
         """Return the result of ``work``. If the caller is interrupted, start ``_undo``."""
         return self._state.cleanups.run_or_undo(work, _undo, _about)
 
+    def after_interruption(self, _work: Work[object], _about: Hashable) -> None:
+        """Start cleanup work if the caller is handling an interruption, which can come anywhere."""
+        self._state.cleanups.start_if_interrupted(_work, _about)
+
     def settled(self, _about: Hashable) -> None:
         """Wait for cleanup work that other threads are running."""
         self._state.cleanups.settle(_about)

@@ -21,10 +21,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Self
 
+from kvorum.client.child_processes import is_importing_for_job, mark_spawned_children
 from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import LeaseNotFound
 from kvorum.client.model import Duration
-from kvorum.client.recipes import Retries, current_worker, is_outage
+from kvorum.client.recipes import Retries, current_worker, is_temporary
 from kvorum.client.request import to_seconds
 from kvorum.client.state import worker_lock
 from kvorum.client.sync.background import Background, report_stop
@@ -103,7 +104,7 @@ class Worker(ABC):
 
     def _retry_delay_s(self, retries: Retries, error: Exception) -> float:
         """Report a failed attempt to ``start`` or else to the log, and return how long to wait."""
-        if not (is_outage(error) or isinstance(error, LeaseNotFound)):
+        if not (is_temporary(error) or isinstance(error, LeaseNotFound)):
             self._fail_start(error)
         # start() stops the worker long before that time has passed.
         return START_WAIT_S if error is self.failure else retries.delay_s(error)
@@ -121,8 +122,11 @@ class Runner[W: Worker]:
         executor: Executor,
         new_worker: Callable[[W | None], W],
         prepare: Callable[[float], None],
+        *,
+        represents_process: bool,
     ) -> None:
         self.recipe = recipe
+        self.represents_process = represents_process
         self.executor = executor
         self._new_worker = new_worker
         self._prepare = prepare
@@ -159,6 +163,10 @@ class Runner[W: Worker]:
         """Implement :meth:`Recipe.start`."""
         self.executor.check_open()
         limit_s = to_seconds(wait_s)
+        mark_spawned_children()
+        if self.represents_process and is_importing_for_job():
+            _log.info("not starting a %s in a child of a job", type(self.recipe).__name__)
+            return
         if defer_until_fork():
             started[self] = None
             try:
@@ -326,9 +334,18 @@ class Runner[W: Worker]:
 class Recipe[W: Worker](ABC):
     """The base of mirrors, registrations and leader jobs."""
 
+    _represents_process = True
+    """Whether others take it for an instance of the application, which a job's child is not."""
+
     def __init__(self, executor: Executor) -> None:
         self._executor = executor
-        self._runner = Runner(self, executor, self._new_worker, self._prepare)
+        self._runner = Runner(
+            self,
+            executor,
+            self._new_worker,
+            self._prepare,
+            represents_process=self._represents_process,
+        )
 
     @abstractmethod
     def _new_worker(self, parent: W | None) -> W:
@@ -340,10 +357,10 @@ class Recipe[W: Worker](ABC):
     def start(self, *, wait_s: Duration = START_WAIT_S) -> Self:
         """Start in the background, and return this object. Does nothing if it is already running.
 
-        This waits up to ``wait_s`` for the cluster. During an outage it then returns, and the
-        recipe keeps trying. It raises only errors that no retry would fix, such as
-        ``PermissionDenied``. A leader job waits to become a candidate, not to be elected. If this
-        call raises or is cancelled, the recipe is not started.
+        This waits up to ``wait_s`` for the cluster. During an outage, or if the store is full, it
+        then returns, and the recipe keeps trying. It raises only errors that no retry would fix,
+        such as ``PermissionDenied``. A leader job waits to become a candidate, not to be elected.
+        If this call raises or is cancelled, the recipe is not started.
 
         The recipe runs until :meth:`stop`, until the client is closed, or until the process
         ends. With ``Client``, it also runs in every process that is forked from this one.

@@ -276,6 +276,8 @@ class _MirrorWorker(Worker):
 class Mirror[T](Recipe[_MirrorWorker]):
     """A local copy of the keys below a prefix, which ``start`` or ``with`` keeps current."""
 
+    _represents_process = False
+
     def __init__(self, executor: Executor, state: MirrorState[T]) -> None:
         super().__init__(executor)
         self._state = state

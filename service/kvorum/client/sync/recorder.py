@@ -21,7 +21,7 @@ from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_record import MirrorRecord
 from kvorum.client.mirrors.mirror_report import ValidationReport
 from kvorum.client.model import KeyValue
-from kvorum.client.recipes import is_outage
+from kvorum.client.recipes import is_outage, is_temporary
 from kvorum.client.request import Call
 from kvorum.client.sync.background import Background, contained
 from kvorum.client.sync.executor import Executor
@@ -129,7 +129,7 @@ class Recorder:
         except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
             raise_interruption(error)
             self._log_failure(error)
-            return plan.Failed(is_outage(error))
+            return plan.Failed(is_temporary(error))
 
     def _in_background(self, step: plan.Request) -> plan.Outcome:
         try:
@@ -138,7 +138,7 @@ class Recorder:
         except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
             if not self._is_stopped():
                 self._log_failure(error)
-            return plan.Failed(is_outage(error))
+            return plan.Failed(is_temporary(error))
 
     def _carry_out(self, step: plan.Request, deadline_s: float) -> plan.Outcome:
         find_verdict = calls.find(self._record.verdict_key)

@@ -9,7 +9,8 @@ Greenlets, unlike threads, survive a fork, and would read from the parent's conn
 therefore kills the ones that it inherited from this module.
 
 uWSGI forks without Python's hooks, and a worker can hang if the master had a thread. Its master
-therefore starts none, and the recipes start in uWSGI's own hook.
+therefore starts none, and the recipes start in uWSGI's own hook. Nor does the server of
+``forkserver`` run any: each child starts them once it knows whether a job has created it.
 
 The interface mirrors ``aio.runtime``, because the generated modules use both.
 """
@@ -28,8 +29,13 @@ from functools import cache
 from importlib import import_module
 from typing import Any
 
+from kvorum.client.child_processes import (
+    is_child_of_job,
+    is_fork_server,
+    is_in_job,
+    mark_this_process,
+)
 from kvorum.client.coordination.leasing import lease_clock
-from kvorum.client.recipes import current_worker
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
@@ -40,6 +46,7 @@ started: dict[Any, None] = {}
 """The runners of the recipes that run until they are stopped, in the order of their start."""
 
 _greenlets: set[Any] = set()
+_fork_servers: set[int] = set()  # The PID of this process or an ancestor, if it is one.
 
 _log = logging.getLogger("kvorum.client")
 
@@ -134,7 +141,10 @@ def is_uwsgi_master() -> bool:
 
 
 def defer_until_fork() -> bool:
-    """Return whether this is uWSGI's master. If so, its children resume the started recipes."""
+    """Return whether this process only forks others, which then resume the started recipes."""
+    if is_fork_server():
+        _fork_servers.add(os.getpid())
+        return True
     uwsgi: Any = sys.modules.get("uwsgi")
     if not hasattr(uwsgi, "worker_id"):
         return False
@@ -167,13 +177,16 @@ def _after_fork() -> None:
     for greenlet in tuple(_greenlets):
         if greenlet is not sys.modules["gevent"].getcurrent():
             greenlet.kill(block=False)
-    if not started or current_worker.get() is not None:  # A job's own children are not workers.
-        return
     if util := sys.modules.get("multiprocessing.util"):  # Its children skip the atexit handlers.
         util.register_after_fork(_stop_all, lambda stop: util.Finalize(None, stop, exitpriority=0))
-    if is_cooperative():
+    if util and os.getppid() in _fork_servers:
+        _fork_servers.clear()
+        util.register_after_fork(_resume_all, lambda resume: resume())
+    elif is_in_job():  # A mirror resumes at its first use.
+        mark_this_process()
+    elif started and is_cooperative():
         sys.modules["gevent"].spawn_later(_RESUME_DELAY_S, _resume_all)
-    else:
+    elif started:
         _Resumption().start()
 
 
@@ -212,6 +225,8 @@ class _Resumption:
 
 def _resume_all() -> None:
     for runner in tuple(started):
+        if runner.represents_process and is_child_of_job():
+            continue
         try:
             runner.resume()
         except Exception:  # noqa: BLE001 - the other recipes must still resume

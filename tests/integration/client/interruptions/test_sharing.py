@@ -560,3 +560,27 @@ def test_another_loop_can_use_and_stop_a_running_recipe(
 
     app.run(main)
     assert not caplog.messages
+
+
+def test_a_leader_that_another_caller_has_replaced_gets_an_error(app: Application) -> None:
+    leader = app.client.campaign("e", ttl_s=TTL_S)
+    later = []
+
+    async def campaign_again() -> None:
+        await settled(leader.release())
+        later.append(await settled(leader.acquire()))
+
+    async def main() -> None:
+        first = await settled(leader.acquire())
+        assert await app.spawn(campaign_again)() is None
+        for member in ("is_held", "still_held", "lost"):
+            with pytest.raises(RuntimeError, match="acquired it again"):
+                getattr(leader, member)
+        with pytest.raises(RuntimeError, match="acquired it again"):
+            await settled(leader.release())
+        assert (first.is_held, later[0].is_held) == (False, True)
+        await settled(later[0].release())
+        assert not leader.is_held
+        await app.close()
+
+    app.run(main)

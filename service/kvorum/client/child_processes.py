@@ -1,0 +1,73 @@
+"""Which processes a job or callback has created, so that they neither register nor campaign.
+
+A forked child inherits the context of the thread that forked it. A child of ``spawn`` or
+``forkserver`` inherits nothing, and starts the application's recipes by importing its modules
+again. So its parent adds a mark to the data that ``multiprocessing`` sends it before any import.
+The mark is an attribute of ``sys``, because the child cannot import this package at that point.
+"""
+
+import sys
+from functools import cache
+from importlib import import_module
+from traceback import walk_stack
+from typing import Any
+
+from kvorum.client.recipes import current_campaign, current_worker
+from kvorum.client.state import import_lock
+
+_MARK = "kvorum_is_child_of_job"
+
+
+def is_in_job() -> bool:
+    """Return whether this code runs for a job or callback, in its process or in a descendant."""
+    is_called_by_one = current_worker.get() is not None or current_campaign.get() is not None
+    return is_called_by_one or is_child_of_job()
+
+
+def is_child_of_job() -> bool:
+    return hasattr(sys, _MARK)
+
+
+def mark_this_process() -> None:
+    setattr(sys, _MARK, True)
+
+
+def is_importing_for_job() -> bool:
+    """Return whether a child of a job runs this code only because it is importing a module."""
+    return is_child_of_job() and any(
+        frame.f_code.co_name == "<module>" and frame.f_globals.get("__name__") != "__main__"
+        for frame, _ in walk_stack(None)
+    )
+
+
+def is_fork_server() -> bool:
+    """Return whether the server of ``forkserver`` is importing modules for its future children."""
+    return "multiprocessing.forkserver" in sys.modules and any(
+        frame.f_code.co_name == "_handle_preload" for frame, _ in walk_stack(None)
+    )
+
+
+class _PickledCall:
+    """An object that is unpickled by calling a function."""
+
+    def __init__(self, function: Any, *arguments: object) -> None:
+        self._call = function, arguments
+
+    def __reduce__(self) -> tuple[Any, tuple[object, ...]]:
+        return self._call
+
+
+@cache
+def mark_spawned_children() -> None:
+    """From now on, mark the processes that a job creates with ``spawn`` or ``forkserver``."""
+    with import_lock:
+        spawn: Any = import_module("multiprocessing.spawn")
+    original = spawn.get_preparation_data
+
+    def get_preparation_data(name: str) -> dict[str, object]:
+        data: dict[str, object] = original(name)
+        if is_in_job():
+            data[_MARK] = _PickledCall(setattr, _PickledCall(import_module, "sys"), _MARK, True)
+        return data
+
+    spawn.get_preparation_data = get_preparation_data
