@@ -161,6 +161,13 @@ def test_unknown_fields_of_changed_elements_are_kept_or_the_update_fails() -> No
         updated(old, lambda _: [Item("b", 1)], list[Item])
 
 
+def test_update_keeps_the_digits_of_a_models_decimal() -> None:
+    model = pydantic.create_model("Balance", amount=Decimal)
+    update = Update("k", MISSING, model, 1)
+    old = update.read().read(Response(200, {}, b'{"value": {"amount": 1.123456789012345678}}'))
+    assert b"2.123456789012345678" in update.write(model(amount=old.amount + 1)).content
+
+
 def test_update_restores_no_deleted_entry_and_no_outdated_alias() -> None:
     old = {"a": item("a"), "b": item("b")}
     assert updated(old, lambda items: {"b": items["b"]}, dict[str, Item]) == {"b": item("b")}

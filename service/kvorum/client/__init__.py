@@ -224,7 +224,7 @@ def __dir__() -> list[str]:
 def __getattr__(name: str) -> Any:
     """Import a type on first use, so that the CLI does not pay for both clients at start-up."""
     if name in __all__:
-        from kvorum.client.state import import_lock  # noqa: PLC0415  # Not needed for the errors.
+        from kvorum.client.fork_locks import import_lock  # noqa: PLC0415  # The errors do not need it.
 
         package = "aio" if name.startswith("Async") else "sync"
         defined = name if name == "AsyncClient" else name.removeprefix("Async")

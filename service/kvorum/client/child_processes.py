@@ -12,8 +12,8 @@ from importlib import import_module
 from traceback import walk_stack
 from typing import Any
 
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.recipes import current_campaign, current_worker
-from kvorum.client.state import import_lock
 
 _MARK = "kvorum_is_child_of_job"
 

@@ -8,7 +8,6 @@ import json
 import math
 import os
 import re
-import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from datetime import timedelta
@@ -19,6 +18,7 @@ import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
+from kvorum.client.fork_locks import fork_lock
 from kvorum.client.model import JSON_TYPE, Duration, KeyValue, Leased
 from kvorum.client.values import to_builtins
 
@@ -179,21 +179,6 @@ def flag(name: str, value: bool) -> Query:
 
 
 # --- JSON ------------------------------------------------------------------------------------
-
-
-def fork_lock() -> threading.RLock:
-    """Return a module-level lock that is held during ``fork``, and released in both processes.
-
-    An ordinary lock could stay locked in the child, where the thread that held it does not exist.
-    A module that is imported at first use must not call this: a fork that is waiting for that
-    import would release the lock without having acquired it.
-    """
-    lock = threading.RLock()
-    if hasattr(os, "register_at_fork"):  # not on Windows
-        os.register_at_fork(
-            before=lock.acquire, after_in_parent=lock.release, after_in_child=lock.release
-        )
-    return lock
 
 
 _decoders: dict[object, msgspec.json.Decoder[Any]] = {}

@@ -23,6 +23,7 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
+from kvorum.client.request import to_text
 from kvorum.client.typed_settings.fields import Fields, RangeReader, Validation, current_validation
 
 _log = logging.getLogger("kvorum.client")
@@ -49,7 +50,7 @@ class KvorumSettingsSource(InitSettingsSource):
     def __init__(
         self, settings_cls: type[BaseSettings], prefix: str, client: Client | None = None
     ) -> None:
-        source = _Source(settings_cls, Fields(prefix).prefix, client)
+        source = _Source(settings_cls, Fields(to_text(prefix, "prefix")).prefix, client)
         _hide_input_in_errors(settings_cls)
         validation = current_validation()
         self._undecided: tuple[_Source, Validation] | None = None

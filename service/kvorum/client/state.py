@@ -11,8 +11,9 @@ from weakref import WeakKeyDictionary
 
 from kvorum.client.coordination.leasing import RecentOutage, lease_clock
 from kvorum.client.errors import ClientClosed, InvalidRequest
+from kvorum.client.fork_locks import fork_lock, import_lock
 from kvorum.client.model import Duration
-from kvorum.client.request import Call, fork_lock, to_seconds
+from kvorum.client.request import Call, to_seconds
 from kvorum.client.wire.cluster_tag import KnownCluster, SourceCluster
 from kvorum.client.wire.http import (
     FileName,
@@ -43,12 +44,6 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("kvorum.client")
 _RECOVERED = "the cluster is available again"
-
-import_lock = fork_lock()
-"""Held during an import at first use, so that no thread forks meanwhile.
-
-The child would wait forever for the importing thread, which exists only in the parent.
-"""
 
 worker_lock = fork_lock()
 """Held while a recipe's worker is replaced."""

@@ -1,7 +1,8 @@
 """Conversion between stored JSON and an application's own types. No I/O.
 
-msgspec converts dataclasses, attrs classes, Structs and the standard library's value types.
-pydantic models convert themselves; they are recognised by attribute, so pydantic is never imported.
+msgspec encodes dataclasses, attrs classes, Structs and the standard library's value types.
+pydantic models encode themselves; they are recognised by attribute, so pydantic is never imported.
+Values are read as a mirror reads its settings, by ``typed_settings``.
 
 An object with fields is stored only if it can be read back equal. That is checked on every write,
 because aliases, serializers and annotations allow too many ways to lose a field to rule them out.
@@ -10,20 +11,22 @@ because aliases, serializers and annotations allow too many ways to lose a field
 import dataclasses
 import json
 import re
-import sys
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import cache, lru_cache
+from functools import lru_cache
 from pathlib import PurePath
-from typing import Any
+from types import NoneType, UnionType
+from typing import TYPE_CHECKING, Any, get_args, get_origin
 
 import msgspec
 
 from kvorum.client.errors import TypeMismatch
-from kvorum.client.interruptions import raise_interruption
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import KeyValue
-from kvorum.client.rejections import dotted, rejections_in, without_quotations
 from kvorum.util.text import printable
+
+if TYPE_CHECKING:
+    from kvorum.client.typed_settings.single_values import Problem
 
 _NOT_JSON = (bytes, bytearray, memoryview, set, frozenset)
 """Types that would be read back as something else, unless they are in a typed field."""
@@ -85,13 +88,12 @@ def _check_round_trip(value: object, dumped: object) -> None:
         return  # Only the reader knows the arguments of this generic class.
     name = type(value).__name__
     text = json.dumps(dumped, allow_nan=False).encode()
-    try:
-        read, error = _attempt(text, kind)
-    except NameError:
-        return  # Its annotations name a type that only a type checker imports.
-    if error is not None:
-        _field, shown, reason = _explain(error, text, kind)
-        raise TypeError(f"{name}.{shown}".rstrip(".") + f" could not be read back: it {reason}")
+    read, problem = _from_json(text, kind)
+    if problem is not None:
+        if problem.is_undefined:
+            return
+        field = f"{name}.{problem.shown_field}".rstrip(".")
+        raise TypeError(f"{field} could not be read back: it {problem.reason}")
     if (path := difference(value, read)) is not None:
         raise TypeError(
             f"{name}{path} would be read back as another value (check its annotation, alias and "
@@ -151,118 +153,29 @@ def decode(item: KeyValue, kind: Any) -> Any:
     if kind is str and not item.is_json:
         with suppress(UnicodeDecodeError):
             return item.raw.decode()
-    value, error = _attempt(item.raw, kind)
-    if error is None:
+    value, problem = _from_json(item.raw, kind)
+    if problem is None:
         return value
-    field, shown, reason = _explain(error, item.raw, kind)
     name = kind.__name__ if isinstance(kind, type) else kind
-    detail = f"key {item.key!r} does not match {name}: {shown or 'its value'} {reason}"
-    mismatch = TypeMismatch(printable(detail), key=item.key, field=field)
-    vars(mismatch)["field"] = shown
+    subject = problem.shown_field or "its value"
+    detail = f"key {item.key!r} does not match {name}: {subject} {problem.reason}"
+    mismatch = TypeMismatch(printable(detail), key=item.key, field=problem.field)
+    vars(mismatch)["field"] = problem.shown_field
     raise mismatch
 
 
-def _attempt(text: bytes, kind: Any) -> tuple[Any, Exception | None]:
-    """Return the result or the error, so that a later exception does not have it as its context."""
-    try:
-        return _decode_json(text, kind), None
-    except Exception as error:  # An application's validator can raise anything.
-        raise_interruption(error)
-        is_unsupported = type(error) is TypeError and not hasattr(kind, "__pydantic_validator__")
-        is_undefined = isinstance(error, NameError) and error.name is not None
-        if is_unsupported or is_undefined:  # It is about the type, not the value.
-            raise
-        return None, error
+def _from_json(text: bytes, kind: Any) -> tuple[Any, Problem | None]:
+    if _is_plain(kind):
+        with suppress(ValueError, RecursionError):  # It needs another reading, or is invalid.
+            return msgspec.json.decode(text, type=kind), None
+    with import_lock:
+        from kvorum.client.typed_settings.single_values import from_json  # noqa: PLC0415  # slow import
+    return from_json(text, kind)
 
 
-def _decode_json(text: bytes, kind: Any) -> Any:
-    if not hasattr(kind, "__pydantic_validator__"):
-        return msgspec.json.decode(text, type=kind, dec_hook=_load_other)
-    if _has_output_aliases(kind):
-        text = _without_output_aliases(text, kind)
-    return kind.__pydantic_validator__.validate_json(text, **by_name())
-
-
-def _without_output_aliases(text: bytes, model: Any) -> bytes:
-    """Rename the top-level fields that are stored under their serialization alias."""
-    try:
-        stored = msgspec.json.decode(text, type=dict[str, msgspec.Raw])
-    except msgspec.DecodeError:
-        return text  # The model reports what is wrong, or is not stored as an object.
-    fields = getattr(model, "model_fields", {})
-    for name, field in fields.items():
-        alias = field.serialization_alias
-        is_read = alias == field.validation_alias or alias in fields
-        if alias in stored and name not in stored and not is_read:
-            stored[name] = stored.pop(alias)
-    return msgspec.json.encode(stored)
-
-
-@cache
-def by_name() -> dict[str, Any]:
-    """Return the option with which pydantic 2.11 and later accept names as well as aliases."""
-    version = tuple(map(int, sys.modules["pydantic"].VERSION.split(".")[:2]))
-    return {"by_alias": True, "by_name": True} if version >= (2, 11) else {}
-
-
-def convert(value: object, kind: Any) -> Any:
-    """Convert plain values with msgspec. Text converts to numbers and booleans where needed.
-
-    Raises the validator's own exception, which may quote the values.
-    """
-    return msgspec.convert(value, kind, strict=False, str_keys=True, dec_hook=_load_other)
-
-
-def _load_other(kind: Any, value: Any) -> object:
-    """Build a path, or a pydantic model that is nested in another type such as ``list[Model]``."""
-    if isinstance(kind, type) and isinstance(value, kind):
-        return value
-    if isinstance(kind, type) and issubclass(kind, PurePath):
-        return kind(value)
-    if not hasattr(kind, "__pydantic_validator__"):
-        raise TypeError(f"{kind.__name__} is not a supported type")
-    return _decode_json(json.dumps(value).encode(), kind)
-
-
-def _explain(error: Exception, text: bytes, kind: Any) -> tuple[str, str, str]:
-    """Return the path of an invalid field, that path as a message may show it, and the reason."""
-    try:
-        value = json.loads(text)
-    except ValueError, RecursionError:
-        return "", "", "is not text" if kind is str else "is not valid JSON"
-    private = private_strings(value, kind)
-    [rejection] = without_quotations(rejections_in(error, value)[:1], [value, *private])
-    shown = tuple("<member>" if step in private else step for step in rejection.path)
-    return dotted(rejection.path), dotted(shown), rejection.text
-
-
-def private_strings(value: object, kind: Any) -> set[str]:
-    """Return the names and strings in a value that its type does not declare."""
-    return _strings_in(value) - _strings_in(_description_of(kind))
-
-
-def _description_of(kind: Any) -> object:
-    """Return nested data that has the name of each field in a type."""
-    if not hasattr(kind, "__pydantic_core_schema__"):
-        with suppress(TypeError):  # msgspec does not support it.
-            return msgspec.inspect.type_info(kind)
-    return kind
-
-
-def _strings_in(data: object) -> set[str]:
-    """Return the names and strings in a JSON value, or in the description of a type."""
-    parts = [data]
-    seen = set()  # A type can be recursive.
-    for part in parts:
-        if id(part) in seen:
-            continue
-        seen.add(id(part))
-        if isinstance(part, dict):
-            parts += [*part, *part.values()]
-        elif isinstance(part, list | tuple):
-            parts += part
-        elif isinstance(part, msgspec.Struct):
-            parts += msgspec.structs.astuple(part)
-        elif isinstance(part, type):
-            parts.append(getattr(part, "__pydantic_core_schema__", None))
-    return {part for part in parts if isinstance(part, str)}
+def _is_plain(kind: Any) -> bool:
+    """Return whether JSON that has this type as it is stored is also read as exactly that."""
+    origin, arguments = get_origin(kind) or kind, get_args(kind)
+    is_optional = origin is UnionType and arguments[1:] == (NoneType,)
+    is_json_type = origin in (int, float, bool, str, NoneType, Any, list, dict)
+    return (is_optional or is_json_type) and all(map(_is_plain, arguments))

@@ -9,7 +9,7 @@ from decimal import Decimal
 from functools import partial
 from operator import ge, le
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, NotRequired, ReadOnly, TypedDict
 from uuid import UUID
 
 import httpx
@@ -25,6 +25,7 @@ from kvorum.client.environment import Environment
 from kvorum.client.model import KeyValue
 from kvorum.client.request import json_text
 from kvorum.client.txn import key
+from kvorum.client.typed_settings.fields import Fields
 from kvorum.client.values import decode
 from kvorum.mvcc.json_compare import json_less
 from tests.support.client.scripted import (
@@ -36,6 +37,9 @@ from tests.support.client.scripted import (
     settled,
     written,
 )
+
+if TYPE_CHECKING:
+    from logging import Logger
 
 NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)
 
@@ -80,7 +84,7 @@ def test_typed_values_round_trip(value: object, kind: Any) -> None:
 @pytest.mark.parametrize(
     ("raw", "kind", "field"),
     [
-        (b'"5"', int, ""),
+        (b'"five"', int, ""),
         (b'{"Port": 0}', Model, "Port"),
         (b"{}", Record, "price"),
         (b'{"record": {"price": []}, "models": []}', Outer, "record.price"),
@@ -93,6 +97,64 @@ def test_a_mismatch_names_the_key_and_field(raw: bytes, kind: Any, field: str) -
     error = pickle.loads(pickle.dumps(caught.value))
     assert (error.key, error.field) == ("app/k", field)
     assert field in str(error)
+
+
+class Account(pydantic.BaseModel):
+    balance: Decimal
+
+
+@dataclass
+class Limits:
+    log: ClassVar[Logger]
+    rate: int = 1
+
+
+class Frozen(TypedDict):
+    rate: ReadOnly[int]
+    burst: ReadOnly[NotRequired[int]]
+
+
+type Tree = list[Tree] | int
+type Document = dict[str, Document] | list[Document] | str | int | None
+type Items[T = Decimal] = list[T]
+
+
+class Box[T = Limits](msgspec.Struct):
+    item: T
+
+
+class Nested(msgspec.Struct):
+    tree: Tree
+    rest: msgspec.Raw
+
+
+@pytest.mark.parametrize(
+    ("raw", "kind", "expected"),
+    [
+        (b'{"balance": 1.123456789012345678}', Account, Account(balance="1.123456789012345678")),
+        (b'{"rate": 5}', Limits, Limits(5)),
+        (b'{"rate": 5}', Frozen, {"rate": 5}),
+        (b"[1, [2, []]]", Tree, [1, [2, []]]),
+        (b'{"a": [1, {"b": null}, "c"]}', Document, {"a": [1, {"b": None}, "c"]}),
+        (b"[0.10]", Items, [Decimal("0.10")]),
+        (b'{"item": {"rate": 5}}', Box, Box(Limits(5))),
+        (b'{"tree": [[1]], "rest": [1.10]}', Nested, Nested([[1]], msgspec.Raw(b"[1.10]"))),
+        (b"2028", str, "2028"),
+        (b'["5"]', list[int], [5]),
+    ],
+)
+def test_a_value_and_a_mirror_read_alike(raw: bytes, kind: Any, expected: object) -> None:
+    assert decode(stored(raw), kind) == expected
+    assert Fields("app/", [stored(raw)]).check(dict[str, kind]).value == {"k": expected}
+
+
+def test_a_field_with_an_undefined_type_is_a_mismatch() -> None:
+    @dataclass
+    class Handler:
+        log: Logger
+
+    with pytest.raises(TypeMismatch, match="not defined at run time: import Logger"):
+        decode(stored(b'{"log": 1}'), Handler)
 
 
 SECRET = "hunter2-s3cret"

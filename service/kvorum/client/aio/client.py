@@ -23,6 +23,7 @@ from kvorum.client.aio.connections import Job, leader_job
 from kvorum.client.aio.executor import Executor
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -37,7 +38,7 @@ from kvorum.client.model import (
 )
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import selector, to_seconds, whole_seconds
-from kvorum.client.state import Config, import_lock, imported_property, tls_context
+from kvorum.client.state import Config, imported_property, tls_context
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
 from kvorum.client.wire import calls

@@ -25,8 +25,9 @@ from kvorum.client.coordination.leasing import (
     warn_of_wait,
 )
 from kvorum.client.errors import ClientClosed, Refused
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.recipes import takes_argument
-from kvorum.client.state import ClientState, Config, import_lock
+from kvorum.client.state import ClientState, Config
 from kvorum.client.wire.http import is_bound_to_loop, is_fork_unsafe
 from kvorum.util.dns_async import AsyncResolver
 

@@ -24,7 +24,7 @@ from kvorum.client.mirrors.mirror_cache import CacheFile, Reader, SavedKeys
 from kvorum.client.mirrors.mirror_record import MirrorRecord
 from kvorum.client.mirrors.mirror_report import ValidationReport, changed_keys, report_of
 from kvorum.client.model import MISSING, Change, KeyValue
-from kvorum.client.request import Response, whole_seconds
+from kvorum.client.request import Response, to_text, whole_seconds
 from kvorum.client.typed_settings.fields import Checked, Fields, KeysByPrefix
 from kvorum.client.wire.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.schemas.verdicts import Remark, is_record
@@ -86,7 +86,7 @@ class MirrorState[T]:
         application: tuple[str, str] | None = None,
         default: T = MISSING,
     ) -> None:
-        self._fields = Fields(prefix)
+        self._fields = Fields(to_text(prefix, "prefix"))
         self.prefix = self._fields.prefix
         self.value: T = MISSING
         self.revision = 0

@@ -20,6 +20,7 @@ lazy import httpx
 
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -34,7 +35,7 @@ from kvorum.client.model import (
 )
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import selector, to_seconds, whole_seconds
-from kvorum.client.state import Config, import_lock, imported_property, tls_context
+from kvorum.client.state import Config, imported_property, tls_context
 from kvorum.client.sync.background import resolve
 from kvorum.client.sync.changesets import Changeset, run_write
 from kvorum.client.sync.connections import Job, leader_job

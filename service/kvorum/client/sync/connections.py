@@ -25,8 +25,9 @@ from kvorum.client.coordination.leasing import (
     warn_of_wait,
 )
 from kvorum.client.errors import ClientClosed, Refused
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.recipes import takes_argument
-from kvorum.client.state import ClientState, Config, import_lock
+from kvorum.client.state import ClientState, Config
 from kvorum.client.sync.background import Cleanups, Work, resolve
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.pool import ConnectionPool

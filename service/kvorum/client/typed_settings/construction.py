@@ -11,9 +11,12 @@ from functools import reduce
 from operator import or_
 from typing import Any
 
-from msgspec import ValidationError
+from msgspec import Raw, Struct, ValidationError, json
 
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.rejections import IS_MISSING, Rejection, rejections_in
+from kvorum.client.typed_settings.exact_json import Number
+from kvorum.client.typed_settings.libraries import convert
 from kvorum.client.typed_settings.matching import Node
 from kvorum.client.typed_settings.readings import (
     Invalid,
@@ -31,8 +34,8 @@ from kvorum.client.typed_settings.type_hints import (
     annotated,
     is_data_class,
 )
-from kvorum.client.values import convert
 
+IS_UNDEFINED = "has a type that is not defined at run time"
 _IS_SET_BY_CLASS = (
     "has init=False, and its class sets another value: delete the key, or that option"
 )
@@ -44,6 +47,8 @@ def build(node: Node, shape: Shape, validate: Callable[[Any], Any] | None = None
         from kvorum.client.typed_settings.models import build_model  # noqa: PLC0415 - pydantic is optional
 
         return build_model(node, shape, validate)
+    if shape.own_type is Raw:
+        return Raw(json.encode(_with_digits(node)))
     members = node.members
     if members is None and type(node.value) is shape.own_type:
         return node.value
@@ -51,6 +56,15 @@ def build(node: Node, shape: Shape, validate: Callable[[Any], Any] | None = None
         form = form_for(members, shape.form)
         return _object(node, members, form) if len(form.classes) == 1 else _whole(node, shape)
     return _scalar(node, shape) if members is None else _collection(node, shape)
+
+
+def _with_digits(node: Node) -> Any:
+    """Return nested values that are encoded as they were stored, apart from white space."""
+    if isinstance(node.members, dict):
+        return {name: _with_digits(member) for name, member in node.members.items()}
+    if isinstance(node.members, list):
+        return list(map(_with_digits, node.members))
+    return Raw(node.value.text) if isinstance(node.value, Number) else node.value
 
 
 def _collection(node: Node, shape: Shape) -> Any:
@@ -80,6 +94,7 @@ def _call(node: Node, function: Callable[..., Any], *arguments: Any) -> Any:
 
 
 def _invalid(node: Node, error: Exception) -> Invalid:
+    raise_interruption(error)
     return Invalid([rejections_in(error, as_stored(node))[0]._replace(path=())])
 
 
@@ -108,7 +123,7 @@ def _defined(shape: Shape) -> list[Variant]:
     for variant in shape.variants:
         for marker in variant.metadata:
             if isinstance(marker, Undefined):
-                reason = f"has a type that is not defined at run time: import {marker.name}"
+                reason = f"{IS_UNDEFINED}: import {marker.name}"
                 raise Invalid([Rejection((), reason)])
     return shape.variants
 
@@ -145,12 +160,24 @@ def _object(node: Node, members: dict[str, Node], form: Form) -> Any:
             rejections += invalid.below(name)
     if rejections:
         raise Invalid(rejections)
-    if not is_data_class(kind):  # It also gets the unknown names, which it may forbid.
-        return _call(node, convert, dict.fromkeys(members) | values, form.classes[0].annotation)
+    if issubclass(kind, Struct):
+        return _struct(node, members, form, values)
+    if not is_data_class(kind):
+        return values  # It is a TypedDict.
     instance = _call(node, _instantiate, kind, form, values)
     if form.without_init and (rejections := list(_unset_or_replaced(instance, members, form))):
         raise Invalid(rejections)
     return instance
+
+
+def _struct(node: Node, members: dict[str, Node], form: Form, values: dict[str, Any]) -> Any:
+    kind = form.classes[0].origin
+    if kind.__struct_config__.forbid_unknown_fields and members.keys() - form.fields.keys():
+        unknown = next(name for name in members if name not in form.fields)
+        raise Invalid([Rejection((unknown,), "is not a field")])
+    arguments = {form.fields[name].parameter or "": value for name, value in values.items()}
+    arguments.pop("", None)  # the tag
+    return _call(node, lambda: kind(**arguments))
 
 
 def _unset_or_replaced(instance: Any, members: dict[str, Node], form: Form) -> Iterator[Rejection]:

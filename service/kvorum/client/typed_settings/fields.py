@@ -9,7 +9,6 @@ from typing import Any, NamedTuple, Protocol
 from kvorum.client.errors import ClientError, TypeMismatch
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.rejections import FieldPath, Rejection, dotted
-from kvorum.client.request import to_text
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.construction import build
 from kvorum.client.typed_settings.matching import Matched
@@ -149,7 +148,6 @@ class Fields:
         self, prefix: str, items: Iterable[KeyValue] = (), cluster: RangeReader | None = None
     ) -> None:
         self.cluster = cluster
-        prefix = to_text(prefix, "prefix")
         self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
         self._values: dict[tuple[str, ...], _Stored] = {}
         for item in items:

@@ -81,7 +81,7 @@ class Matched:
         unknown: The stored names that match no field, each with the fields that it could mean.
     """
 
-    def __init__(self, values: dict[str, Any], kind: Any, context: Context) -> None:
+    def __init__(self, values: Any, kind: Any, context: Context) -> None:
         self.conflicts: list[tuple[Place, Place]] = []
         self.unknown: list[tuple[Place, Form]] = []
         self._is_settings = is_settings(kind)
@@ -193,6 +193,9 @@ class Matched:
             return _Route(rank, found.field.attribute, found.field.name)
         if name in form.shapes:  # It is the own name of a field that has an alias.
             return _Route((True, 2), name, name)
+        own_name = form.output_names.get(name, "")
+        if own_name in form.shapes:
+            return _Route((True, 3), own_name, own_name)
         delimiter = self._config.get("env_nested_delimiter")
         for spelling, (field, is_fallback) in spellings.items() if delimiter else ():
             start = f"{spelling}{delimiter}"

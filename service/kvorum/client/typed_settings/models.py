@@ -14,7 +14,9 @@ from typing import Any, NamedTuple
 
 from pydantic import TypeAdapter, ValidationError, WrapValidator
 
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.rejections import FieldPath, Rejection, is_from_validator, rejections_in
+from kvorum.client.typed_settings.libraries import by_name
 from kvorum.client.typed_settings.matching import Node
 from kvorum.client.typed_settings.readings import (
     Invalid,
@@ -25,7 +27,6 @@ from kvorum.client.typed_settings.readings import (
 )
 from kvorum.client.typed_settings.shapes import Shape
 from kvorum.client.typed_settings.type_hints import signature_of
-from kvorum.client.values import by_name
 
 type _Validator = Callable[[Any], Any]
 
@@ -54,6 +55,7 @@ def build_model(node: Node, shape: Shape, validate: _Validator | None = None) ->
         try:
             return validate(current_reading(node, shape))
         except Exception as caught:  # noqa: BLE001 - an application's validator can raise anything
+            raise_interruption(caught)
             error = caught
         # pydantic lets an exception such as KeyError through, without a location.
         is_located = isinstance(error, ValidationError)
@@ -154,6 +156,7 @@ def _choose(node: Node, shape: Shape, *, is_rejected: bool) -> Exception | None:
             try:
                 validate([reading])
             except Exception as caught:  # noqa: BLE001 - a validator can raise anything
+                raise_interruption(caught)
                 error = caught
             else:
                 return None

@@ -11,6 +11,7 @@ a pipe adds a line break to ``false``. So:
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from decimal import Decimal
+from math import isinf
 from typing import Any, Literal
 
 from kvorum.client.rejections import Rejection
@@ -50,6 +51,8 @@ def _of_number(stored: Number | int, shape: Shape) -> list[Any]:
         return [text]
     if shape.context.has_one_attempt and (shape.is_text or shape.is_collection):
         return [text]  # Its validators are written for the environment, which has only text.
+    if isinstance(number, float) and isinf(number) and Decimal not in shape.origins:
+        return [text]  # It is out of range, and must not become infinite.
     has_own_type = float in shape.origins or type(number) in shape.origins or type(number) is bool
     return [Decimal(text) if Decimal in shape.origins and not has_own_type else number, text]
 

@@ -15,6 +15,7 @@ from kvorum.client.typed_settings.type_hints import (
     config_of,
     fields_of,
     is_model,
+    output_names,
     variants_of,
 )
 
@@ -180,6 +181,12 @@ class Form:
             for name in {field.name, field.attribute if by_name else field.name}:
                 earlier = self.shapes[name].annotations if name in self.shapes else ()
                 self.shapes[name] = Shape([*earlier, field.annotation], context)
+
+    @cached_property
+    def output_names(self) -> dict[str, str]:
+        """The fields by the aliases under which pydantic only writes them."""
+        found = (output_names(variant.origin) for variant in self.classes)
+        return {**names for names in found}
 
     @cached_property
     def alternatives(self) -> list[Form]:

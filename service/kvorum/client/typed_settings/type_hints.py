@@ -21,6 +21,7 @@ from typing import (
     Literal,
     NamedTuple,
     NotRequired,
+    ReadOnly,
     Required,
     TypeVar,
     Union,
@@ -94,7 +95,7 @@ def variants_of(annotation: Any) -> Iterator[Variant]:
     if origin is Annotated:
         for variant in variants_of(arguments[0]):
             yield variant._replace(metadata=variant.metadata + arguments[1:])
-    elif origin in (UnionType, Final, Required, NotRequired):
+    elif origin in (UnionType, Final, ReadOnly, Required, NotRequired):
         for part in arguments or (Any,):
             yield from variants_of(part)
     elif isinstance(origin, TypeVar):
@@ -187,7 +188,7 @@ class Field(NamedTuple):
     annotation: Any
     is_required: bool = False
     parameter: str | None = None
-    """Its name in the constructor of a dataclass or an attrs class, unless ``init=False``."""
+    """Its name in the constructor of a Struct, dataclass or attrs class, unless it has none."""
     definition: Any = None
     """Its ``attrs.Attribute``, if it has a converter."""
     is_compared: bool = True
@@ -219,14 +220,15 @@ def _class_fields(kind: Any) -> tuple[Field, ...]:
 
 def _struct_fields(kind: type[Struct]) -> Iterator[Field]:
     for field in structs.fields(kind):
-        yield Field(field.encode_name, field.encode_name, field.type, field.required)
+        yield Field(field.encode_name, field.encode_name, field.type, field.required, field.name)
     if tag_field := kind.__struct_config__.tag_field:
         yield Field(tag_field, tag_field, Literal[kind.__struct_config__.tag])
 
 
 def _typed_dict_fields(kind: Any) -> Iterator[Field]:
     for name, hint in hints_of(kind).items():
-        qualifier = get_origin(hint)  # The class cannot see it in an annotation that is a string.
+        inner = get_args(hint)[0] if get_origin(hint) is ReadOnly else hint
+        qualifier = get_origin(inner)  # The class cannot see it in an annotation that is a string.
         is_required = name in kind.__required_keys__ and qualifier is not NotRequired
         yield Field(name, name, hint, is_required or qualifier is Required)
 
@@ -293,6 +295,14 @@ def _pydantic_fields(kind: Any) -> Iterator[Field]:
             yield Field(name, attribute, _along(path, annotation))
         if by_name or not alias:
             yield Field(attribute, attribute, annotation)
+
+
+def output_names(kind: Any) -> dict[str, str]:
+    """Return the serialization aliases of a model, each with the name of its field."""
+    infos = getattr(kind, "model_fields", {})
+    return {
+        info.serialization_alias: name for name, info in infos.items() if info.serialization_alias
+    }
 
 
 def _along(path: list[str | int], annotation: Any) -> Any:
