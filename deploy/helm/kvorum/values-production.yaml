@@ -1,8 +1,8 @@
 # Values for an installation that untrusted clients can reach. Use them with `helm install …
 # --values values-production.yaml`, and also set image.repository.
 
-# Require TLS for clients and peers, with a certificate that a hook generates. Upgrade a running
-# release without TLS to stage=optional and peers=optional first.
+# Require TLS for clients too, with the certificate that a hook generates. Upgrade a running
+# release without TLS to stage=optional first.
 tls:
   mode: generated
   stage: required

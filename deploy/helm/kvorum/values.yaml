@@ -27,7 +27,8 @@ image:
   digest: ""
   # -- Image pull policy: IfNotPresent, Always or Never.
   pullPolicy: IfNotPresent
-# -- Pull secrets for a private registry, as `[{name: …}]`.
+# -- Pull secrets for a private registry, as `[{name: …}]`. Empty uses those of the service account. With Argo CD
+# or `helm template`, list them here, because the chart cannot read the account for its first hook.
 imagePullSecrets: []
 
 # Cluster ----------------------------------------------------------------------------------------
@@ -235,9 +236,13 @@ extraManifests: []
 
 # Network ----------------------------------------------------------------------------------------
 
+# -- Allow a NodePort, LoadBalancer, Ingress or HTTPRoute for which these values configure no TLS. Set it if a load
+# balancer or proxy adds TLS, or if the network is trusted.
+exposeWithoutTls: false
+
 service:
-  # -- Type of the client Service: ClusterIP, NodePort or LoadBalancer. Before you expose it, set
-  # tls.mode.
+  # -- Type of the client Service: ClusterIP, NodePort or LoadBalancer. The last two need tls.mode or
+  # exposeWithoutTls.
   type: ClusterIP
   # -- Port of the client Service.
   port: 8081
@@ -285,8 +290,8 @@ networkPolicy:
     # if http.from is set.
     from: []
   grpc:
-    # -- Extra sources allowed to reach the peer port (8001). With auth.enabled=false and without
-    # tls.peers, any client of this port can act as a node.
+    # -- Extra sources allowed to reach the peer port (8001). With auth.enabled=false and
+    # tls.peers=off, any client of this port can act as a node.
     from: []
   egress:
     # -- Allow egress only to the other pods, DNS, the trace collector, the OIDC issuer and the
@@ -320,7 +325,8 @@ ingress:
     # nginx.ingress.kubernetes.io/proxy-body-size: 16m
   # -- Host names. At least one is required.
   hosts: []
-  # -- TLS configuration of the Ingress, as `[{secretName: …, hosts: […]}]`.
+  # -- TLS configuration of the Ingress, as `[{secretName: …, hosts: […]}]`. It must cover all hosts,
+  # unless exposeWithoutTls is set.
   tls: []
 
 httpRoute:
@@ -328,7 +334,8 @@ httpRoute:
   enabled: false
   # -- Annotations for the HTTPRoute.
   annotations: {}
-  # -- Gateways to attach to, as `[{name: …, namespace: …, sectionName: …}]`.
+  # -- Gateways to attach to, as `[{name: …, namespace: …, sectionName: …}]`. Unless exposeWithoutTls is set, each
+  # must select an HTTPS listener, with `port: 443` or a sectionName that starts with `https`.
   parentRefs: []
   # -- Host names. Empty uses the Gateway's.
   hostnames: []
@@ -390,18 +397,18 @@ monitoring:
 # Certificates -----------------------------------------------------------------------------------
 
 tls:
-  # -- Source of the nodes' certificate. "off" disables TLS, existing uses
+  # -- Enable TLS for clients, and choose the source of the nodes' certificate: existing uses
   # certificates.existingSecret, and cert-manager uses certificates.issuerRef. With generated, a
-  # hook creates a ten-year certificate, once.
+  # hook creates a ten-year certificate, once. With "off", that certificate serves only peer TLS.
   mode: "off"
   # -- Client TLS: required, or optional to also accept plain HTTP on the same port. A running
   # release must be upgraded to optional before required.
   stage: required
-  # -- Peer TLS, using the same certificate: "off", optional (used with peers that support it) or
-  # required. A running release must be upgraded to optional before required.
-  peers: "off"
+  # -- TLS between nodes, using the same certificate: required, optional (used with peers that
+  # support it) or "off". A running release must pass through optional.
+  peers: required
   # -- Set this if the issuing CA, such as your company's, is in the trust store of the image and of
-  # your clients, so that ca.crt is not needed. Public internet CAs do not sign in-cluster names
+  # your clients, so that ca.crt is not needed. It requires tls.peers=off. Public internet CAs do not sign in-cluster names
   # (localhost, *.svc): use their certificates on the Ingress or Gateway instead.
   publicAuthority: false
   # -- An existing Secret for client certificates. ca.crt is the CA that signs them. tls.crt and tls.key are a client
@@ -411,8 +418,8 @@ tls:
   requireClientCertificate: false
 
 certificates:
-  # -- Mount a certificate at /etc/kvorum/tls (tls.crt, tls.key, ca.crt) without enabling TLS. Not
-  # needed with tls.mode, which also mounts it.
+  # -- Mount a certificate at /etc/kvorum/tls (tls.crt, tls.key, ca.crt) without enabling TLS for
+  # clients. Peer TLS then uses it in place of a generated one. Not needed with tls.mode.
   enabled: false
   # -- Name of an existing kubernetes.io/tls Secret. If empty, cert-manager issues the certificate.
   existingSecret: ""
@@ -426,9 +433,8 @@ certificates:
   # -- How long before expiry the certificate is renewed. If the duration is below 2160h, the
   # default becomes a third of the duration.
   renewBefore: 720h
-  # -- Extra DNS names for the certificate, besides those of the pods and Services. With
-  # tls.mode=generated, names added later have no effect until you replace the certificate (see
-  # docs/how-to/kubernetes.md).
+  # -- Extra DNS names for the certificate, besides those of the pods and Services. To add
+  # names to a generated certificate, replace it (see "Switch to a generated CA" in the README).
   extraDnsNames: []
 
 # Authentication ---------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 """The two phases of a rollout: before the pods change, and after."""
 
 import socket
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
@@ -162,16 +162,17 @@ def may_exist(address: str) -> bool:
     return True
 
 
-def lockout(running: Mapping[str, str], *, requires_users: bool, requires_secret: bool) -> str:
+def lockout(running: Mapping[str, str], required: Collection[str]) -> str:
     """Say why new pods would reject the running pods or their clients, or return "".
 
     The chart's templates make the same checks, but only if they are rendered with cluster access.
     ``running`` has the settings that were applied last, and is empty before the first install.
-    AUTH_SETUP_DIR is there, but empty, with ``auth.stage=optional``.
+    AUTH_SETUP_DIR is there, but empty, with ``auth.stage=optional``. The new pods may have
+    ``required`` "users" of their clients, and the chart's "secret" or "peer-tls" of their peers.
     """
     if not running:
         return ""
-    if requires_users and "AUTH_SETUP_DIR" not in running:
+    if "users" in required and "AUTH_SETUP_DIR" not in running:
         return (
             "this release is open, and auth.enabled=true, the default, would lock out its clients. "
             "Nothing was changed. To keep it open, set auth.enabled=false. To secure it, first "
@@ -179,8 +180,16 @@ def lockout(running: Mapping[str, str], *, requires_users: bool, requires_secret
             "that the chart does not know, such as a load balancer's, to config.ALLOWED_HOSTS. "
             f"{_GUIDE}"
         )
-    is_known = running.get("CLUSTER_SECRET_FILE") or running.get("PEER_TLS_MODE") == "required"
-    if requires_secret and not is_known:
+    usual = "required" if running.get("PEER_TLS_CERT_FILE") else "off"
+    peer_tls = running.get("PEER_TLS_MODE", "").strip().lower() or usual
+    if "peer-tls" in required and peer_tls == "off":
+        return (
+            "the running pods have no peer TLS, so tls.peers=required, the default, would "
+            "disconnect new pods from them. Nothing was changed. Upgrade with tls.peers=optional, "
+            "then with tls.peers=required"
+        )
+    is_known = running.get("CLUSTER_SECRET_FILE") or peer_tls == "required"
+    if "secret" in required and not is_known:
         return (
             "the running pods have no peer secret, so new pods would reject them. Nothing was "
             "changed. Upgrade with auth.peers=optional, then with auth.peers=required"

@@ -74,7 +74,7 @@ def test_extra_fields_of_installed_claim_templates_are_not_a_change() -> None:
 
 def test_larger_volumes_need_every_set_replaced() -> None:
     replicas: dict[str, object] = {"readReplicas": 1}
-    voters, readers, settings = installed(replicas)
+    voters, readers, settings, _ = installed(replicas)
     larger = replicas | {"persistence.size": "40Gi"}
 
     message = why(larger, voters, readers, settings)
@@ -185,6 +185,21 @@ def test_a_generated_certificate_gets_more_names() -> None:
 def test_a_deleted_ca_secret_is_not_silently_regenerated() -> None:
     message = why(TLS, *[each for each in installed(TLS) if each["kind"] != "Secret"])
     assert "tls.mode=generated creates a new CA" in message
+
+
+def test_a_default_release_keeps_its_certificate_when_clients_get_tls() -> None:
+    before = installed({})
+
+    assert live({"tls.mode": "generated", "tls.stage": "optional"}, *before)
+    assert "this upgrade creates a new CA" in why({}, *before[:-1]), "the Secret was deleted"
+
+
+def test_the_secret_of_another_certificate_is_left_to_the_hook() -> None:
+    """The advice to delete it would break an Ingress."""
+    of_ingress = secret_of("prod-kvorum-tls", "by C", "C")
+    of_ingress["metadata"]["annotations"] = {"cert-manager.io/certificate-name": "prod-kvorum-tls"}
+
+    assert live({"tls.peers": "optional"}, *installed(OFF), of_ingress)
 
 
 def test_production_can_be_upgraded() -> None:

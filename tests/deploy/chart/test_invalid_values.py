@@ -142,7 +142,11 @@ GUARDED = [
     ),
     ({"tls.requireClientCertificate": True}, "tls.requireClientCertificate needs tls.clientSecret"),
     ({"config": {"TLS_CLIENT_CERT_REQUIRED": True}}, "would lock out the chart's jobs"),
-    ({"tls.peers": "required"}, "tls.peers needs certificates: set tls.mode"),
+    ({"config.PEER_TLS_MODE": "off"}, "config.PEER_TLS_MODE is set by the chart"),
+    (
+        {"ingress": {"enabled": True, "hosts": ["a"], "tls": [{"secretName": "prod-kvorum-tls"}]}},
+        "ingress.tls names the Secret prod-kvorum-tls, which the chart generates",
+    ),
     (
         {"tls.mode": "generated", "tls.publicAuthority": True},
         "tls.mode=generated conflicts with tls.publicAuthority",
@@ -279,6 +283,7 @@ def test_volumes_may_have_names_that_the_chart_does_not_use() -> None:
     public = {
         "tls.mode": "existing",
         "tls.publicAuthority": True,
+        "tls.peers": "off",
         "certificates.existingSecret": "own",
     }
     values = {"extraVolumes": some, "backup.extraVolumes": some, "auth.enabled": False} | TO_S3

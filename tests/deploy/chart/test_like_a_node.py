@@ -220,7 +220,7 @@ def test_the_sizing_reads_the_quota_in_extra_env() -> None:
 
 def test_an_unquoted_off_means_off() -> None:
     """YAML reads it as false."""
-    assert render({"tls.mode": False, "tls.peers": False}) == render()
+    assert render({"tls.mode": False, "tls.peers": False}) == render({"tls.peers": "off"})
     assert "PEER_TLS_MODE" not in settings(render({"tls.mode": "generated", "tls.peers": False}))
 
     config = PAIR | {"TLS_MODE": False}

@@ -32,6 +32,7 @@ EVERYTHING: dict[str, object] = {
     "auth.enabled": True,
     "backup.enabled": True,
     "service.type": "LoadBalancer",
+    "exposeWithoutTls": True,
     "ingress.enabled": True,
     "httpRoute.enabled": True,
     **{f"monitoring.{part}.enabled": True for part in ("serviceMonitor", "rules", "dashboards")},

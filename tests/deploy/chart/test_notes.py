@@ -16,7 +16,7 @@ COMMAND = re.compile(r"^  ((?:kubectl |helm |curl |password=)(?:.*\\\n)*.*)$", r
 WARNINGS = [
     ({"auth.enabled": False}, "auth.enabled=false: any client that can reach"),
     ({"auth.stage": "optional"}, "auth.stage=optional: clients need no credentials yet"),
-    ({"auth.peers": "optional"}, "can bypass authentication"),
+    ({"auth.peers": "optional", "tls.peers": "off"}, "can bypass authentication"),
     ({"persistence.enabled": False}, "persistence.enabled=false: a node loses its data"),
     ({"replicaCount": 4, "allowEvenReplicas": True}, "4 nodes tolerate no more failures than 3"),
     ({"replicaCount": 1}, "With one node, the service is unavailable during restarts"),

@@ -16,11 +16,8 @@ type Values = dict[str, object]
 
 OPEN: Values = {"auth.enabled": False}
 OPTIONAL: Values = {"auth.stage": "optional", "auth.peers": "optional"}
-PEER_TLS: Values = {
-    "tls.mode": "existing",
-    "tls.peers": "required",
-    "certificates.existingSecret": "own",
-}
+PLAIN: Values = {"tls.peers": "off"}
+OWN_TLS: Values = {"config": {f"PEER_TLS_{kind}_FILE": "/a" for kind in ("CERT", "KEY", "CA")}}
 
 
 def settings_of(values: Values) -> Manifest:
@@ -53,10 +50,16 @@ def hook_problem(values: Values, running: Mapping[str, str]) -> str:
     ("before", "after", "problem"),
     [
         (OPEN, {}, "To keep it open, set auth.enabled=false"),
-        (OPEN | PEER_TLS, PEER_TLS, "To keep it open, set auth.enabled=false"),
+        (OPEN | PLAIN, PLAIN, "To keep it open, set auth.enabled=false"),
         (OPEN, {"auth.peers": "optional"}, "first upgrade with auth.stage=optional"),
-        (OPEN, {"auth.stage": "optional"}, "Upgrade with auth.peers=optional"),
-        (OPEN | PEER_TLS, PEER_TLS | {"auth.stage": "optional"}, ""),
+        (OPEN | PLAIN, PLAIN | {"auth.stage": "optional"}, "Upgrade with auth.peers=optional"),
+        (OPEN, {"auth.stage": "optional"}, ""),
+        (PLAIN, {}, "Upgrade with tls.peers=optional, then with tls.peers=required"),
+        (OPEN | PLAIN, OPEN, "Upgrade with tls.peers=optional"),
+        (PLAIN, {"tls.peers": "optional"}, ""),
+        ({"tls.peers": "optional"}, {}, ""),
+        (PLAIN, PLAIN, ""),
+        (OWN_TLS, OWN_TLS, ""),
         (OPEN, OPEN, ""),
         (OPEN, OPTIONAL, ""),
         (OPTIONAL, {}, ""),
@@ -77,4 +80,4 @@ def test_the_hook_lets_a_first_sync_pass() -> None:
 
 
 def test_pods_that_require_the_secret_get_no_peers_without_it() -> None:
-    assert "auth.peers=optional" in template_problem(OPEN, settings_of({}))
+    assert "auth.peers=optional" in template_problem(OPEN | PLAIN, settings_of(PLAIN))

@@ -84,6 +84,7 @@ def test_null_means_the_default(renders: dict[str, list[Manifest]]) -> None:
 def test_own_hosts_come_beside_those_of_the_chart_and_own_sites_replace_them() -> None:
     """Jobs need the chart's hosts, whereas a user who lists origins may want only those."""
     ways_in = {"ingress.enabled": True, "ingress.hosts": ["kv.example", "*.kv.example"]}
+    ways_in["exposeWithoutTls"] = True
     own = {"ALLOWED_ORIGINS": "https://console.example", "ALLOWED_HOSTS": "proxy.example"}
     found = load_settings(None, expanded(render(ways_in | {"config": own})))
 
@@ -101,7 +102,7 @@ def test_every_setting_can_be_given() -> None:
         if name not in OWNED and name not in depending:
             values[name] = field.get_default(call_default_factory=False)
     texts = {name: ",".join(v) if isinstance(v, tuple) else v for name, v in values.items()}
-    variables = expanded(render({"config": texts}))
+    variables = expanded(render({"config": texts, "tls.peers": "off"}))
     found = load_settings(None, variables)
 
     assert {name for name, value in values.items() if value is not None} <= set(variables)

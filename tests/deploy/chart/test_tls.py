@@ -7,12 +7,15 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from kvorum.settings import load_settings
 from tests.deploy.chart.generated import generated_secrets
 from tests.deploy.chart.helm import (
     CHART,
+    Manifest,
     connected_pods,
     containers,
     environment,
+    expanded,
     node,
     notes,
     one,
@@ -65,6 +68,38 @@ def test_optional_tls_lets_hooks_use_both_schemes() -> None:
     assert variables == [f"{scheme}://{pod}" for scheme in ("https", "http") for pod in pods]
 
 
+def test_only_peers_use_tls_by_default(default: list[Manifest]) -> None:
+    read = load_settings(None, expanded(default))
+    volumes = one(default, "StatefulSet")["spec"]["template"]["spec"]["volumes"]
+    (mounted,) = (each["secret"]["secretName"] for each in volumes if each["name"] == "tls")
+
+    assert (read.peer_tls_mode, read.tls_mode) == ("required", "off")
+    assert "ca.crt" in one(generated_secrets(default), "Secret", mounted)["data"]
+    assert "scheme" not in node(default)["readinessProbe"]["httpGet"]
+    assert "https://" not in str(one(default, "Job", "prod-kvorum-pre-upgrade"))
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {"certificates.enabled": True, "certificates.existingSecret": "own"},
+        {"certificates.enabled": True, "certificates.issuerRef.name": "internal"},
+        {"config": {f"PEER_TLS_{kind}_FILE": "/own" for kind in ("CERT", "KEY", "CA")}},
+    ],
+)
+def test_peers_use_a_certificate_that_the_values_provide(values: dict[str, object]) -> None:
+    found = render(values)
+
+    assert load_settings(None, expanded(found)).peer_tls_mode == "required"
+    assert {each["type"] for each in generated_secrets(found)} == {"Opaque"}
+
+
+@pytest.mark.parametrize("stage", ["off", "optional"])
+def test_the_notes_say_how_to_reach_required_peer_tls(stage: str) -> None:
+    assert f"- tls.peers={stage}: " in notes({"tls.peers": stage})
+    assert "tls.peers" not in notes()
+
+
 def test_production_values_require_tls_for_clients_and_peers() -> None:
     found = render(files=[CHART / "values-production.yaml"])
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]
@@ -109,7 +144,7 @@ def test_a_certificate_is_renewed_within_its_lifetime(duration: str, renewed: st
 
 @pytest.mark.parametrize("public", [True, False])
 def test_a_public_ca_needs_no_cacert_variable(public: bool) -> None:
-    found = render(ISSUED | {"tls.publicAuthority": public})
+    found = render(ISSUED | {"tls.publicAuthority": public, "tls.peers": "off"})
     assert ("KVORUM_CACERT" in environment(node(found))) is not public
 
 

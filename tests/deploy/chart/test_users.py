@@ -25,6 +25,7 @@ from tests.deploy.chart.helm import (
 from tests.deploy.chart.live_releases import live
 
 SCRAPED: dict[str, object] = {"monitoring.serviceMonitor.enabled": True}
+INGRESS = {"ingress.enabled": True, "ingress.hosts": ["kv.example"], "exposeWithoutTls": True}
 DIRECTORY = "/etc/kvorum/users"
 
 
@@ -88,14 +89,18 @@ def test_the_generated_secrets_never_enter_the_release() -> None:
     assert not [each for each in found if each["kind"] == "Secret"]
 
 
-def test_the_hook_runs_first_and_may_only_create_secrets(default: list[Manifest]) -> None:
+def test_the_hook_runs_first_and_may_read_only_its_own_secrets(default: list[Manifest]) -> None:
     def weight(kind: str, name: str = "prod-kvorum-secrets") -> int:
         return int(one(default, kind, name)["metadata"]["annotations"]["helm.sh/hook-weight"])
 
     account = max(map(weight, ("ServiceAccount", "Role", "RoleBinding", "NetworkPolicy")))
     assert account < weight("Job") < weight("Job", "prod-kvorum-pre-upgrade")
-    rule = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["create"]}
-    assert one(default, "Role")["rules"] == [rule]
+    secrets = {"apiGroups": [""], "resources": ["secrets"]}
+    names = ["prod-kvorum-users", "prod-kvorum-tls", "prod-kvorum-peers"]
+    assert one(default, "Role")["rules"] == [
+        secrets | {"resourceNames": names, "verbs": ["get"]},
+        secrets | {"verbs": ["create"]},
+    ]
 
 
 def test_no_deployment_tool_takes_the_secrets_for_its_own() -> None:
@@ -103,7 +108,7 @@ def test_no_deployment_tool_takes_the_secrets_for_its_own() -> None:
 
     own = {"app.kubernetes.io/name", "app.kubernetes.io/component"}
     labels = [secret["metadata"]["labels"].keys() for secret in generated_secrets(found)]
-    assert labels == [{"team", *own}] * 2
+    assert labels == [{"team", *own}] * 3
 
 
 @pytest.mark.parametrize(
@@ -118,7 +123,7 @@ def test_no_deployment_tool_takes_the_secrets_for_its_own() -> None:
     ],
 )
 def test_a_release_that_generates_nothing_needs_no_role(values: dict[str, object]) -> None:
-    found = render(values)
+    found = render(values | {"tls.peers": "off"})
 
     assert not [each for each in found if "Role" in each["kind"] or is_secrets_hook(each)]
     assert "kvorum-peers" not in [mount["name"] for mount in node(found)["volumeMounts"]]
@@ -154,7 +159,7 @@ def test_the_nodes_read_the_peer_secret_of_their_stage(
 
 @pytest.mark.parametrize("values", [{"auth.enabled": False}, {"auth.stage": "optional"}])
 def test_anonymous_clients_can_use_the_names_of_the_release(values: dict[str, object]) -> None:
-    found = render(values | {"ingress.enabled": True, "ingress.hosts": ["kv.example"]})
+    found = render(values | INGRESS)
     read = load_settings(None, expanded(found))
 
     assert (read.allow_anonymous, read.auth_setup_dir) == (True, None)

@@ -4,6 +4,7 @@ import ssl
 from base64 import b64encode
 from typing import Any
 
+from tests.deploy.chart.helm import Manifest, one
 from tests.deploy.pods.cluster import FakeKubernetes
 from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
 from tests.support.wait import eventually_async
@@ -13,13 +14,13 @@ type Members = dict[str, str]
 """Roles by pod name, or by address for a member whose name is not known yet."""
 
 
-def access(cluster: FakeKubernetes, *, user: str = "root", name: str = "kvorum") -> Access:
-    """Return the CA and credentials of a user that the chart generates, if it generates any."""
+def access(cluster: FakeKubernetes, rendered: list[Manifest], name: str) -> Access:
+    """Return the CA and root's credentials, as far as the rendered release needs them."""
     if not cluster.has("Secret", f"{name}-users"):
         return Access()
-    password = cluster.content("Secret", f"{name}-users")[user]
-    pair = b64encode(f"{user}:{password}".encode()).decode()
-    if not cluster.has("Secret", f"{name}-tls"):
+    password = cluster.content("Secret", f"{name}-users")["root"]
+    pair = b64encode(f"root:{password}".encode()).decode()
+    if "TLS_MODE" not in one(rendered, "ConfigMap", name)["data"]:
         return Access(authorization=f"Basic {pair}")
     authority = cluster.content("Secret", f"{name}-tls")["ca.crt"]
     service = f"{name}.{cluster.options.namespace}.svc"

@@ -293,7 +293,6 @@ class FakeKubernetes:
     def generate_secrets(self, manifests: list[Manifest]) -> None:
         """Stand in for the hook's pod, which has no API server here. `make kind-test` runs it."""
         for secret in generated_secrets(manifests):
-            secret["metadata"]["annotations"] = {_POLICY: "keep"}  # It belongs to no release.
             self._tables["Secret"].setdefault(name_of(secret), secret)
 
     async def run_job(self, job: Manifest) -> str:

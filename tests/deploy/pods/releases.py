@@ -83,7 +83,7 @@ class Release:
         """Emulate `helm template | kubectl apply`, which starts all Jobs at once, and wait."""
         self.rendered = await self._render(values, upgrade=False)
         self._cluster.generate_secrets(self.rendered)  # Pods wait for their Secrets.
-        self._cluster.access = access(self._cluster, name=self.name)
+        self._cluster.access = access(self._cluster, self.rendered, self.name)
         self._cluster.apply(self.rendered)
         async with asyncio.TaskGroup() as jobs:
             for job in of_kind(self.rendered, "Job"):
@@ -94,7 +94,7 @@ class Release:
         """Render the manifests of an installation, without its hooks, and create its Secrets."""
         rendered = await self._render(values, upgrade=False)
         self._cluster.generate_secrets(rendered)
-        self._cluster.access = access(self._cluster, name=self.name)
+        self._cluster.access = access(self._cluster, rendered, self.name)
         return [each for each in rendered if not annotation(each, _HOOK)]
 
     async def _render(self, values: Values, *, upgrade: bool) -> list[Manifest]:
@@ -112,7 +112,7 @@ class Release:
     ) -> None:
         self.rendered = rendered
         await self._run_hooks(f"pre-{event}")
-        self._cluster.access = access(self._cluster, name=self.name)
+        self._cluster.access = access(self._cluster, self.rendered, self.name)
         self._cluster.apply([each for each in rendered if not annotation(each, _HOOK)])
         if wait:
             await self._cluster.settled(within_s=within_s)

@@ -111,6 +111,7 @@ extraVolumeMounts:
   - name: authorities
     mountPath: /etc/authorities
     readOnly: true
+exposeWithoutTls: true
 service:
   type: LoadBalancer
   port: 80

@@ -1,6 +1,7 @@
 # Backups to a dedicated volume, an existing certificate, and IPv6.
 fullnameOverride: store
 bindAddress: "[::]"
+exposeWithoutTls: true
 service:
   type: NodePort
   nodePort: 30081

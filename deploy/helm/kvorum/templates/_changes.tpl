@@ -110,7 +110,10 @@ prefix).
 {{- get $settings (print $prefix "TLS_MODE") | trim | lower | default $usual -}}
 {{- end -}}
 
-{{/* Pods are updated one at a time, and a pod without TLS cannot talk to one that requires it. */}}
+{{/*
+Pods are updated one at a time, and a pod without TLS cannot talk to one that requires it. Without
+cluster access, the pre-upgrade hook checks the step to peer TLS (service/kvorum/rollout/phases.py).
+*/}}
 {{- define "kvorum.tlsSteps" -}}
 {{- $problems := list -}}
 {{- $steps := dict
@@ -120,7 +123,9 @@ prefix).
   "required" (cat
     "disabling TLS in one step would reject existing clients."
     "Upgrade with tls.stage=optional, switch the clients to http://, then upgrade with tls.mode=off")
-  "PEER_off" "requiring peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=required"
+  "PEER_off" (cat
+    "the running pods have no peer TLS, so tls.peers=required, the default, would disconnect new pods from them."
+    "Upgrade with tls.peers=optional, then with tls.peers=required")
   "PEER_required" "disabling peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=off"
 -}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .) -}}
@@ -204,12 +209,14 @@ CA that the chart generated cannot have signed any other.
 */}}
 {{- define "kvorum.authorityProblems" -}}
 {{- $problems := list -}}
-{{- $mode := include "kvorum.tlsMode" . -}}
+{{- $mode := include "kvorum.certificateSource" . -}}
 {{- $from := include "kvorum.liveCertificateSecret" . -}}
 {{- $to := include "kvorum.certificateSecret" . -}}
 {{- $next := lookup "v1" "Secret" .Release.Namespace $to -}}
 {{- $maker := include "kvorum.makerOf" $next -}}
-{{- $isTaken := and (eq $mode "generated") (eq $maker "cert-manager") -}}
+{{- /* The hook reports the Secret of any other Certificate, which must not be deleted. */ -}}
+{{- $certificate := dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next -}}
+{{- $isTaken := and (eq $mode "generated") (eq $certificate (include "kvorum.fullname" .)) -}}
 {{- $isNewCa := or $isTaken (and (eq $mode "generated") (not $next)) (and (eq $mode "cert-manager") (eq $maker "generated")) -}}
 {{- $live := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .)) -}}
 {{- $settings := include "kvorum.configData" . | fromYaml -}}
@@ -226,9 +233,9 @@ CA that the chart generated cannot have signed any other.
 {{- $way := "upgrade with tls.stage=optional,tls.peers=optional first and set them back to required afterwards (see docs/how-to/kubernetes.md)" -}}
 {{- if $isNewCa -}}
 {{- $problems = append $problems (printf (cat
-  "tls.mode=%s creates a new CA that the running pods do not trust, so old and new pods would reject each other."
+  "%s creates a new CA that the running pods do not trust, so old and new pods would reject each other."
   "Keep the current tls.mode and the Secret %s, or %s")
-  $mode $from $way) -}}
+  (eq $mode (include "kvorum.tlsMode" .) | ternary (print "tls.mode=" $mode) "this upgrade") $from $way) -}}
 {{- else if and (ne $known "[]") (ne $wanted "[]") (ne $known $wanted) (ne (index $old "tls.crt") (index $new "tls.crt")) -}}
 {{- $problems = append $problems (printf (cat
   "the Secret %s has a different certificate and ca.crt from %s, which the pods use now,"
@@ -238,10 +245,10 @@ CA that the chart generated cannot have signed any other.
 {{- end -}}
 {{- else if $isTaken -}}
 {{- $problems = append $problems (printf (cat
-  "tls.mode=generated creates the Secret %s, but cert-manager already manages it."
+  "the chart generates the Secret %s, but cert-manager already manages it."
   "Delete it together with its Certificate, or cert-manager recreates it:"
   "kubectl -n %s delete certificate/%s secret/%s")
-  $to .Release.Namespace (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next) $to) -}}
+  $to .Release.Namespace $certificate $to) -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

@@ -51,19 +51,20 @@ spec:
       annotations:
         {{- include "kvorum.podAnnotations" (list $root.Values.jobPodAnnotations) | nindent 8 }}
     spec:
-      {{- if .spec }}
-      {{- toYaml .spec | nindent 6 }}
-      {{- else }}
-      {{- $pod := merge (dict "root" $root "precedesRelease" (hasPrefix "pre-" .hook)) .pod }}
-      {{- $spec := include "kvorum.commandPod" $pod }}
-      {{- if $waiter }}
+      {{- $isEarly := hasPrefix "pre-" .hook }}
+      {{- $spec := toYaml .spec }}
+      {{- if .pod }}
+      {{- $spec = include "kvorum.commandPod" (merge (dict "root" $root "precedesRelease" $isEarly) .pod) }}
+      {{- end }}
+      {{- if $isEarly }}
+      {{- $spec = include "kvorum.withEarlyPullSecrets" (list $root $spec) }}
+      {{- else if $waiter }}
       {{- /* Without hook ordering, the Job would otherwise change the cluster that is being filled. */}}
       {{- $own := fromYaml $spec }}
       {{- $_ := set $own "initContainers" $waiter.spec.containers }}
       {{- $spec = set $own "volumes" (concat $own.volumes $waiter.spec.volumes) | toYaml }}
       {{- end }}
       {{- $spec | nindent 6 }}
-      {{- end }}
 {{- end -}}
 
 {{/* The ConfigMap with what the values ask for. Unlike the settings, it restarts no pod. */}}

@@ -138,7 +138,7 @@ that refers to it, or one that overrides a value which it takes from the ConfigM
 - name: kvorum-desired
   mountPath: /etc/kvorum/desired
   readOnly: true
-{{- if or .Values.certificates.enabled (ne (include "kvorum.tlsMode" .) "off") }}
+{{- if include "kvorum.certificateSource" . }}
 - name: tls
   mountPath: {{ include "kvorum.tlsDirectory" . }}
   readOnly: true
@@ -181,7 +181,7 @@ that refers to it, or one that overrides a value which it takes from the ConfigM
   emptyDir:
     sizeLimit: {{ .Values.persistence.size }}
 {{- end }}
-{{- if or .Values.certificates.enabled (ne (include "kvorum.tlsMode" .) "off") }}
+{{- if include "kvorum.certificateSource" . }}
 - name: tls
   secret:
     secretName: {{ include "kvorum.certificateSecret" . | quote }}

@@ -5,13 +5,27 @@
 /etc/kvorum/tls
 {{- end -}}
 
-{{/* tls.mode and tls.peers. YAML reads an unquoted off as false. */}}
+{{/* tls.mode. YAML reads an unquoted off as false. */}}
 {{- define "kvorum.tlsMode" -}}
 {{- .Values.tls.mode | default "off" -}}
 {{- end -}}
 
+{{/* tls.peers, or "off" if the values give the nodes a PEER_TLS_CERT_FILE of their own. */}}
 {{- define "kvorum.peerTls" -}}
-{{- .Values.tls.peers | default "off" -}}
+{{- $isOwn := get (.Values.config | default dict) "PEER_TLS_CERT_FILE" -}}
+{{- range .Values.extraEnv }}{{ if eq .name "PEER_TLS_CERT_FILE" }}{{ $isOwn = true }}{{ end }}{{ end -}}
+{{- empty $isOwn | ternary (.Values.tls.peers | default "off") "off" -}}
+{{- end -}}
+
+{{/* Where the nodes' certificate comes from: generated, cert-manager or existing. Empty if they need none. */}}
+{{- define "kvorum.certificateSource" -}}
+{{- if ne (include "kvorum.tlsMode" .) "off" -}}
+{{- .Values.tls.mode -}}
+{{- else if .Values.certificates.enabled -}}
+{{- empty .Values.certificates.existingSecret | ternary "cert-manager" "existing" -}}
+{{- else if ne (include "kvorum.peerTls" .) "off" -}}
+generated
+{{- end -}}
 {{- end -}}
 
 {{/* The client TLS mode: off, optional or required. */}}
@@ -25,15 +39,14 @@
 {{- end -}}
 
 {{- define "kvorum.certificateSecret" -}}
-{{- $isOwn := has (include "kvorum.tlsMode" .) (list "generated" "cert-manager") -}}
+{{- $isOwn := has (include "kvorum.certificateSource" .) (list "generated" "cert-manager") -}}
 {{- $given := $isOwn | ternary "" .Values.certificates.existingSecret -}}
 {{- $given | default (printf "%s-tls" (include "kvorum.fullname" .)) -}}
 {{- end -}}
 
 {{/* "true" if cert-manager issues the certificate, otherwise empty. */}}
 {{- define "kvorum.isIssued" -}}
-{{- $isMounted := and .Values.certificates.enabled (not .Values.certificates.existingSecret) (eq (include "kvorum.tlsMode" .) "off") -}}
-{{- if or (eq (include "kvorum.tlsMode" .) "cert-manager") $isMounted }}true{{ end -}}
+{{- if eq (include "kvorum.certificateSource" .) "cert-manager" }}true{{ end -}}
 {{- end -}}
 
 {{/*
@@ -59,8 +72,8 @@ because a generated certificate is not reissued when replicas are added.
 {{/* The nodes' TLS settings, as a map. */}}
 {{- define "kvorum.tlsData" -}}
 {{- $data := dict -}}
-{{- if ne (include "kvorum.tlsMode" .) "off" -}}
 {{- $directory := include "kvorum.tlsDirectory" . -}}
+{{- if ne (include "kvorum.tlsMode" .) "off" -}}
 {{- $_ := set $data "TLS_MODE" .Values.tls.stage -}}
 {{- $_ := set $data "TLS_CERT_FILE" (printf "%s/tls.crt" $directory) -}}
 {{- $_ := set $data "TLS_KEY_FILE" (printf "%s/tls.key" $directory) -}}
@@ -70,12 +83,12 @@ because a generated certificate is not reissued when replicas are added.
 {{- if .Values.tls.requireClientCertificate -}}
 {{- $_ := set $data "TLS_CLIENT_CERT_REQUIRED" "true" -}}
 {{- end -}}
+{{- end -}}
 {{- if ne (include "kvorum.peerTls" .) "off" -}}
 {{- $_ := set $data "PEER_TLS_MODE" (include "kvorum.peerTls" .) -}}
 {{- $_ := set $data "PEER_TLS_CERT_FILE" (printf "%s/tls.crt" $directory) -}}
 {{- $_ := set $data "PEER_TLS_KEY_FILE" (printf "%s/tls.key" $directory) -}}
 {{- $_ := set $data "PEER_TLS_CA_FILE" (printf "%s/ca.crt" $directory) -}}
-{{- end -}}
 {{- end -}}
 {{- toYaml $data -}}
 {{- end -}}

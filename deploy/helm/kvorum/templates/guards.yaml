@@ -157,6 +157,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $problems = concat $problems (include "kvorum.resourceProblems" $ | fromYamlArray) }}
 
 {{- /* Services and ingress */}}
+{{- $problems = concat $problems (include "kvorum.exposureProblems" $ | fromYamlArray) }}
 {{- if and $values.etcd.enabled (eq (int $values.service.port) 2379) }}
 {{- $problems = append $problems "service.port is 2379, which etcd.enabled uses for the etcd API. Choose another port" }}
 {{- end }}
@@ -183,7 +184,6 @@ not a rename, but another aliased dependency of a parent chart.
 {{- end }}
 
 {{- /* TLS */}}
-{{- if ne $tlsMode "off" }}
 {{- if and (eq $tlsMode "existing") (not $values.certificates.existingSecret) }}
 {{- $problems = append $problems "tls.mode=existing requires certificates.existingSecret. Set it to a Secret with tls.crt, tls.key and ca.crt" }}
 {{- end }}
@@ -203,7 +203,16 @@ not a rename, but another aliased dependency of a parent chart.
 {{- if and (ne $peerTls "off") $values.tls.publicAuthority }}
 {{- $problems = append $problems (cat
   "tls.peers conflicts with tls.publicAuthority,"
-  "because peer authentication needs certificates from your own CA. Unset one of them") }}
+  "because peer authentication needs certificates from your own CA. Unset publicAuthority, or set tls.peers=off") }}
+{{- end }}
+{{- if and $values.ingress.enabled (eq $tlsMode "off") (eq (include "kvorum.certificateSource" $) "generated") }}
+{{- range $values.ingress.tls }}
+{{- if eq (toString .secretName) (include "kvorum.certificateSecret" $) }}
+{{- $problems = append $problems (printf (cat
+  "ingress.tls names the Secret %s, which the chart generates for the nodes' traffic to each other."
+  "Give the Ingress's Secret another name, and delete the old one")
+  .secretName) }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -212,9 +221,6 @@ not a rename, but another aliased dependency of a parent chart.
   "config.TLS_MODE or config.TLS_CERT_FILE makes the nodes reject plain HTTP,"
   "which probes and Jobs use with tls.mode=off."
   "Set tls.mode instead (existing uses certificates.existingSecret), or set config.TLS_MODE=optional") }}
-{{- end }}
-{{- if and (eq $tlsMode "off") (ne $peerTls "off") }}
-{{- $problems = append $problems "tls.peers needs certificates: set tls.mode" }}
 {{- end }}
 {{- if and $values.tls.clientSecret (eq $tlsMode "off") }}
 {{- $problems = append $problems "tls.clientSecret needs TLS: set tls.mode" }}

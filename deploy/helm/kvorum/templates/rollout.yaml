@@ -44,6 +44,7 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- $required := list }}
 {{- if eq (include "kvorum.authStage" $root) "required" }}{{ $required = append $required "users" }}{{ end }}
 {{- if eq (include "kvorum.peerStage" $root) "required" }}{{ $required = append $required "secret" }}{{ end }}
+{{- if eq (include "kvorum.peerTls" $root) "required" }}{{ $required = append $required "peer-tls" }}{{ end }}
 {{- $env = append $env (dict "name" "KVORUM_ROLLOUT_REQUIRES" "value" (join " " $required)) }}
 {{- $envFrom = list (dict "prefix" "RUNNING_" "configMapRef" (dict "name" (include "kvorum.fullname" $root) "optional" true)) }}
 {{- $applied := dict "name" (include "kvorum.desiredName" $root) "key" "pods" "optional" true }}

@@ -7,7 +7,7 @@
 {{- if ne (include "kvorum.peerStage" .) "off" }}
 {{- $args = concat $args (list "--peers" (include "kvorum.peersSecret" .)) }}
 {{- end }}
-{{- if eq (include "kvorum.tlsMode" .) "generated" }}
+{{- if eq (include "kvorum.certificateSource" .) "generated" }}
 {{- $names = append $names (include "kvorum.certificateSecret" .) }}
 {{- $args = concat $args (list "--tls" (include "kvorum.certificateSecret" .)) }}
 {{- range concat (include "kvorum.certificateNames" . | fromYamlArray) (list "127.0.0.1" "::1") }}
@@ -30,6 +30,7 @@ data:
 {{- end }}
 {{- end }}
 {{- if $args }}
+{{- if has "--peers" $args }}{{ $names = append $names (include "kvorum.peersSecret" .) }}{{ end }}
 {{- /* The Secrets outlive the release, so they lack the labels by which Argo CD would prune them. */}}
 {{- $labels := dict "app.kubernetes.io/name" (include "kvorum.name" .) "app.kubernetes.io/component" "node" }}
 {{- range $key, $value := merge $labels (omit (.Values.commonLabels | default dict) "argocd.argoproj.io/instance") }}
@@ -38,7 +39,7 @@ data:
 {{- $name := printf "%s-secrets" (include "kvorum.fullname" .) }}
 {{- $events := "pre-install,pre-upgrade" }}
 {{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-weight" "-20" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
-# The account of the hook that generates the missing Secrets. It cannot read or change any.
+# The account of the hook that generates the missing Secrets. It reads only those, and changes none.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -52,6 +53,10 @@ metadata:
   name: {{ $name }}
   {{- include "kvorum.metadata" (list . "secrets" $hook) | nindent 2 }}
 rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: {{ toJson $names }}
+    verbs: [get]
   # Kubernetes cannot restrict this verb to names.
   - apiGroups: [""]
     resources: [secrets]
@@ -96,6 +101,10 @@ spec:
   "resources" (.Values.rollout.resources | default dict)) }}
 {{- $spec := print (include "kvorum.podBasics" .) (include "kvorum.placement" .) | fromYaml }}
 {{- $_ := set $spec "automountServiceAccountToken" true }}
+{{- /* Kubernetes gives the other pods the pull secrets of their account, unless they name some. */}}
+{{- with .Values.imagePullSecrets | default (include "kvorum.accountPullSecrets" . | fromYamlArray) }}
+{{- $_ := set $spec "imagePullSecrets" (uniq .) }}
+{{- end }}
 {{- $spec = merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $name "containers" (list $container)) }}
 {{- include "kvorum.hookJob" (dict "root" . "name" "secrets" "component" "secrets"
   "hook" $events "weight" -10 "timeoutSeconds" 260 "backoffLimit" 3 "spec" $spec) }}

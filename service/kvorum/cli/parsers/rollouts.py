@@ -86,10 +86,10 @@ examples:
 
 SECRETS = """\
 Create the Kubernetes Secrets of a release, with random contents. A Secret that exists is never
-read or changed. This runs in a hook of the Helm chart, whose service account may create Secrets in
-its namespace.
+changed, but it must have the entries and host names that the nodes need. This runs in a hook of
+the Helm chart, whose service account may create Secrets in its namespace, and read these.
 
-exit codes: 0 all Secrets exist, 1 failed.
+exit codes: 0 all Secrets exist and are usable, 1 failed.
 
 examples:
   kvorum rollout secrets --users kvorum-users --peers kvorum-peers

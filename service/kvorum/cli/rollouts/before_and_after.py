@@ -129,7 +129,7 @@ class ProgressLines:
 _WANTED, _APPLIED = "KVORUM_ROLLOUT_WANTED", "KVORUM_ROLLOUT_APPLIED"
 """The checksums of the hook's StatefulSet and of the one that was applied last."""
 _REQUIRES = "KVORUM_ROLLOUT_REQUIRES"
-"""What the hook's pods require: "users" of their clients, and the chart's "secret" of peers."""
+"""What the hook's pods require of their clients and peers, as words that ``lockout`` knows."""
 _RUNNING = "RUNNING_"
 """The prefix with which the hook gets the node settings that were applied last."""
 
@@ -165,7 +165,7 @@ def check_lockout(environment: Mapping[str, str]) -> None:
         for name, value in environment.items()
         if name.startswith(_RUNNING)
     }
-    why = lockout(running, requires_users="users" in required, requires_secret="secret" in required)
+    why = lockout(running, required)
     if why:
         raise ToolError(why)
 

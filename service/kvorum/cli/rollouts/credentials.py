@@ -21,7 +21,7 @@ def run_secrets(arguments: SecretsArguments, console: Console) -> None:
     wanted, labels = list(new_secrets(arguments)), labels_of(arguments)
     api = ApiServer(os.environ, ACCOUNT)
     for secret in wanted:
-        outcome = "was created" if api.create(secret, labels) else "exists, and is unchanged"
+        outcome = "was created" if api.provide(secret, labels) else "exists, and is unchanged"
         console.say(f"the Secret {secret.name} {outcome}")
 
 

@@ -348,6 +348,10 @@ data:
   OTEL_TRACES_SAMPLER_ARG: "0.05"
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8001
   PEER_ALIAS: '{}-peer.data.svc.k8s.example.'
+  PEER_TLS_CA_FILE: /etc/kvorum/tls/ca.crt
+  PEER_TLS_CERT_FILE: /etc/kvorum/tls/tls.crt
+  PEER_TLS_KEY_FILE: /etc/kvorum/tls/tls.key
+  PEER_TLS_MODE: required
   QUOTA_BYTES: "4294967296"
   REST_ADDRESS: 0.0.0.0:8081
   WAIT_FOR_ALL_NODES: "true"
@@ -701,7 +705,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: f29818393f57028d9be7670558732c3aa701b6b426d63de06da2c122588c2f44
+        checksum/config: 72a8cf180a812d39e6ad0a8008df6b5dbda0cfda52c1439c2724d1c81b56dc44
         example.com/sidecar: "false"
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
@@ -1320,7 +1324,7 @@ spec:
     - {}
 ---
 # Source: kvorum/templates/secrets.yaml
-# The account of the hook that generates the missing Secrets. It cannot read or change any.
+# The account of the hook that generates the missing Secrets. It reads only those, and changes none.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -1363,6 +1367,10 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "-20"
 rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: ["prod-kvorum-users","prod-kvorum-peers"]
+    verbs: [get]
   # Kubernetes cannot restrict this verb to names.
   - apiGroups: [""]
     resources: [secrets]
@@ -1587,7 +1595,7 @@ spec:
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_REQUIRES
-              value: users secret
+              value: users secret peer-tls
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -1723,7 +1731,7 @@ spec:
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_REQUIRES
-              value: users secret
+              value: users secret peer-tls
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:

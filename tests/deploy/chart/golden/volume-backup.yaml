@@ -237,6 +237,10 @@ data:
   LISTEN_ADDRESS: '[::]:8001'
   OTHER_NODES: store-0.store-headless.data.svc.cluster.local:8001,store-1.store-headless.data.svc.cluster.local:8001,store-2.store-headless.data.svc.cluster.local:8001
   PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
+  PEER_TLS_CA_FILE: /etc/kvorum/tls/ca.crt
+  PEER_TLS_CERT_FILE: /etc/kvorum/tls/tls.crt
+  PEER_TLS_KEY_FILE: /etc/kvorum/tls/tls.key
+  PEER_TLS_MODE: required
   REST_ADDRESS: '[::]:8081'
   WAIT_FOR_ALL_NODES: "true"
 ---
@@ -495,7 +499,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: 30b7cb814d8140c7ca2957488a6f23ebb746c20dff4c6acb7db8338a2dc0eb80
+        checksum/config: 5d134837693a4abc43f74a77e5c38750f846aaa8ec4c6e942a6ba237b13f6f76
         instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       serviceAccountName: "store"
@@ -798,7 +802,7 @@ spec:
     - {}
 ---
 # Source: kvorum/templates/secrets.yaml
-# The account of the hook that generates the missing Secrets. It cannot read or change any.
+# The account of the hook that generates the missing Secrets. It reads only those, and changes none.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -837,6 +841,10 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "-20"
 rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: ["store-users","store-peers"]
+    verbs: [get]
   # Kubernetes cannot restrict this verb to names.
   - apiGroups: [""]
     resources: [secrets]
@@ -1020,7 +1028,7 @@ spec:
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_REQUIRES
-              value: users secret
+              value: users secret peer-tls
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -1136,7 +1144,7 @@ spec:
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_REQUIRES
-              value: users secret
+              value: users secret peer-tls
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:

@@ -27,7 +27,7 @@ from tests.deploy.kind.real.restores import (
     restore_and_undo,
     undo_a_delete,
 )
-from tests.deploy.kind.real.upgrades import upgrade_open, upgrade_secured, upgrade_with_users
+from tests.deploy.kind.real.upgrades import upgrade_default, upgrade_open, upgrade_secured
 
 RESUME_LIMIT_S = 4.0
 """Three seconds, plus one because Kubernetes rounds a container's start time down."""
@@ -171,7 +171,7 @@ CHECKS = {
     "kubectl": with_kubectl,
     "defaults": defaults,
     "upgrade-secured": upgrade_secured,
-    "upgrade-users": upgrade_with_users,
+    "upgrade-default": upgrade_default,
     "upgrade-open": upgrade_open,
     "rollback": rollback,
     "restore": restore_and_undo,

@@ -30,7 +30,7 @@ def defaults(image):
     release.set(backup={"enabled": True, "persistence": {"enabled": True}})
     notes = helm("install", "kvorum", CHART, *OWN_VALUES, TIMEOUT).partition("NOTES:")[2]
     secrets = secret_data()
-    assert secrets.keys() == {"kvorum-users", "kvorum-peers"}, secrets.keys()
+    assert secrets.keys() == {"kvorum-users", "kvorum-peers", "kvorum-tls"}, secrets.keys()
     assert not get("roles,rolebindings")["items"], "the hook has kept its permission"
     output = _paste(notes)
     assert '"value":"hello"' in output, output

@@ -162,7 +162,7 @@ class Shop:
 
     def __init__(self, image):
         kubectl("create", "namespace", "shop")
-        tls = secret_data().get("kvorum-tls")
+        tls = "TLS_MODE" in get("configmap", "kvorum")["data"] and secret_data()["kvorum-tls"]
         ca = write("ca.crt", base64.b64decode(tls["ca.crt"]).decode() if tls else "")
         kubectl("create", "configmap", "kvorum-ca", f"--from-file={ca}", namespace="shop")
         account, deployment = yaml.safe_load_all((ROOT / "examples/kubernetes.yaml").read_text())

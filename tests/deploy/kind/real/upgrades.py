@@ -2,9 +2,7 @@
 
 import shutil
 from functools import cache
-from pathlib import Path
 
-import httpx_sse
 import yaml
 
 from kvorum.mvcc.format_level import NEWEST_LEVEL
@@ -28,6 +26,7 @@ from tests.deploy.kind.real.release import (
 
 _TAG = "last-release"
 _UPGRADE = ("upgrade", "kvorum", CHART, "--wait", TIMEOUT)
+_PEER_STEPS = "Upgrade with tls.peers=optional, then with tls.peers=required"
 
 
 @cache
@@ -36,10 +35,8 @@ def _last_release(image):
     for name in ("derived", "released"):
         shutil.rmtree(STATE / name, ignore_errors=True)
     program = unpack_program(STATE / "derived").path
-    # That release needs this package, which today's image lacks.
-    shutil.copytree(Path(httpx_sse.__file__).parent, program / "httpx_sse")
-    packages = " ".join(f"/tmp/derived/{program.name}/{name}" for name in ("kvorum", "httpx_sse"))
-    script = f"cd /opt/kvorum/lib/python*/site-packages && rm -r kvorum && mv {packages} ."
+    package = f"/tmp/derived/{program.name}/kvorum"
+    script = f"cd /opt/kvorum/lib/python*/site-packages && rm -r kvorum && mv {package} ."
     cluster.derive_image(image, _TAG, f"{script} && python -m compileall -q kvorum")
     return unpack_documents(STATE / "released") / CHART
 
@@ -90,45 +87,61 @@ def upgrade_secured(image):
     yield f"upgraded two of three pods; {shop.verify()}"
 
     helm("rollback", "kvorum", "1", "--wait", TIMEOUT)
-    assert (secret_data().items() > secrets.items(), _versions()) == (True, old)
+    assert (secret_data(), _versions()) == (secrets, old)
     yield f"rolled back; {shop.verify()}"
 
     helm(*_UPGRADE, *options)
-    assert secret_data().items() > secrets.items(), "the credentials have changed"
+    assert secret_data() == secrets, "the credentials have changed"
     assert not _versions() & old
     wait_for("the new format", lambda: wait_until_healthy()["store"]["formatLevel"] == NEWEST_LEVEL)
     helm("test", "kvorum", TIMEOUT)
     yield f"upgraded from {old} with --reuse-values, and the same credentials; {shop.verify()}"
 
 
-def upgrade_with_users(image):
-    """Close the peer port of a release that has users, but no TLS."""
-    _, shop = _install_last_release(image, auth={"enabled": True, "applications": APPLICATIONS})
-    secrets = secret_data()
-    _assert_stops("Upgrade with auth.peers=optional", *OWN_VALUES)
+def upgrade_default(image):
+    """Upgrade a release with default values by the changelog's steps, which end with peer TLS."""
+    _, shop = _install_last_release(image)
+    secrets, old, first = secret_data(), _versions(), shop.writes()[-1]
+    _assert_stops(_PEER_STEPS, *OWN_VALUES)
+    log = _log_of_failing_offline_hook()
+    assert _PEER_STEPS in log, log
+    yield "an upgrade in one step stopped, also without cluster access"
 
-    for stage in ("optional", "required"):
-        helm(*_UPGRADE, *OWN_VALUES, f"--set=auth.peers={stage}")
-        assert secret_data().items() > secrets.items(), "the credentials have changed"
-        assert not shop.is_served_anonymously()
-        yield f"upgraded with auth.peers={stage}; {shop.verify()}"
+    yield from _enable_peer_tls(shop)
+    assert secret_data().items() > secrets.items(), "the credentials have changed"
+    assert not _versions() & old
+    wait_for("the new format", lambda: wait_until_healthy()["store"]["formatLevel"] == NEWEST_LEVEL)
+    assert not shop.is_served_anonymously()
+    helm("test", "kvorum", TIMEOUT)
+    start_s, end_s = shop.longest_pause(first)
+    yield f"upgraded from {old}; the longest pause between writes was {end_s - start_s:.1f} s"
+
+
+def _enable_peer_tls(shop):
+    for stage, options in (("optional", ["--set=tls.peers=optional"]), ("required", [])):
+        helm(*_UPGRADE, *OWN_VALUES, *options)
+        wait_until_healthy()
+        modes = [kubectl("exec", pod, "--", "printenv", "PEER_TLS_MODE") for pod in pods()]
+        assert modes == [stage] * 3, modes
+        yield f"peer TLS is {stage}; {shop.verify()}"
 
 
 def upgrade_open(image):
-    """Stop the upgrade of an open release. Then keep it open, and secure it as the README says."""
-    release, shop = _install_last_release(image, auth={})
+    """Upgrade an open release, and keep it open. Then secure it as the README says."""
+    release, shop = _install_last_release(image, auth={"enabled": False})
+    yield from _enable_peer_tls(shop)
+    assert shop.is_served_anonymously()
+
+    release.set(auth={})
     choice = "To keep it open, set auth.enabled=false"
     _assert_stops(choice, *OWN_VALUES)
-    _assert_stops(choice, "--reuse-values")
+    kubectl("create", "secret", "generic", "kvorum-users", "--from-literal=jobs=unknown")
     log = _log_of_failing_offline_hook()
+    kubectl("delete", "secret", "kvorum-users")
     assert choice in log, log
-    yield "the upgrade stopped, also with --reuse-values, and without cluster access"
+    yield "an upgrade that requires a login at once stopped, also without cluster access"
 
-    helm(*_UPGRADE, *OWN_VALUES, "--set=auth.enabled=false")
-    assert shop.is_served_anonymously()
-    yield f"upgraded with auth.enabled=false; {shop.verify()}"
-
-    optional = "--set=auth.stage=optional,auth.peers=optional"
+    optional = "--set=auth.stage=optional"
     helm(*_UPGRADE, *OWN_VALUES, optional)
     run_documented("kvorum auth enable --optional", file=f"{CHART}/README.md")
     release.set(auth={"applications": APPLICATIONS})
@@ -148,9 +161,7 @@ def _log_of_failing_offline_hook():
     text = helm("template", "kvorum", CHART, *OWN_VALUES, "--set=hookSuffix=offline")
     jobs = {x["metadata"]["name"]: x for x in yaml.safe_load_all(text) if x and x["kind"] == "Job"}
     name = "kvorum-pre-upgrade-offline"
-    kubectl("create", "secret", "generic", "kvorum-users", "--from-literal=jobs=unknown")
     create(jobs[name])
     wait_for("the hook", lambda: get("job", name)["status"].get("conditions"))
     assert not get("job", name)["status"].get("succeeded")
-    kubectl("delete", "secret", "kvorum-users")
     return kubectl("logs", f"job/{name}")

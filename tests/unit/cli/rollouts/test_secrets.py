@@ -14,18 +14,23 @@ from tests.support.cli.command_line import CommandLine
 from tests.support.net.certificates import Authority
 
 COMMAND = ("rollout", "secrets", "--users=kv-users", "--peers=kv-peers")
+TLS = ("--tls=kv-tls", "--host=kv.db.svc", "--host=::1")
+SECRETS = "https://[fd00::1]:6443/api/v1/namespaces/db/secrets"
 
 
 class Kubernetes:
-    """The Secrets of a namespace. ``failure`` replaces the next responses."""
+    """The Secrets of a namespace. ``failure`` replaces the responses to attempts to create one."""
 
     def __init__(self) -> None:
         self.secrets: dict[str, Any] = {}
         self.failure: Callable[[], httpx.Response] | None = None
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
-        assert request.url == "https://[fd00::1]:6443/api/v1/namespaces/db/secrets"
-        assert (request.method, request.headers["authorization"]) == ("POST", "Bearer a-token")
+        assert request.headers["authorization"] == "Bearer a-token"
+        if request.method == "GET":
+            found = self.secrets.get(str(request.url).removeprefix(f"{SECRETS}/"))
+            return httpx.Response(200 if found else 404, json=found)
+        assert (request.method, request.url) == ("POST", SECRETS)
         if self.failure is not None:
             return self.failure()
         secret = json.loads(request.content)
@@ -47,7 +52,7 @@ def kubernetes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Kubernetes:
 
 
 def test_only_missing_secrets_are_created_and_none_is_printed(kubernetes: Kubernetes) -> None:
-    kubernetes.secrets["kv-users"] = "the existing passwords"
+    kubernetes.secrets["kv-users"] = {"data": {"root": "YQ==", "jobs": "Yg=="}}
 
     ran = CommandLine("")(*COMMAND, "--tls=kv-tls", "--host=kv.db.svc", "--label=team=a")
 
@@ -59,6 +64,51 @@ def test_only_missing_secrets_are_created_and_none_is_printed(kubernetes: Kubern
     certificate = kubernetes.secrets["kv-tls"]
     assert certificate["data"].keys() == {"ca.crt", "tls.crt", "tls.key"}
     assert certificate["metadata"]["labels"] == {"team": "a"}
+    assert certificate["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
+
+
+def test_a_quota_does_not_matter_if_all_secrets_exist(kubernetes: Kubernetes) -> None:
+    CommandLine("")(*COMMAND, *TLS)
+    kubernetes.failure = lambda: httpx.Response(403, json={"message": "exceeded quota"})
+
+    ran = CommandLine("")(*COMMAND, *TLS)
+
+    assert (ran.out + ran.err).count("exists, and is unchanged") == 3
+
+
+def test_a_secret_that_another_run_has_just_created_is_kept(kubernetes: Kubernetes) -> None:
+    def lose_the_race() -> httpx.Response:
+        kubernetes.secrets["kv-users"] = {"data": {"root": "YQ==", "jobs": "Yg=="}}
+        return httpx.Response(409, json={})
+
+    kubernetes.failure = lose_the_race
+    ran = CommandLine("")("rollout", "secrets", "--users=kv-users")
+
+    assert "exists, and is unchanged" in ran.out + ran.err
+
+
+@pytest.mark.parametrize(
+    ("name", "entries", "reason"),
+    [
+        ("kv-tls", ("tls.crt", "tls.key"), "Secret kv-tls exists, but lacks ca.crt"),
+        ("kv-tls", ("tls.crt", "tls.key", "ca.crt"), "Secret kv-tls lacks kv.db.svc"),
+        ("kv-users", ("root",), "Secret kv-users exists, but lacks jobs"),
+        ("kv-peers", (), "Secret kv-peers exists, but lacks optional, required"),
+    ],
+)
+def test_a_secret_of_something_else_is_not_adopted(
+    kubernetes: Kubernetes, name: str, entries: tuple[str, ...], reason: str
+) -> None:
+    kubernetes.secrets[name] = {"type": "Opaque", "data": dict.fromkeys(entries, "YQ==")}
+
+    assert reason in CommandLine("")(*COMMAND, *TLS, code=1).err
+
+
+def test_a_certificate_must_have_all_names(kubernetes: Kubernetes) -> None:
+    CommandLine("")(*COMMAND, *TLS, "--host=old.example")
+
+    CommandLine("")(*COMMAND, *TLS)
+    assert "lacks kv.example" in CommandLine("")(*COMMAND, *TLS, "--host=kv.example", code=1).err
 
 
 def test_each_release_gets_its_own_credentials(kubernetes: Kubernetes) -> None:
@@ -79,7 +129,7 @@ def unreachable() -> httpx.Response:
     [
         (lambda: httpx.Response(403, json={"message": "exceeded quota"}), "exceeded quota"),
         (lambda: httpx.Response(502, text="<html>"), "502 Bad Gateway"),
-        (unreachable, "did not respond, so the Secret kv-users may be missing"),
+        (unreachable, "did not respond, so Secrets may be missing"),
     ],
 )
 def test_a_failure_is_explained(
@@ -87,7 +137,10 @@ def test_a_failure_is_explained(
 ) -> None:
     kubernetes.failure = failure
 
-    assert reason in CommandLine("")(*COMMAND, code=1).err
+    error = " ".join(CommandLine("")(*COMMAND, code=1).err.split())
+
+    assert reason in error
+    assert "After a failed install, run `helm uninstall`" in error
 
 
 def test_the_command_says_where_it_runs(monkeypatch: pytest.MonkeyPatch) -> None:

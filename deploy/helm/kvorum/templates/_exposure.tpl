@@ -1,0 +1,48 @@
+{{/* Checks that clients outside Kubernetes use TLS, because they send passwords and tokens. */}}
+
+{{/* The hosts of the Ingress that ingress.tls does not cover, as a YAML list. An entry without hosts covers all. */}}
+{{- define "kvorum.plainIngressHosts" -}}
+{{- $covered := list -}}
+{{- range .Values.ingress.tls }}{{ $covered = concat $covered (.hosts | default $.Values.ingress.hosts | default list) }}{{ end -}}
+{{- $plain := list -}}
+{{- range .Values.ingress.hosts -}}
+{{- if not (or (has . $covered) (has (regexReplaceAll "^[^.]+" . "*") $covered)) }}{{ $plain = append $plain . }}{{ end -}}
+{{- end -}}
+{{- toYaml $plain -}}
+{{- end -}}
+
+{{/* The Gateways that the HTTPRoute attaches to without selecting an HTTPS listener, as a YAML list. A Service is in a mesh. */}}
+{{- define "kvorum.plainGateways" -}}
+{{- $plain := list -}}
+{{- range .Values.httpRoute.parentRefs -}}
+{{- $isHttps := or (eq (int .port) 443) (hasPrefix "https" (.sectionName | default "")) -}}
+{{- if and (ne (toString .kind) "Service") (not $isHttps) }}{{ $plain = append $plain .name }}{{ end -}}
+{{- end -}}
+{{- toYaml (uniq $plain) -}}
+{{- end -}}
+
+{{/* The ways into the release that have no TLS, as a YAML list of problems. */}}
+{{- define "kvorum.exposureProblems" -}}
+{{- $ways := list -}}
+{{- if ne .Values.service.type "ClusterIP" -}}
+{{- if eq (include "kvorum.tlsModeOf" (list (include "kvorum.configData" . | fromYaml) "")) "off" -}}
+{{- $ways = append $ways (list (printf "service.type=%s" .Values.service.type) "Set tls.mode") -}}
+{{- end -}}
+{{- end -}}
+{{- with and .Values.ingress.enabled (include "kvorum.plainIngressHosts" . | fromYamlArray) -}}
+{{- $ways = append $ways (list "the Ingress" (printf "Add %s to ingress.tls" (join ", " .))) -}}
+{{- end -}}
+{{- with and .Values.httpRoute.enabled (include "kvorum.plainGateways" . | fromYamlArray) -}}
+{{- $ways = append $ways (list "the HTTPRoute" (printf
+  "In httpRoute.parentRefs, select the HTTPS listener of %s with port: 443, or with a sectionName that starts with https"
+  (join ", " .))) -}}
+{{- end -}}
+{{- $problems := list -}}
+{{- range $ways -}}
+{{- $problems = append $problems (printf (cat
+  "%s would carry passwords and data beyond Kubernetes without TLS. %s."
+  "If a load balancer or proxy adds TLS, or the network is trusted, set exposeWithoutTls=true")
+  (first .) (last .)) -}}
+{{- end -}}
+{{- toYaml (empty .Values.exposeWithoutTls | ternary $problems list) -}}
+{{- end -}}

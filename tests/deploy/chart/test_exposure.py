@@ -1,0 +1,47 @@
+"""A way into the release from outside Kubernetes has TLS, or the values waive it."""
+
+import pytest
+
+from tests.deploy.chart.helm import Refused, render
+
+type Values = dict[str, object]
+
+
+def ingress(*tls: Values) -> Values:
+    return {"ingress": {"enabled": True, "hosts": ["a.example", "b.example"], "tls": tls}}
+
+
+def route(**listener: object) -> Values:
+    return {"httpRoute": {"enabled": True, "parentRefs": [{"name": "edge", **listener}]}}
+
+
+@pytest.mark.parametrize(
+    ("values", "advice"),
+    [
+        ({"service.type": "LoadBalancer"}, "Set tls.mode"),
+        ({"service.type": "NodePort"}, "Set tls.mode"),
+        (ingress(), "Add a.example, b.example to ingress.tls"),
+        (ingress({"hosts": ["a.example"]}) | {"tls.mode": "generated"}, "Add b.example to"),
+        (route(), "select the HTTPS listener of edge"),
+        (route(port=80, sectionName="http"), "select the HTTPS listener of edge"),
+    ],
+)
+def test_exposure_without_tls_needs_a_waiver(values: Values, advice: str) -> None:
+    with pytest.raises(Refused, match=f"{advice}.*exposeWithoutTls=true"):
+        render(values)
+    assert render(values | {"exposeWithoutTls": True})
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {"service.type": "LoadBalancer", "tls.mode": "generated"},
+        {"service.type": "NodePort", "tls.mode": "generated", "tls.stage": "optional"},
+        ingress({"secretName": "edge"}),
+        ingress({"secretName": "edge", "hosts": ["*.example"]}),
+        route(port=443),
+        route(sectionName="https"),
+    ],
+)
+def test_exposure_with_tls_needs_none(values: Values) -> None:
+    assert render(values)
