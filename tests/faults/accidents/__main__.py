@@ -24,7 +24,8 @@ def _parser():
     add("--seconds", type=float, default=3600, help="CPU time for triples, or for --random")
     add("--singles", action="store_true", help="run only the single steps")
     summary = "run the single steps, and the pairs with a step of one of these kinds"
-    add("--involving", nargs="+", choices=KINDS, metavar="KIND", help=summary)
+    searched = [name for name, kind in KINDS.items() if kind.is_searched]
+    add("--involving", nargs="+", choices=searched, metavar="KIND", help=summary)
     add("--sample", type=int, metavar="N", help="run the single steps, N pairs and N triples")
     add("--random", type=int, metavar="LENGTH", help="run only random sequences of this length")
     add("--seed", type=int, default=0, help="the seed of --random and --sample")

@@ -7,7 +7,7 @@ and keeps its incarnation, so that to its peers the two are one process.
 import asyncio
 import errno
 import os
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -183,6 +183,7 @@ class Machine(SimulatedMachine):
         self.copied_at_s = 0.0  # when it was last given an old disk or memory
         self.rehearsed_as = None  # the member whose rehearsal's disk it has been given
         self.image = self.rehearsal = self.first_image = self.transport = None
+        self.older_image = None
         self.foreign_disk = None  # has the log of another data directory
         self.memory_snapshots = []
         self._waits_for_all_nodes = waits_for_all_nodes
@@ -324,6 +325,21 @@ class Machine(SimulatedMachine):
         """Return the keys in the directory that the node runs on, if a mount now hides that."""
         process, fs = self._before_mount or (None, None)
         return keys_in_directory(fs) if process and process is self.process else set()
+
+    @contextmanager
+    def full_disk(self):
+        """Leave room for the log to grow, but not for a snapshot."""
+
+        def fault(operation, path):
+            if operation == "create" and path.parent == SNAPSHOTS:
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(path))
+
+        fs, usual = self.fs, self.fs.fault
+        fs.fault = fault
+        try:
+            yield
+        finally:
+            fs.fault = usual
 
     def has_snapshot(self):
         return bool(data_files(self.fs, SNAPSHOTS))

@@ -1,6 +1,6 @@
 """The simulated machines, the copies that exist of them, and a client that writes to them.
 
-The set-up leaves behind what a cluster collects over the years: a backup, a disk image of each
+The set-up leaves behind what a cluster collects over the years: a backup, two disk images of each
 machine, two snapshots with memory, and the disks of a rehearsal. A supervisor restarts nodes that
 exit.
 """
@@ -202,10 +202,10 @@ class Site:
             machine.crash(power=True)
         self.start(machines)
 
-    def clone(self, machine):
+    def clone(self, machine, disk):
         clone = self.cluster._machine(machine.name, machine.tenant.members, Clone)
         clone.name = f"{machine.name}-clone{len(self.clones)}"
-        clone.use_disk(machine.fs)
+        clone.use_disk(disk)
         self.clones.append(clone)
         self.cluster.start(clone)
 
@@ -298,7 +298,7 @@ class Site:
             await self.sleep(1.5)
             for machine in self.founders:
                 machine.snapshot_memory()
-                machine.image = machine.fs.after_exit()
+                machine.older_image, machine.image = machine.image, machine.fs.after_exit()
         for place, machine in enumerate(self.founders):
             machine.foreign_disk = machine.foreign_disk or self.founders[place - 1].image
         await self._start_all()

@@ -3,41 +3,47 @@
 import asyncio
 import re
 from collections.abc import Awaitable, Callable
-from contextlib import closing
+from contextlib import ExitStack, closing
 from functools import partial
 
 from msgspec import Struct
 
+from kvorum.node.consensus.snapshots import RETRY_S
 from kvorum.raft.membership import address_of
 from kvorum.storage.layout import read_identity
 from kvorum.storage.ownership import data_files, has_log
 from tests.faults.accidents.machine import AWAY, LOG_AWAY, UNREAD_KEY, Machine, copy_from
 from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS, Site
+from tests.simulator.checks import require
 from tests.simulator.memory_faults import flip_value
 from tests.simulator.sim_boot import DATA, SNAPSHOTS, WAL
 
 LATE_MOUNT_S = 4.0
+FULL_DISK_S = 5.0
+_SCRUB_S_MAX = 20.0
 
 
 class Kind(Struct, frozen=True):
     """``happen`` gets the machines, all of which must satisfy ``applies``.
 
     ``targets`` fixes them, for what does not happen to just any of them. ``is_repaired`` means that
-    a healthy cluster replaces a member to which it happens.
+    a healthy cluster replaces a member to which it happens. Without ``is_searched``, it happens only
+    in sequences that name it.
     """
 
     happen: Callable[[Site, list[Machine]], Awaitable[None]]
     applies: Callable[[Machine], object]
     targets: tuple[int, ...] | None = None
     is_repaired: bool = False
+    is_searched: bool = True
 
 
 KINDS: dict[str, Kind] = {}
 
 
-def kind(applies=lambda _machine: True, targets=None, *, is_repaired=False):
+def kind(applies=lambda _machine: True, targets=None, *, is_repaired=False, is_searched=True):
     def register(happen):
-        KINDS[happen.__name__] = Kind(happen, applies, targets, is_repaired)
+        KINDS[happen.__name__] = Kind(happen, applies, targets, is_repaired, is_searched)
         return happen
 
     return register
@@ -210,6 +216,56 @@ async def damage_snapshot(site, machines):
         site.inside(machine, scrubber._disk._pass(scrubber._files))
 
 
+def _has_found_damage(machine):
+    return any(machine.node.member.context.metrics.scrub.corruptions.values.values())
+
+
+async def _lose_files_on_full_disks(site, machines, directory, place):
+    """Delete a file on the first machine, and damage it on the others, until scrubs have noticed.
+
+    Return the machines that serve then. Afterwards, the disks have room again.
+    """
+    with ExitStack() as disks:
+        for machine in machines:
+            disks.enter_context(machine.full_disk())
+            path = directory / data_files(machine.fs, directory)[place]
+            if machine is machines[0]:
+                machine.fs.remove(path)
+            else:
+                _damage(machine.fs, path, 16)
+            machine.note_other_data()
+            machine.node.member.integrity.scrubber._disk.start_soon()
+        is_found = await site.wait_for(lambda: all(map(_has_found_damage, machines)), _SCRUB_S_MAX)
+        require(is_found, "a scrub finds the lost files")
+        await site.sleep(FULL_DISK_S)
+        return site.serving()
+
+
+@kind(_has_snapshot, is_searched=False)
+async def full_disk_spare_snapshot(site, machines):
+    """Lose the older snapshots, which nothing depends on, while no new one fits on the disks."""
+    before = site.serving()
+    serving = await _lose_files_on_full_disks(site, machines, SNAPSHOTS, 0)
+    require(serving == before, "a node needs no spare snapshot to serve")
+
+
+@kind(_has_snapshot, is_searched=False)
+async def full_disk_newest_snapshot(site, machines):
+    """Lose the newest snapshots while no new one fits on the disks."""
+    await _lose_files_on_full_disks(site, machines, SNAPSHOTS, -1)
+
+
+@kind(_runs, is_searched=False)
+async def full_disk_log_segment(site, machines):
+    """Lose log segments that no snapshot covers, while no new snapshot fits on the disks."""
+    earlier = {machine: set(data_files(machine.fs, WAL)) for machine in machines}
+    while any(len(set(data_files(each.fs, WAL)) - earlier[each]) < 2 for each in machines):
+        site.start_writes()
+        await site.sleep(0.02)
+    await _lose_files_on_full_disks(site, machines, WAL, -2)
+    await site.wait_for(site.is_healthy, 2 * RETRY_S)
+
+
 @kind(_has_keys_in_memory)
 async def damage_memory(site, machines):
     """Flip a bit in a value in memory, shortly before a snapshot verifies it."""
@@ -229,6 +285,12 @@ def _replace_disks(site, machines, disks):
 async def old_image(site, machines):
     """Restore the machines from a backup of their disks."""
     _replace_disks(site, machines, [machine.image for machine in machines])
+
+
+@kind(is_repaired=True, is_searched=False)
+async def older_image(site, machines):
+    """Restore the machines from the backup before that of ``old_image``."""
+    _replace_disks(site, machines, [machine.older_image for machine in machines])
 
 
 @kind()
@@ -257,7 +319,14 @@ async def revert(_site, machines):
 async def clone(site, machines):
     """Start copies of the machines at other addresses, and leave them running."""
     for machine in machines:
-        site.clone(machine)
+        site.clone(machine, machine.fs)
+
+
+@kind(is_searched=False)
+async def rehearsal_clone(site, machines):
+    """Start the copies that ran in a rehearsal at other addresses, and leave them running."""
+    for machine in machines:
+        site.clone(machine, machine.rehearsal)
 
 
 @kind(targets=(0, 1, 2))
@@ -345,6 +414,7 @@ def next_steps(site, sequence):
     steps = [
         Step(name, each, stage)
         for name, kind in KINDS.items()
+        if kind.is_searched
         for each in (targets if kind.targets is None else [kind.targets])
         for stage in (0, *STAGES)
     ]

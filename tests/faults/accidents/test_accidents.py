@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.faults.accidents.continuity import KEEPS_THE_STATE
+from tests.faults.accidents.correlated import CORRELATED
 from tests.faults.accidents.forking import forked, forked_side_by_side
 from tests.faults.accidents.operator import HARMLESS_FIRST
 from tests.faults.accidents.sample import NO_SUSPECT_LEADS, SAMPLE, check_that_no_suspect_leads
@@ -39,7 +40,7 @@ IN_CI = (
     "foreign_log:b",
     "old_copy:abc",
 )
-"""Together they have every set-up, every kind and stage of step, and every outcome of SAMPLE."""
+"""Together they have every set-up, every searched kind and stage, and every outcome of SAMPLE."""
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")  # no threads
 
@@ -61,6 +62,13 @@ def run(trials, text):
 def test_sequence(trials, text):
     result = run(trials, text)
     assert (result.error, result.outcome) == ("", SAMPLE[text])
+
+
+@pytest.mark.parametrize("name", CORRELATED)
+def test_correlated_fault(trials, name):
+    text, outcome = CORRELATED[name]
+    result = run(trials, text)
+    assert (result.error, result.outcome) == ("", outcome)
 
 
 @pytest.mark.parametrize(
@@ -95,7 +103,8 @@ def test_no_empty_or_outdated_node_leads_beside_a_peer_with_the_data(text):
 
 
 def test_the_sample_has_every_set_up_and_every_kind_and_stage_of_step():
-    setups, sequences = zip(*map(parse_sequence, IN_CI), strict=True)
+    texts = (*IN_CI, *(text for text, _ in CORRELATED.values()))
+    setups, sequences = zip(*map(parse_sequence, texts), strict=True)
     steps = [step for sequence in sequences for step in sequence]
     assert set(setups) == set(SETUPS)
     assert {step.kind for step in steps} == set(KINDS)

@@ -8,6 +8,7 @@ from types import FrameType
 
 from msgspec import Struct
 
+from tests.faults.accidents.correlated import CORRELATED
 from tests.faults.accidents.sample import SAMPLE
 from tests.faults.mutants.kits import EARLY_BOUNDS, KITS, SMALL_BOUNDS
 from tests.faults.mutants.mutant import Mutant, planted
@@ -28,6 +29,7 @@ SEEDS_OF = {
     "soak": 1,
     "abandoned": 1,
     "accidents": len(SAMPLE),
+    "correlated": len(CORRELATED),
 }
 """The number of seeds for kits that have only a few cases."""
 

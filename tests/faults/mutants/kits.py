@@ -5,7 +5,7 @@ The same checks also test the unmodified code. This module only adapts them to r
 
 from collections.abc import Callable, Mapping
 
-from tests.faults.accidents import sample
+from tests.faults.accidents import correlated, sample
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Search
 from tests.faults.exploration.world import World
@@ -19,7 +19,7 @@ from tests.faults.mutants.soak_kit import abandon, find_leak
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
-from tests.faults.simulation import correlated_faults, late_voter_scenarios
+from tests.faults.simulation import late_voter_scenarios
 from tests.faults.simulation.copy_scenarios import play_one
 from tests.faults.simulation.workloads.late_attempts import LateAttempts
 from tests.simulator.sim_clients import ClientOptions
@@ -143,6 +143,6 @@ KITS: Mapping[str, Kit] = {
     "late voters": late_voter_scenarios.play_one,
     "late voter steps": late_voter_scenarios.play_random_steps,
     "accidents": sample.play_one,
-    "correlated": correlated_faults.play,
+    "correlated": correlated.play_one,
     "abandoned": abandon,
 }
