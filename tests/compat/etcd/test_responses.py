@@ -39,6 +39,34 @@ def test_remaining_ttl_is_masked(left: str) -> None:
     assert json_text(body, 0) == '{"TTL": "~", "grantedTTL": "60"}'
 
 
+ETCD_METHODS = {
+    "etcdserverpb.KV": ("Range", "Put", "DeleteRange", "Txn", "Compact"),
+    "etcdserverpb.Watch": ("Watch",),
+    "etcdserverpb.Lease": tuple(
+        f"Lease{name}" for name in ("Grant", "Revoke", "KeepAlive", "TimeToLive", "Leases")
+    ),
+    "etcdserverpb.Cluster": tuple(
+        f"Member{name}" for name in ("Add", "Remove", "Update", "List", "Promote")
+    ),
+    "etcdserverpb.Maintenance": (
+        *("Alarm", "Status", "Defragment", "Hash", "HashKV"),
+        *("Snapshot", "MoveLeader", "Downgrade"),
+    ),
+    "etcdserverpb.Auth": (
+        *("AuthEnable", "AuthDisable", "AuthStatus", "Authenticate"),
+        *("UserAdd", "UserGet", "UserList", "UserDelete"),
+        *("UserChangePassword", "UserGrantRole", "UserRevokeRole"),
+        *("RoleAdd", "RoleGet", "RoleList", "RoleDelete"),
+        *("RoleGrantPermission", "RoleRevokePermission"),
+    ),
+    "v3lockpb.Lock": ("Lock", "Unlock"),
+    "v3electionpb.Election": ("Campaign", "Proclaim", "Leader", "Observe", "Resign"),
+}
+"""The methods of etcd 3.6. The product's own list could lose one without a failure."""
+
+
 async def test_every_method_is_served() -> None:
+    paths = {f"/{service}/{name}" for service, names in ETCD_METHODS.items() for name in names}
+    own = {method.path for method in METHODS.values()}
     handlers = node_services(FakeService())
-    assert {method.path for method in METHODS.values()} <= {*handlers.unary, *handlers.stream}
+    assert paths <= own <= {*handlers.unary, *handlers.stream}

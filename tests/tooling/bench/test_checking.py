@@ -35,7 +35,7 @@ def test_invalid_responses_fail_the_check(bad: Run) -> None:
         check_run("get", bad, LOADS["get"], least_bytes=256)
 
 
-def test_all_values_are_compared() -> None:
+def test_the_expected_values_pass_the_check() -> None:
     check_values("a system", KEYS, STORED)
 
 

@@ -73,8 +73,8 @@ def test_help_lists_every_command_once_under_a_topic() -> None:
 
 
 def test_all_exit_codes_are_listed() -> None:
-    words = EXIT_CODES.split()
-    assert all(str(int(code)) in words for code in Exit)
+    listed = {int(word) for word in EXIT_CODES.split() if word.isdecimal()}
+    assert listed == set(Exit) == {0, 1, 2, 3, 4, 5, 6, 130}
 
 
 ONE_OF_EACH_GROUP = (

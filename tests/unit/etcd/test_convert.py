@@ -58,10 +58,18 @@ def test_every_number_comes_back(number: int) -> None:
     assert lease_number(lease_id(number)) == number
 
 
-@pytest.mark.parametrize("lease", ["ttl-1f", "worker", "FFFFFFFFFFFFFFFF", "77"])
-def test_other_leases_have_numbers_too(lease: str) -> None:
-    assert 0 < lease_number(lease) < 1 << 63
-    assert lease_number(lease) == lease_number(lease)
+@pytest.mark.parametrize(
+    ("lease", "number"),
+    [
+        ("ttl-1f", 0x11A1BEA620797060),
+        ("worker", 0x43F5D3B73F98B229),
+        ("FFFFFFFFFFFFFFFF", 0x2D55B46AC7699C1A),
+        ("77", 0x54453C8165A77B4B),
+    ],
+)
+def test_other_leases_have_numbers_too(lease: str, number: int) -> None:
+    """Transactions compare these numbers, so every process and release must have the same."""
+    assert lease_number(lease) == number
 
 
 KEYS = [bytes((letter,)) for letter in b"abcdefgh"]
