@@ -27,8 +27,8 @@ class Kind(Struct, frozen=True):
     """``happen`` gets the machines, all of which must satisfy ``applies``.
 
     ``targets`` fixes them, for what does not happen to just any of them. ``is_repaired`` means that
-    a healthy cluster replaces a member to which it happens. Without ``is_searched``, it happens only
-    in sequences that name it.
+    a healthy cluster replaces a member to which it happens. Without ``is_searched``, it happens
+    only in sequences that name it.
     """
 
     happen: Callable[[Site, list[Machine]], Awaitable[None]]
