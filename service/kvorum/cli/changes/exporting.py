@@ -34,6 +34,8 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import gathered
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.text import printable_json
+lazy from kvorum.cli.backups.point_in_time import keys_of  # not in kvorum-client
+lazy from kvorum.cli.changes.migration import run_to_etcd  # needs gRPC
 
 _OTHER_FORMATS = (".xml", ".csv", ".tsv", ".xlsx", ".gz", ".bz2", ".xz", ".zst", ".zip")
 PAGE_S = 60.0
@@ -53,8 +55,6 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
     if arguments.etcd:
         if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
             raise InvalidOption("--prefix is empty; omit it to copy all keys")
-        from kvorum.cli.changes.migration import run_to_etcd  # noqa: PLC0415  # needs gRPC
-
         return run_to_etcd(arguments.etcd, arguments, console)
     if arguments.once or arguments.replace or has_etcd_options(arguments):
         raise InvalidOption("--once, --replace and the --etcd-… options require --to-etcd")
@@ -116,8 +116,6 @@ def _check_comparison(arguments: ExportArguments, form: str) -> None:
 def _export_backup(
     export: FileExport, selection: BackupSelection, arguments: ExportArguments, console: Console
 ) -> int:
-    from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
-
     as_json = arguments.output == "json"
     if not arguments.changes:
         keys = keys_of(selection, arguments.prefix, console, as_json=as_json)

@@ -28,6 +28,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
 from kvorum.util import shell
 from kvorum.util.reporting import InvalidOption, ToolError
+lazy from kvorum.cli.changes.migration import run_from_etcd  # needs gRPC
 
 
 class _ImportRun(MultiWrite):
@@ -69,8 +70,6 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
         for option, value in of_files.items():
             if value:
                 raise InvalidOption(f"{option} requires a FILE")
-        from kvorum.cli.changes.migration import run_from_etcd  # noqa: PLC0415  # needs gRPC
-
         return run_from_etcd(arguments.etcd, arguments, console)
     if not arguments.file:
         raise InvalidOption("give a FILE, - for standard input, or --from-etcd HOST:PORT")
