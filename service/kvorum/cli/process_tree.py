@@ -11,10 +11,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import subprocess
+lazy import subprocess
 
 
 def descendants(roots: Iterable[int]) -> set[int]:
@@ -35,8 +32,6 @@ def descendants(roots: Iterable[int]) -> set[int]:
 
 def kill_on_windows(process: int) -> None:
     """Kill a process and its descendants."""
-    import subprocess  # noqa: PLC0415  # slow, and most commands start no children
-
     with suppress(OSError):  # taskkill is missing.
         command = ("taskkill", "/F", "/T", "/PID", str(process))
         subprocess.run(command, capture_output=True, check=False)  # noqa: S603  # a fixed command
@@ -49,8 +44,6 @@ def guarded(variable: str) -> Iterator[Callable[[subprocess.Popen[bytes]], None]
     ``variable`` is a ``NAME=VALUE`` that only the command's environment has. The guard kills the
     command if this process dies within the block, or leaves it while the command is running.
     """
-    import subprocess  # noqa: PLC0415  # slow, and most commands start no children
-
     commands: list[subprocess.Popen[bytes]] = []
     with subprocess.Popen(  # noqa: S603  # a fixed command
         (sys.executable, "-I", "-S", __file__, variable),

@@ -11,12 +11,11 @@ from math import inf
 from queue import Empty, SimpleQueue
 from time import monotonic
 from types import FrameType
-from typing import TYPE_CHECKING, Final, TextIO
+from typing import Final, TextIO
+lazy import ctypes
+lazy import subprocess
 
 from kvorum.cli.process_tree import descendants, kill_on_windows
-
-if TYPE_CHECKING:
-    import subprocess
 
 # --- Orphaned descendants (Linux only) -------------------------------------------------------
 
@@ -29,8 +28,6 @@ _PR_SET_CHILD_SUBREAPER = 36
 def adopt() -> None:
     """Become a subreaper, so that orphaned descendants are reparented here (see prctl(2))."""
     if sys.platform == "linux":
-        import ctypes  # noqa: PLC0415  # slow, and most commands start no children
-
         ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 

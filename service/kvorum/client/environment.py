@@ -5,17 +5,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypedDict
+from typing import Any, TypedDict
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
+from kvorum.client.wire.http import RenewToken, TracerProvider
 from kvorum.client.wire.retry import parse_endpoints
 from kvorum.util.saved_text import decoded, read_at_most, with_home
-
-if TYPE_CHECKING:
-    from opentelemetry.trace import TracerProvider
-
-    from kvorum.client.wire.http import RenewToken
 
 DEFAULT_ENDPOINT = "http://localhost:8081"
 SECRET_FILE_BYTES_MAX = 1 << 20

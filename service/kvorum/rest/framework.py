@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import aclosing, suppress
 from functools import cache, cached_property
 from types import NoneType, UnionType
-from typing import Annotated, Any, Literal, Union, cast, get_args, get_origin
+from typing import Annotated, Any, Literal, cast, get_args, get_origin
 from urllib.parse import quote_from_bytes
 
 import litestar
@@ -93,7 +93,7 @@ def declarations(handler: HTTPRouteHandler) -> Declarations:
 
 
 def _alternatives(annotation: Any) -> list[Any]:
-    if get_origin(annotation) not in (Union, UnionType):
+    if get_origin(annotation) is not UnionType:
         return [annotation]
     return [argument for argument in get_args(annotation) if argument is not NoneType]
 

@@ -48,6 +48,7 @@ import kvorum.client
 for name in kvorum.client.__all__:
     if not inspect.isclass(kind := getattr(kvorum.client, name)):
         continue
+    typing.get_type_hints(kind)
     for name, member in inspect.getmembers_static(kind):
         for wrapped in ("fget", "func", "__func__"):
             member = getattr(member, wrapped, member)

@@ -154,7 +154,10 @@ class Runner[W: Worker]:
         return None if worker is None or worker.is_stopped else worker
 
     def is_running_for(self, executor: Executor) -> bool:
-        """Return whether closing ``executor`` here has to stop this recipe."""
+        """Return whether ``executor`` must stop this recipe when the caller closes it.
+
+        That is so if the recipe uses it, unless the recipe runs in another process or process.
+        """
         worker = self._worker
         is_elsewhere = worker is not None and not worker.is_stopped and worker.owner != owner()
         return self.executor is executor and not is_elsewhere
