@@ -8,8 +8,6 @@ import re
 from io import StringIO
 from typing import NamedTuple
 
-lazy from dotenv.parser import parse_stream
-
 BLANKS_MAX = 1000
 """The most spaces and tabs in a row. python-dotenv takes quadratic time for them."""
 _TOO_MANY_BLANKS = re.compile(rf"(?<![^\S\r\n])[^\S\r\n]{{{BLANKS_MAX + 1}}}")
@@ -58,6 +56,8 @@ def assignments(text: str) -> list[Assignment]:
     # In a file with both kinds of line end, an export may have written a value's carriage return.
     if text.count("\r\n") == text.count("\n"):
         text = text.replace("\r\n" if "\n" in text else "\r", "\n")
+    from dotenv.parser import parse_stream  # noqa: PLC0415  # not in kvorum-client
+
     if blanks := _TOO_MANY_BLANKS.search(text):
         line = 1 + _count_lines(text[: blanks.start()])
         raise InvalidLine(line, f"it has more than {BLANKS_MAX:,} spaces in a row")
