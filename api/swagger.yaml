@@ -6178,11 +6178,12 @@ paths:
       tags:
       - operations
       summary: Get Prometheus metrics
-      description: Returns OpenMetrics if the Accept header asks for it.
+      description: Returns OpenMetrics if the Accept header asks for it. A series that names a prefix
+        requires permission to read that prefix, or the role `kvorum:monitor`.
       operationId: metrics
       responses:
         '200':
-          description: All metrics of this node.
+          description: The metrics of this node.
           content:
             text/plain:
               schema:

@@ -89,6 +89,7 @@ class Oracle:
                 level = decode_level(entry.data)
                 self.store.ends_whole_leases |= level >= WHOLE_LEASES_LEVEL
                 self.store.charges_leases |= level >= LEASE_QUOTA_LEVEL
+                self.users.add_roles_of(level)
                 self._records_times |= level >= ATTRIBUTION_LEVEL
                 self._has_changesets |= level >= CHANGESETS_LEVEL
 

@@ -34,9 +34,8 @@ from kvorum.mvcc.commands import (
     UseTokens,
     checked_index_of,
 )
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, Author, AuthorKind, KeyRange, Status
-
-_BUILT_IN_ROLES = ("root", "kvorum:operator", "kvorum:backup")
 
 
 class _State(Struct):
@@ -95,6 +94,7 @@ def _require(holds: object) -> None:
 class PlainUsers:
     def __init__(self) -> None:
         self.now_ms = 0
+        self._built_in_roles = {"root", "kvorum:operator", "kvorum:backup"}
         self.has_keys = False  # Whether the store has keys, which decides the mode of a SetUp.
         self._mode = Mode.OFF
         self._names: list[str] = []  # by user number
@@ -170,6 +170,11 @@ class PlainUsers:
         self._record_contents(index)
         return Status.SUCCESS
 
+    def add_roles_of(self, level: int) -> None:
+        """Add the built-in roles of a format level that the cluster has reached."""
+        if level >= TEAMS_LEVEL:
+            self._built_in_roles.add("kvorum:monitor")
+
     def expire_tokens(self, index: int) -> None:
         """Remove the tokens and former secrets that have expired, at the end of a batch."""
         for id_, token in list(self._tokens.items()):
@@ -210,7 +215,7 @@ class PlainUsers:
     def _change_user(
         self, state: _State, change: AddUser | DeleteUser | GrantRole | RevokeRole, index: int
     ) -> bool:
-        known, is_off = {*_BUILT_IN_ROLES, *state.permissions}, self._mode is Mode.OFF
+        known, is_off = {*self._built_in_roles, *state.permissions}, self._mode is Mode.OFF
         match change:
             case AddUser(name, password_hash, roles):
                 _require(name and name not in state.roles and known.issuperset(roles))

@@ -51,7 +51,7 @@ from kvorum.app.security import (
     NodeTls,
     check_peer_authentication,
     has_open_peers,
-    set_up_users,
+    provide_users,
 )
 from kvorum.app.signals import Terminal
 from kvorum.app.trimming import keep_trimmed, resident_bytes
@@ -78,7 +78,6 @@ from kvorum.restore.stopped_node import RestoreNotice
 from kvorum.restore.users import KnownUsers
 from kvorum.schemas.health_issues import DISK_LOW
 from kvorum.settings import Settings
-from kvorum.settings.credentials import read_users
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.layout import WAL, bootstrap_cluster_id
@@ -582,7 +581,7 @@ class _Process:
         node.member.driver.applier.add_listeners(admin)
         yield "admin socket", admin.serve(partial(web.protocol, is_admin_socket=True))
         if settings.auth_setup_dir is not None:
-            yield "auth set-up", set_up_users(auth, partial(read_users, settings.auth_setup_dir))
+            yield "auth set-up", provide_users(auth, settings.auth_setup_dir)
         if self._oidc is not None:
             yield "OIDC keys", self._oidc.keys.run()
             yield "OIDC expiry", auth.expire_oidc_tokens()

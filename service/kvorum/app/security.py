@@ -14,9 +14,12 @@ import ssl
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final, Literal
+
+from msgspec.structs import replace
 
 from kvorum.app.http_limits import error_response, probes_only
 from kvorum.errors import (
@@ -25,7 +28,9 @@ from kvorum.errors import (
     Rejected,
     StartError,
 )
-from kvorum.mvcc.auth import ROOT
+from kvorum.mvcc.auth import MONITOR, ROOT
+from kvorum.mvcc.commands import GrantRole
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.net.asgi import ASGIApp
 from kvorum.net.listen import is_local_only, listen
 from kvorum.net.tls.certificates import Certificates, Files
@@ -36,11 +41,13 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.raft.types import Index
 from kvorum.settings import Settings
 from kvorum.settings.credentials import (
+    PROMETHEUS,
     SELFTEST,
     SELFTEST_PERMISSION,
     client_files,
     cluster_secrets,
     peer_files,
+    read_users,
 )
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
 from kvorum.transport.connections import PeerConnector, PeerTls
@@ -165,8 +172,40 @@ def _handshakes() -> Handshakes:
 # --- Initial users --------------------------------------------------------------------------------
 
 _PAUSE_S = 0.2
+_UPGRADE_POLL_S = 1.0
 
 _log = logging.getLogger("kvorum.node")
+
+
+async def provide_users(auth: Authenticator, directory: Path) -> None:
+    """Set up the users of AUTH_SETUP_DIR, and give its user ``prometheus`` the role for metrics.
+
+    A user that is older than that role gets it as soon as the cluster's format level has it.
+    """
+    await set_up_users(auth, partial(read_users, directory))
+    if not os.access(directory / PROMETHEUS, os.F_OK):
+        return
+    while True:
+        if _has_monitor_role(auth) and await _grant_monitor_role(auth):
+            return
+        await asyncio.sleep(_UPGRADE_POLL_S)  # The format level has no event to wait for.
+
+
+def _has_monitor_role(auth: Authenticator) -> bool:
+    return auth.internal.store_info().format_level >= TEAMS_LEVEL
+
+
+async def _grant_monitor_role(auth: Authenticator) -> bool:
+    """Grant the role to ``prometheus``, if that user lacks it. Return False to be called again."""
+    try:
+        users = await auth.internal.users.users()
+        if any(user.name == PROMETHEUS and MONITOR not in user.roles for user in users):
+            await auth.bootstrap.users.change(GrantRole(PROMETHEUS, MONITOR))
+            _log.info("granted %s to %s, a user of AUTH_SETUP_DIR", MONITOR, PROMETHEUS)
+    except (Conflict, Rejected, OutcomeUnknown) as error:
+        _log.debug("%s is not granted yet: %s", MONITOR, error)
+        return False
+    return True
 
 
 async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]]) -> None:
@@ -197,12 +236,18 @@ async def _missing_users(
 ) -> Sequence[NewUser]:
     existing = {user.name for user in await auth.internal.users.users()}
     try:
-        return [user for user in read() if user.name not in existing]
+        missing = [user for user in read() if user.name not in existing]
     except StartError as error:
         if ROOT not in existing:
             raise
         _log.info("adding no users: %s", error)
         return ()
+    if _has_monitor_role(auth):
+        return missing
+    return [
+        replace(user, roles=tuple(role for role in user.roles if role != MONITOR))
+        for user in missing
+    ]
 
 
 def _log_set_up(users: Sequence[NewUser]) -> None:

@@ -56,7 +56,8 @@ from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.net.http2.server import format_peer
 from kvorum.net.http2.server_calls import read_timeout
 from kvorum.net.tls.peer_certificate import certificate_in
-from kvorum.node.api import Authenticator
+from kvorum.node.api import Authenticator, KvService
+from kvorum.telemetry.metrics.meters import VisibleMetrics
 from kvorum.util.futures import drop_traceback
 
 # --- HTTP requests and responses ------------------------------------------------------------------
@@ -718,9 +719,7 @@ class EtcdHttp:
         """Serve a path that is not a gateway method."""
         path = _path_of(scope)
         if path == "/metrics":
-            rejection = None if self._auth.awaits_users else await self._authentication_error(scope)
-            accept = dict(scope["headers"]).get(b"accept", b"")
-            return rejection or metrics_response(self._registry, accept)
+            return await self._metrics(scope)
         if path not in _HEALTH_PATHS and path != "/version":
             return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
         if scope["method"] not in ("GET", "HEAD", "OPTIONS"):
@@ -735,15 +734,28 @@ class EtcdHttp:
         has_reasons = path.startswith("/readyz") and not await self._authentication_error(scope)
         return await probe(self._node, path, query, has_reasons=has_reasons)
 
+    async def _metrics(self, scope: HTTPScope) -> EncodedResponse:
+        accept = dict(scope["headers"]).get(b"accept", b"")
+        if self._auth.awaits_users:
+            return metrics_response(self._registry, accept)
+        caller = await self._authenticate(scope)
+        if isinstance(caller, EncodedResponse):
+            return caller
+        return metrics_response(VisibleMetrics(self._registry, caller.may_monitor), accept)
+
     async def _authentication_error(self, scope: HTTPScope) -> EncodedResponse | None:
         """Return the error response for a client that may not call the API, or None if it may."""
+        caller = await self._authenticate(scope)
+        return caller if isinstance(caller, EncodedResponse) else None
+
+    async def _authenticate(self, scope: HTTPScope) -> KvService | EncodedResponse:
+        """Return the caller's service, or the error response."""
         try:
             call = JsonCall(scope["path"], scope)
-            await self._callers.service_for(call, unknown_host=self._unknown_host(scope))
+            return await self._callers.service_for(call, unknown_host=self._unknown_host(scope))
         except (CallFailed, KvorumError) as error:
             rejection = error_response(failure(error))
             if rejection.status in (400, 401):  # missing credentials are INVALID_ARGUMENT in gRPC
                 challenges = challenges_for(dict(scope["headers"]))
                 return replace(rejection, status=401, headers=((b"www-authenticate", challenges),))
             return rejection
-        return None

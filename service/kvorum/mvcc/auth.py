@@ -43,7 +43,7 @@ from kvorum.mvcc.commands import (
     SetUp,
     UseTokens,
 )
-from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL, TEAMS_LEVEL, USERS_LEVEL
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import KeyRange, Row
 from kvorum.schemas.conventions import AUTH_BYTES_MAX, PERMISSIONS_MAX, ROLES_MAX, USERS_MAX
@@ -54,9 +54,11 @@ OPERATOR: Final = "kvorum:operator"
 """The role that may change the membership and compact the history."""
 BACKUP: Final = "kvorum:backup"
 """The role that may take backups."""
+MONITOR: Final = "kvorum:monitor"
+"""The role that sees the metrics of all prefixes. It exists from format level 12 on."""
 RESERVED_PREFIX: Final = "kvorum:"
 """Roles with this prefix cannot be added, deleted or given permissions."""
-FIXED_ROLES: Final = frozenset((OPERATOR, BACKUP))
+FIXED_ROLES: Final = frozenset((OPERATOR, BACKUP, MONITOR))
 """The built-in roles, which exist without being added."""
 BCRYPT_PREFIX: Final = "$2"
 
@@ -587,11 +589,12 @@ def change_user(
     table: UsersTable,
     change: AddUser | DeleteUser | SetPassword | GrantRole | RevokeRole,
     index: int,
+    built_in: frozenset[str],
 ) -> None:
     """Apply a change to a user. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddUser():
-            _add_user(table, change, index)
+            _add_user(table, change, index, built_in)
         case DeleteUser(name):
             _keep_root(table, name == ROOT)
             table.remove_user(_user(table, name))
@@ -602,7 +605,7 @@ def change_user(
             table.put_user(replace(user, password_hash=password_hash, generation=index))
             table.changed(index, revokes=True)
         case GrantRole(name, role):
-            _grant_role(table, _user(table, name), role, index)
+            _grant_role(table, _user(table, name), role, index, built_in)
         case RevokeRole(name, role):
             _keep_root(table, name == role == ROOT)
             user = _user(table, name)
@@ -631,13 +634,13 @@ def _user(table: UsersTable, name: str) -> User:
     return user
 
 
-def _add_user(table: UsersTable, change: AddUser, index: int) -> None:
+def _add_user(table: UsersTable, change: AddUser, index: int, built_in: frozenset[str]) -> None:
     if not change.name:
         raise AuthChangeRejected(AuthReason.USER_EMPTY)
     if change.name in table.users:
         raise AuthChangeRejected(AuthReason.USER_EXISTS)
     for role in change.roles:
-        _check_role(table, role)
+        _check_role(table, role, built_in)
     if len(table.users) >= USERS_MAX or table.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     number, roles = table.counters.last_number + 1, tuple(sorted(set(change.roles)))
@@ -646,16 +649,18 @@ def _add_user(table: UsersTable, change: AddUser, index: int) -> None:
     table.changed(index)
 
 
-def _grant_role(table: UsersTable, user: User, role: str, index: int) -> None:
-    _check_role(table, role)
+def _grant_role(
+    table: UsersTable, user: User, role: str, index: int, built_in: frozenset[str]
+) -> None:
+    _check_role(table, role, built_in)
     if role not in user.roles:  # Granting it again is a no-op, as in etcd.
         table.put_user(replace(user, roles=tuple(sorted((*user.roles, role)))))
         table.changed(index)
 
 
-def _check_role(table: UsersTable, name: str) -> None:
+def _check_role(table: UsersTable, name: str, built_in: frozenset[str]) -> None:
     """Raise unless the role can be granted. As in etcd, ``root`` need not have been added."""
-    if name != ROOT and name not in FIXED_ROLES and name not in table.roles:
+    if name != ROOT and name not in built_in and name not in table.roles:
         raise AuthChangeRejected(AuthReason.ROLE_NOT_FOUND)
 
 
@@ -665,12 +670,15 @@ def _check_role(table: UsersTable, name: str) -> None:
 
 
 def change_role(
-    table: UsersTable, change: AddRole | DeleteRole | GrantPermission | RevokePermission, index: int
+    table: UsersTable,
+    change: AddRole | DeleteRole | GrantPermission | RevokePermission,
+    index: int,
+    built_in: frozenset[str],
 ) -> None:
     """Apply a change to a role. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddRole(name):
-            _add_role(table, name, index)
+            _add_role(table, name, index, built_in)
         case DeleteRole(name):
             _keep_root(table, name == ROOT)
             table.remove_role(_role(table, name))
@@ -700,10 +708,10 @@ def _role(table: UsersTable, name: str) -> Role:
     return role
 
 
-def _add_role(table: UsersTable, name: str, index: int) -> None:
+def _add_role(table: UsersTable, name: str, index: int, built_in: frozenset[str]) -> None:
     if not name:
         raise AuthChangeRejected(AuthReason.ROLE_EMPTY)
-    if name in table.roles or name in FIXED_ROLES:
+    if name in table.roles or name in built_in:
         raise AuthChangeRejected(AuthReason.ROLE_EXISTS)
     if name.startswith(RESERVED_PREFIX):
         raise AuthChangeRejected(AuthReason.INVALID)
@@ -855,17 +863,25 @@ def _use(table: UsersTable, ids: Iterable[str], now_ms: int) -> None:
 
 
 def change_users(
-    table: UsersTable, change: Change, index: int, now_ms: int, *, has_keys: bool
+    table: UsersTable,
+    change: Change,
+    index: int,
+    now_ms: int,
+    *,
+    has_keys: bool,
+    level: int = TEAMS_LEVEL,
 ) -> None:
     """Apply an auth change from log entry ``index`` atomically. Raises :class:`AuthChangeRejected`.
 
     ``has_keys`` is whether the store has any keys, which decides the mode that ``SetUp`` selects.
+    The format ``level`` decides which roles are built in.
     """
+    built_in = FIXED_ROLES if level >= TEAMS_LEVEL else FIXED_ROLES - {MONITOR}
     match change:
         case AddToken() | RotateToken() | RevokeTokens() | RevokeAllTokens() | UseTokens():
             change_token(table, change, index, now_ms)
         case SetUp():
-            _set_up(table, change, index, has_keys=has_keys)
+            _set_up(table, change, index, built_in, has_keys=has_keys)
         case RehashPassword(name, generation, password_hash):
             user = table.users.get(name)
             if user is not None and user.generation == generation and user.has_bcrypt_hash:
@@ -873,9 +889,9 @@ def change_users(
         case SetMode(mode):
             _set_mode(table, mode, index)
         case AddRole() | DeleteRole() | GrantPermission() | RevokePermission():
-            change_role(table, change, index)
+            change_role(table, change, index, built_in)
         case _:
-            change_user(table, change, index)
+            change_user(table, change, index, built_in)
 
 
 def _set_mode(table: UsersTable, mode: Mode, index: int) -> None:
@@ -893,7 +909,9 @@ def _set_mode(table: UsersTable, mode: Mode, index: int) -> None:
     table.changed(index, revokes=mode > former, counts=mode is Mode.OFF)
 
 
-def _set_up(table: UsersTable, change: SetUp, index: int, *, has_keys: bool) -> None:
+def _set_up(
+    table: UsersTable, change: SetUp, index: int, built_in: frozenset[str], *, has_keys: bool
+) -> None:
     """Create the initial users and roles atomically, and enable authentication.
 
     Authentication becomes optional instead if the store ``has_keys``.
@@ -902,11 +920,11 @@ def _set_up(table: UsersTable, change: SetUp, index: int, *, has_keys: bool) -> 
         raise AuthChangeRejected(AuthReason.NOT_EMPTY)
     trial = UsersTable()
     for role in change.roles:
-        change_role(trial, AddRole(role), index)
+        change_role(trial, AddRole(role), index, built_in)
     for grant in change.permissions:
-        change_role(trial, grant, index)
+        change_role(trial, grant, index, built_in)
     for user in change.users:
-        change_user(trial, user, index)
+        change_user(trial, user, index, built_in)
     _set_mode(trial, Mode.OPTIONAL if has_keys else Mode.ON, index)
     table.load(trial.users.values(), trial.roles.values(), ())
     table.counters = trial.counters

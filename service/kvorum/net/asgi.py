@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 from msgspec import Struct
-from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
+from prometheus_client.registry import Collector
 
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
 from kvorum.net.pacing import Pacer
@@ -98,13 +98,13 @@ def on_start(send: Send, action: Callable[[int, list[tuple[bytes, bytes]]], None
 _WHOLE_ETCD_VALUE: Final = re.compile(rb"^((?:etcd|grpc_server)_.*)\.0$", re.MULTILINE)
 
 
-def metrics_response(registry: CollectorRegistry, accept: bytes) -> EncodedResponse:
+def metrics_response(metrics: Collector, accept: bytes) -> EncodedResponse:
     """Return all metrics in the Prometheus format, or as OpenMetrics if ``accept`` asks for it."""
     try:
         encoder, content_type = choose_encoder(accept.decode("latin-1"))
     except TypeError, ValueError:  # The requested version cannot be parsed.
         encoder, content_type = choose_encoder("")
-    body = _WHOLE_ETCD_VALUE.sub(rb"\1", encoder(registry))
+    body = _WHOLE_ETCD_VALUE.sub(rb"\1", encoder(metrics))
     return EncodedResponse(200, body, content_type.encode("latin-1"))
 
 

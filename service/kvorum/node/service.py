@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
 from kvorum.errors import Conflict, KvorumError, NoLeader
-from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
@@ -320,6 +320,13 @@ class KvService(ReadWriteService):
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
         return store_info(self.options, self._machine, watchers=self._shared.hub.watchers)
+
+    def may_monitor(self, keys: KeyRange) -> bool:
+        """Return whether the caller may see the metrics that name a prefix with these keys."""
+        if self._permissions.may_read(keys):
+            return True
+        user = self._machine.users.users.get(self._permissions.user)
+        return user is not None and MONITOR in user.roles
 
     async def cluster_load(self, limit: int) -> ClusterLoad:
         """Return the heaviest clients, prefixes and keys, naming only what the caller may read."""

@@ -176,9 +176,9 @@ class AuthMiddleware(Struct):
             # The browser forgets its login even if that cannot be revoked, as without a leader.
             cookie = login_cookie(scope, auth.cluster_id, "")
             send = on_start(send, lambda _, sent: sent.append((b"set-cookie", cookie)))
-        if path == "/readyz":
+        if path == "/readyz" or (path == "/metrics" and auth.has_public_metrics):
             context.kv = await _optional_login(auth, caller_of(scope))
-        elif not _is_public(path, auth):
+        elif not _is_public(path):
             caller = caller_of(scope)
             # A keep-alive over the rate limit is delayed: rejecting it could expire the lease.
             may_wait = context.route == "/leases/{id}/keepalive"
@@ -212,11 +212,9 @@ def caller_of(scope: HTTPScope) -> Caller:
     return replace(caller, authorization=b", ".join(sent), unknown_host=unknown_host)
 
 
-def _is_public(path: str, auth: Authenticator) -> bool:
+def _is_public(path: str) -> bool:
     """Return whether a path needs no credentials. The pages' files contain no cluster data."""
-    if path in ("/livez", "/auth/login", *load.SITE_FILES) or path.startswith(_SITE_DIRECTORIES):
-        return True
-    return path == "/metrics" and auth.has_public_metrics
+    return path in ("/livez", "/auth/login", *load.SITE_FILES) or path.startswith(_SITE_DIRECTORIES)
 
 
 async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:

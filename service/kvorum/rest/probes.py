@@ -8,6 +8,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.net.asgi import TEXT_TYPE, EncodedResponse, metrics_response
 from kvorum.node.api import Authenticator, KvService
 from kvorum.rest.errors import NOT_READY, RETRY_SOON, RequestFailed
+from kvorum.telemetry.metrics.meters import VisibleMetrics
 
 PROBE_PATHS: Final = frozenset({"/livez", "/readyz", "/metrics"})
 START_WAIT_MS_MAX: Final = 60_000
@@ -48,8 +49,11 @@ class Probes:
             raise RequestFailed(NOT_READY, text, RETRY_SOON)
         return EncodedResponse(200, text.encode(), TEXT_TYPE)
 
-    def metrics(self, accept: bytes) -> EncodedResponse:
-        return metrics_response(self._registry, accept)
+    def metrics(self, accept: bytes, caller: KvService | None) -> EncodedResponse:
+        """Return the metrics. They name prefixes only to a ``caller`` that may use the store."""
+        if caller is None or self._auth.awaits_users:
+            return metrics_response(self._registry, accept)
+        return metrics_response(VisibleMetrics(self._registry, caller.may_monitor), accept)
 
 
 def _raft_state(kv: KvService) -> str:

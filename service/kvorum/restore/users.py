@@ -17,7 +17,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.mvcc.auth import Token, UsersTable, change_users
+from kvorum.mvcc.auth import MONITOR, Token, UsersTable, change_users
 from kvorum.mvcc.changes import are_same_users, lasting_users
 from kvorum.mvcc.commands import AddRole, AddUser, Change, GrantRole, Mode, SetMode, SetPassword
 from kvorum.mvcc.format_level import USERS_LEVEL
@@ -89,8 +89,9 @@ def _supersedes(
     if names[0] == names[1] or (lacks_uid and replaced.cluster_id == own.cluster_id):
         return (replaced.revision, replaced.index) >= max(own_at, (own.revision, own.index))
     lasting = replaced.lasting()
-    are_initial = (
-        has_setup_dir and set(user.roles) == set(initial_roles(user.name)) for user in lasting.users
+    are_initial = (  # Below format level 12, no user has the role MONITOR.
+        has_setup_dir and {*user.roles, MONITOR} == {*initial_roles(user.name), MONITOR}
+        for user in lasting.users
     )
     return bool(lasting.tokens) or not all(are_initial)
 

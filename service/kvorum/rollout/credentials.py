@@ -17,7 +17,7 @@ from cryptography import x509
 from msgspec import Struct
 
 from kvorum.mvcc.auth import ROOT
-from kvorum.settings.credentials import JOBS
+from kvorum.settings.credentials import JOBS, PROMETHEUS
 from kvorum.transport.hello import WITHOUT_SECRET
 from kvorum.util.reporting import ToolError
 
@@ -73,8 +73,8 @@ def _dns_names(data: Mapping[str, bytes]) -> set[str]:
 
 def users_secret(name: str) -> Secret:
     """Return new passwords, as the files of AUTH_SETUP_DIR."""
-    passwords = {user: secrets.token_hex(16).encode() for user in (ROOT, JOBS, "prometheus")}
-    return Secret(name, passwords, optional=("prometheus",))
+    passwords = {user: secrets.token_hex(16).encode() for user in (ROOT, JOBS, PROMETHEUS)}
+    return Secret(name, passwords, optional=(PROMETHEUS,))
 
 
 def peers_secret(name: str) -> Secret:

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from kvorum.errors import InvalidRequest, StartError
-from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
+from kvorum.mvcc.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access, GrantPermission, Permission
 from kvorum.mvcc.types import prefix_range
 from kvorum.net.tls.certificates import Credentials, Files, load
@@ -18,8 +18,10 @@ from kvorum.util.addresses import split_address
 _SECRET: Final = re.compile(r"[!-~]{16,4096}")
 JOBS = "jobs"
 """The user for the cluster's own jobs: backups, membership changes and self-tests."""
+PROMETHEUS = "prometheus"
+"""The user that scrapes the metrics."""
 SELFTEST = "selftest"
-_ROLES = {ROOT: (ROOT,), JOBS: (OPERATOR, BACKUP, SELFTEST)}
+_ROLES = {ROOT: (ROOT,), JOBS: (OPERATOR, BACKUP, SELFTEST), PROMETHEUS: (MONITOR,)}
 SELFTEST_PERMISSION = GrantPermission(
     SELFTEST, Permission(Access.BOTH, prefix_range(b"_selftest/"))
 )

@@ -234,7 +234,7 @@ class Settings(BaseSettings):
     auth_setup_dir: OptionalPath = Field(None, examples=["/etc/kvorum/users"])
     """Directory with one file per user, containing the password. The node enables authentication
     when it starts, and adds those users that are missing. root is required; jobs may change members
-    and take backups."""
+    and take backups, and prometheus may see all metrics."""
     oidc_issuer: HttpsUrl = Field("", examples=["https://token.actions.githubusercontent.com"])
     """Issuer whose OIDC tokens are accepted, exactly as in their iss claim. Empty: the one that
     OIDC_DISCOVERY_URL names, or none."""

@@ -43,7 +43,7 @@ from tests.simulator.workloads.base import Workload
 from tests.simulator.workloads.etcd_port import EtcdPort
 
 _USERS = ("ann", "ann", "bob")
-_ROLES = ("readers", "readers", "readers", "writers", "kvorum:backup", "kvorum:other")
+_ROLES = (*["readers"] * 3, "writers", "kvorum:backup", "kvorum:monitor", "kvorum:other")
 _RANGES = (prefix_range(b"a/"), prefix_range(b"a/"), prefix_range(b"z/"))
 _ALARMED_MEMBER = 7
 

@@ -146,7 +146,7 @@ class RunningNode:
     """Shortcuts to the parts of a member, from one start until its next crash."""
 
     def __init__(self, member: Member, ports: Ports, registry: CollectorRegistry) -> None:
-        self.id, self.member, self._registry = member.options.member, member, registry
+        self.id, self.member, self.registry = member.options.member, member, registry
         self.core, self.machine, self.driver = member.context.core, member.machine, member.driver
         self.leadership, self.service = member.leadership, member.service
         self.proposals, self.reads = member.driver.proposals, member.driver.reads
@@ -154,11 +154,11 @@ class RunningNode:
 
     def counted(self, name: str) -> float:
         """Return the value of a metric without labels, or 0 if it has none."""
-        return self._registry.get_sample_value(name) or 0.0
+        return self.registry.get_sample_value(name) or 0.0
 
     def sample(self, name: str, **labels: str) -> float | None:
         """Return the value of a metric sample, or None if a scrape would not include it."""
-        return self._registry.get_sample_value(name, labels)
+        return self.registry.get_sample_value(name, labels)
 
     @property
     def applied(self) -> Index:

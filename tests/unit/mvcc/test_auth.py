@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc import auth
-from kvorum.mvcc.auth import AuthReason, described
+from kvorum.mvcc.auth import MONITOR, AuthReason, described
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -29,7 +29,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     stamped,
 )
-from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, TEAMS_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.types import KeyRange, Status, single_key
@@ -41,6 +41,24 @@ from tests.unit.mvcc.users_bench import ALL, READ_A, ROOT, UsersBench, full_benc
 @pytest.fixture
 def bench() -> UsersBench:
     return UsersBench()
+
+
+@pytest.mark.parametrize(
+    ("change", "before", "after"),
+    [
+        (GrantRole("root", MONITOR), AuthReason.ROLE_NOT_FOUND, None),
+        (AddUser("ann", "", (MONITOR,)), AuthReason.ROLE_NOT_FOUND, None),
+        (AddRole(MONITOR), AuthReason.INVALID, AuthReason.ROLE_EXISTS),
+    ],
+)
+def test_the_monitor_role_exists_from_its_format_level_on(
+    change: Change, before: AuthReason, after: AuthReason | None
+) -> None:
+    """Older nodes apply the same entries, and old logs must replay alike."""
+    for level, expected in ((TEAMS_LEVEL - 1, before), (TEAMS_LEVEL, after)):
+        bench = UsersBench(StateMachine(level=level))
+        bench.do(ROOT)
+        assert bench.change(change) is expected
 
 
 def test_user_numbers_are_never_reused(bench: UsersBench) -> None:

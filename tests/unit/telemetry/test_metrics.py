@@ -17,7 +17,7 @@ from kvorum.raft.messages import Event, EventKind
 from kvorum.raft.types import Term
 from kvorum.rest.middleware import OTHER, RestObserver, method_label
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from kvorum.telemetry.metrics.meters import Label, Topic
+from kvorum.telemetry.metrics.meters import Label, Topic, VisibleMetrics
 from kvorum.telemetry.metrics.process import GcPauses, LoopLag, ProcessMetrics
 from kvorum.telemetry.metrics.raft import (
     Follower,
@@ -166,7 +166,9 @@ def test_control_characters_in_labels_are_escaped(registry: CollectorRegistry) -
             self.counters("own_total", "Own.", Label("prefix", "any")).inc("a\x1b\r\u202e/")
 
     Prefixes(registry)
-    assert registry.get_sample_value("own_total", {"prefix": r"a\x1b\r\u202e/"}) == 1
+    (metric,) = VisibleMetrics(registry, lambda _: True).collect()
+    assert [sample.labels for sample in metric.samples] == [{"prefix": r"a\x1b\r\u202e/"}]
+    assert [metric.samples for metric in registry.collect()] == [[]], "it names keys"
 
 
 def test_raft_counters(registry: CollectorRegistry) -> None:

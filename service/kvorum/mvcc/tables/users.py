@@ -74,7 +74,14 @@ class _Users(Table[UsersTable]):
     def execute(self, state: State, command: ChangeUsers, admit_budget: AdmitBudget) -> int:
         index, has_keys = state.applied_index + 1, len(state[STORE]) > 0
         try:
-            change_users(state[self], command.change, index, state.time_ms, has_keys=has_keys)
+            change_users(
+                state[self],
+                command.change,
+                index,
+                state.time_ms,
+                has_keys=has_keys,
+                level=state.level,
+            )
         except AuthChangeRejected as error:
             raise CommandRejected(Status.USERS_REFUSED, error.reason.value) from error
         return 0

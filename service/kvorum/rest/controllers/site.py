@@ -18,7 +18,7 @@ from msgspec import Struct
 from kvorum.net.asgi import JSON_TYPE, NO_CACHE, TEXT_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.rest.errors import NOT_READY, UNKNOWN_ROUTE, RequestFailed
 from kvorum.rest.framework import ANY_QUERY, Request, Response, in_query
-from kvorum.rest.middleware import may_use_cluster
+from kvorum.rest.middleware import context_of, may_use_cluster
 from kvorum.rest.openapi import build_document, errors
 from kvorum.rest.probes import OK, START_WAIT_MS_MAX
 from kvorum.rest.schemas import Model, doc
@@ -79,14 +79,16 @@ class HealthController(Controller):
         operation_id="metrics",
         media_type=MediaType.TEXT,
         responses=errors(),
-        response_description="All metrics of this node.",
+        response_description="The metrics of this node.",
     )
     async def metrics(self, request: Request) -> Response[str]:
         """Get Prometheus metrics.
 
-        Returns OpenMetrics if the Accept header asks for it.
+        Returns OpenMetrics if the Accept header asks for it. A series that names a prefix requires
+        permission to read that prefix, or the role `kvorum:monitor`.
         """
-        return Response(request.backend.probes.metrics(request.header(b"accept")))
+        caller = context_of(request.scope).kv if may_use_cluster(request.scope) else None
+        return Response(request.backend.probes.metrics(request.header(b"accept"), caller))
 
 
 class Index(Model, frozen=True):

@@ -2,6 +2,9 @@
 
 A topic is a Prometheus collector that declares its metric families and their label values up front,
 so that the metrics reference can be generated from the code. It builds samples only at scrape time.
+
+The series of a metric with the label ``prefix`` name keys, so a registry alone exports none.
+:class:`VisibleMetrics` adds those that a caller may see.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -18,6 +21,7 @@ from prometheus_client.metrics_core import (
 )
 from prometheus_client.registry import Collector
 
+from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.util.text import printable
 
@@ -42,6 +46,8 @@ class Family(Struct, frozen=True):
 
 PEER = Label("peer", "the peer's `SELF_ID`, or its member ID until that is known")
 PORT = Label("port", "`rest`, `etcd`")
+NO_FOLDER = "(no folder)"
+"""The value of the label ``prefix`` for the keys that are in no folder."""
 
 type Series = Iterable[tuple[Sequence[str], float | Distribution]]
 """Pairs of label values and the current value of that series."""
@@ -169,7 +175,46 @@ class SampledTopic[S](Topic):
             self._sample = None
 
 
+class VisibleMetrics(Collector):
+    """A registry's metrics, with the series of the prefixes whose keys ``may_see`` accepts."""
+
+    def __init__(self, registry: CollectorRegistry, may_see: Callable[[KeyRange], bool]) -> None:
+        self._registry = registry
+        self._may_see = may_see
+
+    def collect(self) -> Iterable[Metric]:
+        return [
+            metric.visible(self._may_see) if isinstance(metric, _PrefixMetric) else metric
+            for metric in self._registry.collect()
+        ]
+
+
+class _PrefixMetric(Metric):
+    """A metric without samples, which holds back its series."""
+
+    def __init__(self, family: Family, series: Series, position: int) -> None:
+        empty = _with_samples(family, ())
+        super().__init__(empty.name, empty.documentation, empty.type)
+        self._family = family
+        self._series = [(_keys_of(labels[position]), labels, value) for labels, value in series]
+
+    def visible(self, may_see: Callable[[KeyRange], bool]) -> Metric:
+        series = [(labels, value) for keys, labels, value in self._series if may_see(keys)]
+        return _with_samples(self._family, series)
+
+
+def _keys_of(prefix: str) -> KeyRange:
+    return EVERYTHING if prefix == NO_FOLDER else prefix_range(prefix.encode())
+
+
 def _metric(family: Family, series: Series) -> Metric:
+    names = [label.name for label in family.labels]
+    if "prefix" not in names:
+        return _with_samples(family, series)
+    return _PrefixMetric(family, series, names.index("prefix"))
+
+
+def _with_samples(family: Family, series: Series) -> Metric:
     names = [label.name for label in family.labels]
     series = (([*map(printable, labels)], value) for labels, value in series)
     if family.kind == "histogram":

@@ -113,6 +113,7 @@ OF_ANY_USER = frozenset(
             "is_ready",
             "leadership",
             "lease",
+            "may_monitor",
         ),
         *("check_age", "members", "margin", "new_request_id", "staleness", "store_info"),
     )
