@@ -1665,7 +1665,8 @@ paths:
 
 
         The first request fails unless the caller may read and write all of the changeset''s keys, and
-        the history has all of its changes.'
+        the history has all of its changes. A changeset of several pages then stays available for an hour,
+        on every node. If too many reverts are unfinished, that request gets 429.'
       operationId: revertChangeset
       parameters:
       - name: number
@@ -10405,6 +10406,12 @@ components:
           examples:
           - 0.6b
           type: string
+        revertCursor:
+          description: 'In a preview: the `cursor` for the first POST. The revert then keeps every key
+            that is written after the preview.'
+          examples:
+          - '52.'
+          type: string
       required:
       - isLeader
       - leaderId
@@ -10436,9 +10443,16 @@ components:
           type: string
         action:
           description: '`restore`, `recreate` or `delete` returns the key to its earlier state. `keep`
-            leaves it because it has changed since, and `leaseEnded` because its earlier lease has.'
+            leaves it because it has changed since, and `leaseEnded` because its earlier lease has. With
+            `leaseEnded` and no `reason`, the revert is incomplete.'
           examples:
           - restore
+          type: string
+        reason:
+          description: '`lock` if the key is kept because it belongs to a lock or an election, and `expired`
+            if it would have expired by now.'
+          examples:
+          - lock
           type: string
         author:
           description: 'With `keep`: the author of the last change, if known.'

@@ -17,10 +17,12 @@ from kvorum.mvcc.commands import (
     Begin,
     ChangeUsers,
     Command,
+    ForgetKey,
     InChangeset,
     Introduce,
     LeaseKeepAlive,
     LeaseKeepAlives,
+    PinChangeset,
     PlainCommand,
     RecordProgress,
     Stamp,
@@ -78,6 +80,7 @@ class Oracle:
         self._kept: deque[_Kept] = deque()
         self._kept_ids: set[str] = set()
         self._evicted_index = 0
+        self.has_erased_keys = False
         self._records_times = False
         self._has_changesets = False
         for number, entry in enumerate(log, 1):
@@ -133,8 +136,8 @@ class Oracle:
 
     def _execute_once(self, command: Command, author: Author, index: int) -> None:
         request_id = command.request_id
-        if isinstance(command, Introduce | Advertise | RecordProgress):  # These do not affect keys.
-            return
+        if isinstance(command, Introduce | Advertise | RecordProgress | PinChangeset):
+            return  # These do not affect keys.
         if isinstance(command, LeaseKeepAlives):
             for lease in command.leases:
                 self.store.execute(LeaseKeepAlive(request_id, lease))
@@ -172,6 +175,7 @@ class Oracle:
         return status
 
     def _execute(self, command: PlainCommand, index: int) -> Status:
+        self.has_erased_keys |= isinstance(command, ForgetKey)
         try:
             if isinstance(command, ChangeUsers):
                 self.users.has_keys = bool(self.store.keys)

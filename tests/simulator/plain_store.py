@@ -34,6 +34,7 @@ from kvorum.mvcc.commands import (
     ReadOp,
     Relation,
     RemoveRetention,
+    RevertTxn,
     SetAlarm,
     SetRetention,
     Stamp,
@@ -96,6 +97,9 @@ class PlainStore:
         """The records that each revision overwrote or deleted."""
         self.retention = PlainRetention()
         self.leases: dict[str, _Lease] = {}
+        self.last_leases: dict[str, _Lease] = {}
+        """The last state of every lease that a key has had."""
+        self._ended_ttls: set[tuple[str, int, int]] = set()
         self.compacted = 0
         """The revision up to which the real store has compacted its history."""
         self.is_full = False
@@ -126,6 +130,9 @@ class PlainStore:
                     keys[key] = kept
         self._cached = (revision, keys)
         return keys
+
+    def time_of(self, revision: int) -> int:
+        return self._revisions[revision - 1].time_ms
 
     def key_at(self, key: bytes, revision: int) -> Kept | None:
         """Return a key's record at a revision, or None if it did not exist."""
@@ -213,7 +220,7 @@ class PlainStore:
                 case Increment():
                     self._increment(command)
                 case Txn():
-                    return self._transact(command)
+                    return self._transact_with_revived(command)
                 case EtcdTxn():
                     return self._transact_as_etcd(command)
                 case LeaseGrant():
@@ -292,6 +299,17 @@ class PlainStore:
                 _require(deleted <= self._thresholds.delete_keys_max, Status.TOO_MANY)
         self._write(ops)
         return Status.SUCCESS if holds else Status.OTHERWISE
+
+    def _transact_with_revived(self, txn: Txn) -> Status:
+        for row in txn.revived if isinstance(txn, RevertTxn) else ():
+            if row not in self._ended_ttls:
+                raise ValueError(f"the TTL {row} is revived, but has never ended like that")
+            if row[2] > self.now_ms:
+                self.leases.setdefault(row[0], _Lease(*row[1:]))
+        try:
+            return self._transact(txn)
+        finally:
+            self._remove_unused_ttls()
 
     def _all_hold(self, compares: Iterable[Compare]) -> bool:
         left = self._thresholds.compared_keys_max
@@ -392,10 +410,16 @@ class PlainStore:
                 del self._keys[key]
             else:
                 self._keys[key] = kept
+                if kept.lease:
+                    self.last_leases[kept.lease] = self.leases[kept.lease]
+        self._remove_unused_ttls()
+
+    def _remove_unused_ttls(self) -> None:
         in_use = {kept.lease for kept in self._keys.values()}
         gone = [id_ for id_ in self.leases if id_.startswith("ttl-") and id_ not in in_use]
         for id_ in gone:
-            del self.leases[id_]
+            lease = self.leases.pop(id_)
+            self._ended_ttls.add((id_, lease.ttl_ms, lease.deadline_ms))
 
     # --- Leases ---
 
@@ -421,6 +445,7 @@ class PlainStore:
             self.renewals[command.lease].append((self.index, lease.ttl_ms))
             return
         self.endings[command.lease].append(self.index)
+        self._ended_ttls.add((command.lease, lease.ttl_ms, lease.deadline_ms))
         lease.deadline_ms = self.now_ms  # Any keys that remain go with the expired leases.
         whole = self.ends_whole_leases
         self._end(command.lease, len(self._keys) if whole else self._thresholds.delete_keys_max)

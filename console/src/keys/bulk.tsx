@@ -21,7 +21,7 @@ import { VerdictNotes } from "./verdict_notes.tsx";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
 
-function Previewed({ preview: { counts, changes, kept = [], note, isAtomic } }: { preview: Preview }) {
+function Previewed({ preview: { counts, changes, kept = [], note, warning, isAtomic } }: { preview: Preview }) {
   const unlisted = totalOf(counts) - changes.length;
   return (
     <>
@@ -29,6 +29,7 @@ function Previewed({ preview: { counts, changes, kept = [], note, isAtomic } }: 
         <b>{totalOf(counts) ? `Preview: ${summary(counts)}.` : "There is nothing to change."}</b> {note}
       </p>
       {totalOf(counts) > 0 && !isAtomic && <p class="note">This takes several transactions, so other clients can see it partly applied.</p>}
+      {warning && <p class="note">{warning}</p>}
       <KeptList kept={kept} />
       {changes.length > 0 && <ChangeList changes={changes} unlisted={unlisted} />}
     </>
@@ -112,7 +113,7 @@ export function BulkChange({ title, previewer, isDanger = false, defaultMessage,
       {isWriting && <p role="status">Writing… {plural(totalOf(recording.written.value), "key", "keys")} done.</p>}
       {!isAsking && !isWriting && <Report recording={recording} isDone={result !== null && !result.conflict} />}
       <KeptList kept={result?.kept ?? []} />
-      <Problem text={problem ?? result?.conflict ?? once.note.value} />
+      <Problem text={problem ?? result?.conflict ?? result?.shortfall ?? once.note.value} />
       {changesets.length > 0 && <UndoNote changesets={changesets} />}
       <div class="buttons pinned">
         {(canApply || resume) && !hasWritten && <MessageField message={recording.message} placeholder={defaultMessage} />}

@@ -16,12 +16,14 @@ import { type Item, prepare, type TxnResponse } from "./item.ts";
 import { useOnce } from "./once.ts";
 import type { Previewer, Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
+import { type Leased, RevertLimits } from "./revert_limits.ts";
 import { lastWrite } from "./verdicts.ts";
 
 /** The most keys that a transaction can compare and delete. */
 const BATCH_MAX = 10_000;
 /** A larger folder is split at the first of this many keys that JSON can name. */
 const SPLIT_CANDIDATES = 1000;
+const PAGE_MAX = 1000;
 
 interface KeyProperties {
   item: Item;
@@ -32,6 +34,7 @@ interface KeyProperties {
 export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
   const message = useSignal("");
   const once = useOnce();
+  const { warning } = new RevertLimits().add([item]);
   const remove = async (): Promise<void> => {
     const outcome = await once.do(prepare(item.key, null, item.modRevision, message.value));
     if (outcome && !outcome.isDone && outcome.theirs) {
@@ -47,6 +50,7 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
         <bdi class="mono">{visible(item.key)}</bdi> will be deleted if it is still at version {count(item.version)}. Its
         history is kept until it is compacted.
       </p>
+      {warning && <p class="note">{warning}</p>}
       <MessageField message={message} />
       <Problem text={once.note.value} />
       <div class="buttons">
@@ -82,14 +86,28 @@ async function deleteBelow(prefix: string, revision: number, recording: Recordin
   }
 }
 
+async function readRevertLimits(prefix: string, signal: AbortSignal, onRead: (keys: number) => void): Promise<RevertLimits> {
+  const limits = new RevertLimits();
+  let cursor: string | undefined;
+  do {
+    const query = { prefix, limit: PAGE_MAX, keysOnly: true, cursor };
+    const page: { items: Leased[]; cursor?: string } = await json("GET", "keys", { query, signal });
+    limits.add(page.items);
+    onRead(page.items.length);
+    cursor = page.cursor;
+  } while (cursor);
+  return limits;
+}
+
 function deletePreviewer(prefix: string): Previewer {
-  return async (signal) => {
+  return async (signal, onRead) => {
     const found = await json<{ count: number; revision: number }>("GET", "keys", { query: { prefix, countOnly: true }, signal });
     return {
       button: `Delete ${plural(found.count, "key", "keys")}`,
       counts: { ...NO_KEYS, deleted: found.count },
       changes: [],
       note: found.count ? "This includes the subfolders." : "",
+      warning: (await readRevertLimits(prefix, signal, onRead)).warning,
       isAtomic: found.count <= BATCH_MAX,
       apply: (recording) => deleteBelow(prefix, found.revision, recording),
     };

@@ -118,6 +118,7 @@ export function FolderHistory({ prefix, onClose, children }: Properties) {
         <div key={number} class="changeset">
           <h3>{`Changeset ${count(number)}`}</h3>
           <span class="muted">{origin}</span>
+          {number <= (reach?.oldestRevision ?? 0) && <span class="muted">incomplete: its start is compacted</span>}
           {mayWriteBelow(prefix) && <RevertButton onClick={() => (reverted.value = number)} />}
           {may("both", below(prefix)) && number > 1 && (
             <button type="button" class="link" aria-expanded={rolledBack.value === number} onClick={() => (rolledBack.value = number)}>

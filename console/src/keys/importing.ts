@@ -8,6 +8,7 @@ import { countsOf, isEffective, type KeyChange, kindOf, NO_KEYS } from "./change
 import { elementsOf, type Entry, type Item, itemOf, operationOf, type TxnResponse } from "./item.ts";
 import { PreviewError, type Previewer, type Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
+import { RevertLimits } from "./revert_limits.ts";
 import { recordWrite } from "./verdicts.ts";
 
 /** The most comparisons, and the most operations, that a node accepts in one transaction. */
@@ -84,6 +85,7 @@ export function importPreviewer(entries: Entry[]): Previewer {
       counts: countsOf(changes.map(kindOf)),
       changes,
       note: same ? `${plural(same, "key is", "keys are")} already up to date.` : "",
+      warning: new RevertLimits().add(changes.flatMap(({ before }) => before ?? [])).warning,
       isAtomic: batches.length <= 1,
       apply: (recording) => write(batches, recording),
     };

@@ -17,6 +17,8 @@ export interface Result {
   /** What another client has done since the preview, if that ended the change early. */
   conflict?: string;
   kept?: Kept[];
+  /** Why the change is not complete, although all its steps have run. */
+  shortfall?: string | undefined;
 }
 
 export interface Preview {
@@ -26,6 +28,8 @@ export interface Preview {
   changes: KeyChange[];
   kept?: Kept[];
   note: string;
+  /** What an undo could not bring back. */
+  warning?: string;
   /** Whether one transaction is enough. */
   isAtomic: boolean;
   apply: (recording: Recording) => Promise<Result>;

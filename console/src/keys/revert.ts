@@ -1,7 +1,7 @@
 /** Previews and runs the revert of a changeset. The node decides what happens to each key. */
 
 import { HttpError, text as ask } from "../api.ts";
-import { count, visibleValue } from "../format.ts";
+import { count, plural, visibleValue } from "../format.ts";
 import { child, parse } from "../json_text.ts";
 import { changeOf, type Counts, countsOf, type KeyChange, NO_KEYS, sum } from "./changes.ts";
 import { elementsOf } from "./item.ts";
@@ -11,12 +11,14 @@ import type { Recording } from "./recording.ts";
 import { recordWrite } from "./verdicts.ts";
 
 const KINDS = { restore: "changed", recreate: "added", delete: "deleted" } as const;
+const REASONS = { lock: "it belongs to a lock or an election", expired: "it would have expired by now" } as const;
 /** Values are read until the preview lists this many keys. The other keys are only counted. */
 const LISTED = 500;
 
 interface RevertedKey extends Stamp {
   key: string;
   action: keyof typeof KINDS | "keep" | "leaseEnded";
+  reason?: keyof typeof REASONS;
 }
 
 interface Page extends Stamp {
@@ -24,31 +26,40 @@ interface Page extends Stamp {
   items: RevertedKey[];
   revision: number;
   cursor?: string;
+  /** In a preview, the cursor that starts a revert which keeps the keys that are written after it. */
+  revertCursor?: string;
 }
 
 const pathOf = (changeset: number): string => `changesets/${changeset}/revert`;
 const isWritten = ({ action }: RevertedKey): boolean => action in KINDS;
 const countsIn = ({ items }: Page): Counts => countsOf(items.filter(isWritten).map(({ action }) => KINDS[action as keyof typeof KINDS]));
 
+const isLost = ({ action, reason }: RevertedKey): boolean => action === "leaseEnded" && !reason;
+
+function reasonOf(item: RevertedKey): string {
+  if (item.reason) return REASONS[item.reason];
+  return isLost(item) ? "it cannot be restored, because its lease has ended" : `changed since ${authorOf(item)}`;
+}
+
 function keptIn({ items }: Page): Kept[] {
-  const reasonOf = (item: RevertedKey): string =>
-    item.action === "keep" ? `changed since ${authorOf(item)}` : "its earlier lease or time to live has ended";
   return items.filter((item) => !isWritten(item)).map((item) => ({ key: item.key, reason: reasonOf(item) }));
 }
 
-async function revert(changeset: number, recording: Recording): Promise<Result> {
+async function revert(changeset: number, start: string | undefined, recording: Recording): Promise<Result> {
   const kept: Kept[] = [];
   const keys: string[] = [];
-  let cursor: string | undefined;
+  let lost = 0;
+  let cursor = start;
   do {
     const page: Page = await recording.write(pathOf(changeset), { query: { cursor } }, countsIn);
     const written = page.items.filter(isWritten).map(({ key }) => key);
     keys.push(...written);
     if (written.length) recordWrite(keys, page.revision);
     kept.push(...keptIn(page));
+    lost += page.items.filter(isLost).length;
     cursor = page.cursor;
   } while (cursor);
-  return { kept };
+  return { kept, shortfall: lost ? `The revert is incomplete: ${plural(lost, "key", "keys")} could not be restored.` : undefined };
 }
 
 async function readPage(changeset: number, cursor: string | undefined, values: boolean, signal: AbortSignal): Promise<string> {
@@ -80,6 +91,7 @@ export function revertPreviewer(changeset: number): Previewer {
       onRead(page.items.length);
     } while (page.cursor);
     const note = [originOf(page) && `The changeset was made on ${originOf(page)}.`, page.message && `Message: ${visibleValue(page.message)}`];
+    const start = page.revertCursor;
     return {
       button: "Revert",
       counts,
@@ -87,7 +99,7 @@ export function revertPreviewer(changeset: number): Previewer {
       kept,
       note: note.filter(Boolean).join(" "),
       isAtomic: pages === 1,
-      apply: (recording) => revert(changeset, recording),
+      apply: (recording) => revert(changeset, start, recording),
     };
   };
 }

@@ -111,6 +111,7 @@ _CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
     errors.Unavailable: ("unavailable", Exit.UNAVAILABLE),
     errors.WrongCluster: ("wrong-cluster", Exit.UNAVAILABLE),
     errors.WriteUnconfirmed: ("write-unconfirmed", Exit.UNKNOWN),
+    errors.RevertIncomplete: ("revert-incomplete", Exit.FAILED),
     errors.TypeMismatch: ("type-mismatch", Exit.FAILED),
     errors.ServerFault: ("server-fault", Exit.FAILED),
     errors.UnexpectedAnswer: ("unexpected-answer", Exit.FAILED),

@@ -169,6 +169,7 @@ __all__ = [
     "RetainedPrefix",
     "Retention",
     "RetentionResult",
+    "RevertIncomplete",
     "Reverted",
     "Role",
     "Roles",

@@ -21,6 +21,7 @@
         Unavailable          nothing was applied
           WrongCluster         every endpoint belongs to another cluster
         WriteUnconfirmed     the write may be applied (also an OutcomeUnknown)
+      RevertIncomplete     a revert stopped after some of its writes; repeat it
       TypeMismatch         a stored value does not fit the requested type (also a ValueError)
       ServerFault          a read failed with an internal server error
       UnexpectedAnswer     the response is not from a compatible kvorum node
@@ -218,6 +219,21 @@ class WrongCluster(Unavailable):
 
 class WriteUnconfirmed(OutcomeUnknown, DeadlineExceeded):
     """A write timed out, and one of its attempts may still be applied."""
+
+
+class RevertIncomplete(ClientError):
+    """A revert stopped after it had written keys. Repeat it within an hour to finish it.
+
+    ``reverted`` is the number of those keys, and ``changeset`` is the revert's own changeset.
+    ``__cause__`` is the error that stopped it.
+    """
+
+    def __init__(
+        self, detail: str, *, changeset: int = 0, reverted: int = 0, problem: Problem | None = None
+    ) -> None:
+        super().__init__(detail, problem=problem)
+        self.changeset = changeset
+        self.reverted = reverted
 
 
 class TypeMismatch(ClientError, ValueError):

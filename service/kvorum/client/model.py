@@ -246,7 +246,10 @@ class Reverted(Struct, frozen=True):
         reverted: The number of keys that returned to their earlier state.
         unchanged: The number of keys that were in that state already.
         kept: The keys that have changed since, and were left alone.
-        lease_ended: The keys that were left alone because their earlier lease has ended.
+        lease_ended: The keys that could not be restored, because their earlier lease is gone.
+            If there are any, the revert is incomplete.
+        locks: The entries of locks and elections, which a revert never writes.
+        expired: The keys that stay missing, because they would have expired by now.
     """
 
     changeset: int
@@ -254,6 +257,8 @@ class Reverted(Struct, frozen=True):
     unchanged: int
     kept: tuple[KeptKey, ...]
     lease_ended: tuple[str, ...]
+    locks: tuple[str, ...] = ()
+    expired: tuple[str, ...] = ()
 
 
 class RetainedPrefix(Struct, frozen=True, rename="camel"):

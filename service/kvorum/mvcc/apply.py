@@ -32,9 +32,11 @@ from kvorum.mvcc.commands import (
     Put,
     PutOp,
     Relation,
+    RevertTxn,
     Txn,
     WriteOp,
 )
+from kvorum.mvcc.ended_leases import EndedLeases
 from kvorum.mvcc.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Leases, attach_key
@@ -169,9 +171,10 @@ class Writes:
     its last key is not removed earlier, because it may gain another at the same revision.
     """
 
-    __slots__ = ("_emptied", "_leases", "_store", "thresholds")
+    __slots__ = ("_emptied", "_leases", "_store", "ended", "thresholds")
 
-    def __init__(self, store: Store, leases: Leases) -> None:
+    def __init__(self, store: Store, leases: Leases, ended: EndedLeases) -> None:
+        self.ended = ended
         self._store = store
         self._leases = leases
         self._emptied: list[Lease] = []
@@ -240,6 +243,11 @@ class Writes:
             lease = self._emptied.pop()
             if not lease.key_count and self._leases.find(lease.id) is lease:
                 self._leases.remove(lease)
+                self.ended.note_removed(lease, self._store.time_ms)
+
+    def note_expired(self, lease: Lease) -> None:
+        """Record that a lease has reached its deadline, before its keys are deleted."""
+        self.ended.note_expired(lease, self._store.revision)
 
     def end(self, lease: Lease, keys_max: int) -> int:
         """Delete up to ``keys_max`` of a lease's keys at one revision, and return how many.
@@ -575,6 +583,11 @@ class Execution:
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
 
     def _transact(self, command: Txn, time_ms: int) -> Outcome:
+        if isinstance(command, RevertTxn):
+            return self._transact_with_revived(command, time_ms)
+        return self._run_branch(command, time_ms)
+
+    def _run_branch(self, command: Txn, time_ms: int) -> Outcome:
         holds = all_hold(self._store, command.compares)
         if holds is None:
             return self._outcome(command, Status.TOO_MANY, TOO_MANY_COMPARED_MESSAGE, time_ms)
@@ -584,6 +597,22 @@ class Execution:
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
         return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)
+
+    def _transact_with_revived(self, command: RevertTxn, time_ms: int) -> Outcome:
+        leases = self._leases
+        revived = [
+            Lease(lease_id, ttl_ms, deadline_ms)
+            for lease_id, ttl_ms, deadline_ms in command.revived
+            if deadline_ms > time_ms and leases.find(lease_id) is None
+        ]
+        for lease in revived:
+            leases.add(lease)
+        try:
+            return self._run_branch(command, time_ms)
+        finally:
+            for lease in revived:
+                if not lease.key_count:
+                    leases.remove(lease)
 
     def _compact(self, command: Compact, time_ms: int) -> Outcome:
         store, revision = self._store, command.revision
@@ -679,6 +708,7 @@ def expire_leases(leases: Leases, writes: Writes, now_ms: int, *, whole: bool) -
         deadline_ms = leases.first_deadline_ms
         if deadline_ms is None or deadline_ms > now_ms:
             return
+        writes.note_expired(leases.first())
         if whole:
             count = yield from writes.end_whole(leases.first())
         else:

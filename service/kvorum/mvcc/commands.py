@@ -382,6 +382,29 @@ class Txn(Row, frozen=True, tag=5):
     after_index: int = FIRST_ATTEMPT
 
 
+class RevertTxn(Txn, frozen=True, tag=60):
+    """A :class:`Txn` whose puts may use implicit leases that have ended before their deadline.
+
+    ``revived`` has the ID, ``ttl_ms`` and ``deadline_ms`` of each. One that has no time left counts
+    as missing.
+    """
+
+    revived: tuple[tuple[str, int, int], ...] = ()
+
+
+class PinChangeset(Row, frozen=True, tag=61):
+    """Pin a changeset or renew its pin (:mod:`kvorum.mvcc.pins`), or note that its revert is done.
+
+    It fails with COMPACTED if the changeset is neither pinned nor wholly in the history, and with
+    TOO_MANY if there is no room for the pin. The outcome is not stored.
+    """
+
+    request_id: str
+    changeset: int
+    is_finished: bool = False
+    after_index: int = FIRST_ATTEMPT
+
+
 class LeaseGrant(Row, frozen=True, tag=6):
     """Grant a lease. It fails with CONFLICT if the ID is taken, even by a just-expired lease.
 
@@ -514,7 +537,7 @@ class ForgetKey(Row, frozen=True, tag=42):
     """Erase the values of ``key`` that were replaced before the current log entry.
 
     A history has no holes, so this moves the start of the key's retained history to the key's last
-    change, and compacts the store's history as far as :class:`Compact` can.
+    change, and compacts the store's history as far as :class:`Compact` can. It ends all pins.
     """
 
     request_id: str
@@ -597,7 +620,9 @@ def parts_of(txn: Txn | EtcdTxn | NestedOp) -> Iterator[Compare | WriteOp]:
             yield op.put if isinstance(op, UpdateOp) else op
 
 
-ChangesetWrite = Put | CompareAndSet | Delete | Increment | IncrementWithTtl | Txn | LeaseRevoke
+ChangesetWrite = (
+    Put | CompareAndSet | Delete | Increment | IncrementWithTtl | Txn | RevertTxn | LeaseRevoke
+)
 """The commands that can be part of a changeset. Each creates at most one revision."""
 
 
@@ -643,6 +668,8 @@ type PlainCommand = (
     | SetRetention
     | RemoveRetention
     | ForgetKey
+    | RevertTxn
+    | PinChangeset
 )
 type Command = PlainCommand | InChangeset
 KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
@@ -655,7 +682,7 @@ def unwrapped(command: Command) -> PlainCommand:
 
 
 REPEATABLE = frozenset(
-    (Introduce, LeaseKeepAlive, LeaseKeepAlives, Begin, Advertise, RecordProgress)
+    (Introduce, LeaseKeepAlive, LeaseKeepAlives, Begin, Advertise, RecordProgress, PinChangeset)
 )
 """The commands that are harmless to repeat, so their outcomes are not stored."""
 

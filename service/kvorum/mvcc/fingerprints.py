@@ -49,7 +49,8 @@ def fingerprint_of(command: PlainCommand) -> int:
     if type(command) is Put:
         checksum = put_checksum(command.key, command.value, command.lease, command.content_type)
         return crc32(b"%d" % command.ttl_ms, checksum) if command.ttl_ms else checksum
-    outline = _encode(command.__struct_config__.tag)
+    kind = Txn if isinstance(command, Txn) else type(command)  # A retry may revive no lease.
+    outline = _encode(kind.__struct_config__.tag)
     if isinstance(command, ChangeUsers):
         details = _encode((command.change.__struct_config__.tag, _chosen_part(command.change)))
     else:

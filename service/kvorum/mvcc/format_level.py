@@ -32,7 +32,9 @@ level  what it adds
        prefixes that retain their history (:mod:`kvorum.mvcc.retention`)
 11     changesets and their messages (:mod:`kvorum.mvcc.changesets`),
        the fingerprints of requests (:mod:`kvorum.mvcc.fingerprints`)
-12     a table of the cluster's records (:mod:`kvorum.mvcc.tables.cluster`),
+12     pinned changesets (:mod:`kvorum.mvcc.pins`),
+       the deadlines of ended TTLs (:mod:`kvorum.mvcc.ended_leases`),
+       a table of the cluster's records (:mod:`kvorum.mvcc.tables.cluster`),
        backups at the cluster's level (:func:`kvorum.mvcc.snapshot.backup_of`),
        the limit that rejected a write (:class:`kvorum.mvcc.types.Exceeded`)
 =====  ===========================================================================

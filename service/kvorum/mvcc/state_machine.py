@@ -22,12 +22,14 @@ from kvorum.mvcc.commands import (
     InChangeset,
     LeaseRevoke,
     Mode,
+    PinChangeset,
     PlainCommand,
     Put,
     Stamp,
     checked_index_of,
     decode_batch,
 )
+from kvorum.mvcc.ended_leases import SWEPT_ROWS, EndedLeases
 from kvorum.mvcc.fingerprints import fingerprint_of
 from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
@@ -35,12 +37,14 @@ from kvorum.mvcc.format_level import (
     FINGERPRINTS_LEVEL,
     FIRST_LEVEL,
     OUTCOMES_BYTES_LEVEL,
+    TEAMS_LEVEL,
     WHOLE_LEASES_LEVEL,
 )
 from kvorum.mvcc.history_sources import HistorySource, choose_source, source_of_changeset
 from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.members import ClusterRecords, Introductions, MemberProgress
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.pins import Pins
 from kvorum.mvcc.quota import Quota
 from kvorum.mvcc.results import in_form_of
 from kvorum.mvcc.retention import Retention
@@ -49,11 +53,13 @@ from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
 from kvorum.mvcc.tables.catalog import TABLES, contents_with
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
 from kvorum.mvcc.tables.interface import Contents, State, Table
 from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.members import MEMBERS, retain_members
 from kvorum.mvcc.tables.outcomes import OUTCOMES
+from kvorum.mvcc.tables.pins import PINS
 from kvorum.mvcc.tables.retention import RETENTION
 from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.tables.users import USERS
@@ -62,6 +68,8 @@ from kvorum.mvcc.types import (
     ANONYMOUS,
     CHANGESET_REFUSED_MESSAGE,
     EXPIRED_MESSAGE,
+    NOT_PINNED_MESSAGE,
+    SUCCESS_MESSAGE,
     Attribution,
     Author,
     CommandRejected,
@@ -73,6 +81,7 @@ from kvorum.mvcc.types import (
     Outcome,
     Repeated,
     Status,
+    single_key,
 )
 
 
@@ -95,6 +104,8 @@ class StateReads:
         "_quota",
         "_store",
         "_visible",
+        "ended_leases",
+        "pins",
         "retention",
         "users",
     )
@@ -110,6 +121,9 @@ class StateReads:
     _quota: Quota
     _store: Store
     _visible: StoreReads  # the store, or its shadow while it is in the middle of a revision
+    ended_leases: EndedLeases
+    pins: Pins
+    """These two are for reading only. Installing a snapshot replaces them."""
     retention: Retention
     """The retained histories, for reading only. Installing a snapshot replaces this object."""
     users: UsersTable
@@ -418,13 +432,20 @@ class StateMachine(StateReads):
             authors = authors_of(commands, self.users)
         results: list[Outcome] = []
         for kind, run in groupby(commands, type):
-            if kind is EtcdTxn or kind is LeaseRevoke or kind is InChangeset:
+            if (
+                kind is EtcdTxn
+                or kind is LeaseRevoke
+                or kind is InChangeset
+                or kind is PinChangeset
+            ):
                 break
             results += self._execute(kind, list(run), index)
         else:  # Most entries cannot take long, and need no generator.
             deadline_ms = self._leases.first_deadline_ms
             has_expiries = deadline_ms is not None and deadline_ms <= time_ms
-            if not (has_expiries or self.retention.has_work(self._store)):
+            if not (
+                has_expiries or self.ended_leases.cut_short or self.retention.has_work(self._store)
+            ):
                 self._attribute(stamp, authors, results)
                 return self._finish(index, stamp, results)
         self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
@@ -461,6 +482,8 @@ class StateMachine(StateReads):
                         outcome = yield from self._execute_in_changeset(write, author)
                         outcome = self._record(write.command, outcome, index)
                     results.append(outcome)
+            elif kind is PinChangeset:
+                yield from self._pin(cast("list[PinChangeset]", list(run)), stamp, results)
             elif kind is EtcdTxn or (kind is LeaseRevoke and whole):
                 for command in cast("list[EtcdTxn | LeaseRevoke]", list(run)):
                     outcome = self._earlier_outcome(command)
@@ -471,6 +494,9 @@ class StateMachine(StateReads):
             else:
                 results += self._execute(kind, list(run), index)
         yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
+        if self.ended_leases.cut_short:
+            events = self._store.timed_events(self._store.compactable_revision)
+            yield from self.ended_leases.record(events, self._can_revert)
         self._attribute(stamp, authors, results)
         yield from self.retention.record(
             self._store,
@@ -480,6 +506,24 @@ class StateMachine(StateReads):
         )
         self._attributions.labels.trim(self.compacted_revision)
         return self._finish(index, stamp, results)
+
+    def _pin(
+        self, commands: list[PinChangeset], stamp: Stamp, results: list[Outcome]
+    ) -> Iterator[None]:
+        time_ms, revision = self._outcomes.now_ms, self._store.revision
+        for command in commands:
+            status = yield from self.pins.execute(command, self, time_ms, stamp.history_bytes_max)
+            message = SUCCESS_MESSAGE if status is Status.SUCCESS else NOT_PINNED_MESSAGE
+            results.append(Outcome(command.request_id, status, message, revision, time_ms))
+        self._after_table_change(self._state())
+
+    def _can_revert(self, key: bytes, revision: int) -> bool:
+        """Return whether a history or a pin still has the change of a key at a revision."""
+        return (
+            revision > self._store.compacted_revision
+            or revision > self.history_of(single_key(key)).oldest_revision
+            or self.pins.has_key(key, revision)
+        )
 
     def _execute_in_changeset(
         self, write: InChangeset, author: Author
@@ -548,6 +592,7 @@ class StateMachine(StateReads):
             self._compact_history(stamp, time_ms)
         if not index % _TRIM_ENTRIES:
             self._attributions.trim(self.compacted_revision)
+            self.ended_leases.sweep(SWEPT_ROWS, self._can_revert)
         self.applied_index = index
         return results
 
@@ -704,6 +749,7 @@ class StateMachine(StateReads):
     def _after_table_change(self, state: State) -> None:
         """Update what is derived from the tables, so that other entries need not ask them."""
         self._quota.recount(state)
+        self.ended_leases.is_recording = state.level >= TEAMS_LEVEL
         due = [table.due_ms(state) for table in TABLES]
         self._tables_due_ms = min([due_ms for due_ms in due if due_ms is not None], default=_NEVER)
 
@@ -716,12 +762,14 @@ class StateMachine(StateReads):
         self._cluster = state[CLUSTER_RECORDS]
         self._members = state[MEMBERS]
         self._outcomes = state[OUTCOMES]
+        self.ended_leases = state[ENDED_LEASES]
+        self.pins = state[PINS]
         self.retention = state[RETENTION]
         self.users = state[USERS]
         self._steps, self._sliced = None, ()
         self._show(store)
         self._quota = Quota(state)
-        self._writes = Writes(store, leases)
+        self._writes = Writes(store, leases, self.ended_leases)
         self._execution = Execution(store, leases, self._quota, self._writes)
         self._puts = PlainPuts(store, self._quota, self._outcomes, self._writes)
         self._after_table_change(state)

@@ -148,6 +148,7 @@ PREFIX_OVERLAPS_MESSAGE = "the prefix overlaps another one whose history is reta
 PREFIXES_FULL_MESSAGE = "too many prefixes retain their history: remove one"
 PREFIX_MISSING_MESSAGE = "the prefix does not retain its history"
 NO_ROOM_FOR_BUDGET_MESSAGE = "the budget does not fit into the quota"
+NOT_PINNED_MESSAGE = "the changeset cannot be pinned"
 CHANGESET_REFUSED_MESSAGE = (
     "cannot continue the changeset: this user has not started one at that revision"
 )

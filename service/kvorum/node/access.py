@@ -32,6 +32,7 @@ from kvorum.mvcc.commands import (
     KeyCommand,
     LeaseKeepAlives,
     LeaseRevoke,
+    PinChangeset,
     RetentionCommand,
     RevokeAllTokens,
     RevokePermission,
@@ -219,7 +220,7 @@ def weight_of(command: Command, machine: StateMachine) -> int:
         case LeaseRevoke(lease=lease_id):
             lease = machine.lease(lease_id)
             return 1 + min(lease.key_count, DELETE_KEYS_MAX) if lease is not None else 1
-        case Compact() | ForgetKey():
+        case Compact() | ForgetKey() | PinChangeset():
             return HEAVY
         case _:
             return _weight_of_other(command, machine)

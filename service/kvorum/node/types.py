@@ -172,26 +172,6 @@ class ChangesRead(Struct, frozen=True):
     hidden: int = 0  # the changeset's changes that this page omits for lack of permission
 
 
-class NetChange(Struct, frozen=True, gc=False):
-    """What a changeset did to a key. A record is None if the key did not exist.
-
-    If another write of the key came between two of the changeset's, ``before`` is from after it.
-    """
-
-    key: bytes
-    before: Record | None
-    after: Record | None
-
-
-class ChangesetRead(Struct, frozen=True):
-    """A whole changeset, by key. ``hidden`` counts the changes that the caller may not read."""
-
-    changes: Sequence[NetChange]
-    hidden: int
-    attribution: Attribution | None  # of its first readable change
-    message: str
-
-
 class LevelRead(Struct, frozen=True, gc=False):
     """One page of a directory listing, at the current revision."""
 

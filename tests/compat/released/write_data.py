@@ -125,6 +125,26 @@ def use_format_11(node: NodeProcess, name: str) -> None:
             node.put("between", 1)
 
 
+def use_reverts(node: NodeProcess, name: str) -> None:
+    """Store ended leases, a revived TTL, and the pins of a finished and an unfinished revert."""
+    with Client(node.url) as client:
+        client.leases.grant(1, lease_id=f"{name}-expired")
+        client.put(f"{name}-kept/leased", 1, lease=f"{name}-expired")
+        for ending in ("revived", "ended"):
+            client.put(f"{name}-kept/{ending}", 1, ttl_s=DAY_S)
+        client.delete(f"{name}-kept/ended")
+        client.revert(client.delete(f"{name}-kept/revived").revision)
+        for is_finished in (True, False):
+            large = [put(f"{name}/pinned/{each}", "x" * 300_000) for each in "ab"]  # two pages
+            number = client.batch(large).revision
+            if is_finished:
+                client.revert(number)
+            else:
+                node.request("POST", f"/changesets/{number}/revert").raise_for_status()
+        client.delete_range(prefix=f"{name}/pinned/")
+        eventually("the lease expires", lambda: client.value(f"{name}-kept/leased", None) is None)
+
+
 def record_progress(node: NodeProcess, name: str) -> None:
     """Add a read replica for a while, because a node without peers records no progress."""
     directory, address = node.directory / name, f"localhost:{free_port()}"
@@ -214,6 +234,7 @@ def write(node: NodeProcess, directory: Path) -> None:
         use_format_9(node, "snapshot", (1, 2))
         use_format_10(node, "snapshot")
         use_format_11(node, "snapshot")
+        use_reverts(node, "snapshot")
         for number in range(30):  # Make a snapshot follow.
             client.put("filler", number)
         locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
@@ -230,6 +251,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     use_format_9(node, "log", (3, 4))
     use_format_10(node, "log")
     use_format_11(node, "log")
+    use_reverts(node, "log")
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS, headers=etcd_login(node))
     save_backup_and_export(node, endpoint, directory)

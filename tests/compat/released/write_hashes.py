@@ -27,7 +27,10 @@ from kvorum.mvcc.commands import (
     InChangeset,
     Mode,
     Permission,
+    PinChangeset,
     Put,
+    PutOp,
+    RevertTxn,
     RevokeAllTokens,
     RevokeRole,
     RotateToken,
@@ -40,7 +43,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.mvcc.types import prefix_range
+from kvorum.mvcc.types import implicit_lease_id, prefix_range
 from tests.compat.released.kept import compress
 from tests.compat.released.state_hashes import hashes_of
 from tests.faults.mutants import twin_kit
@@ -86,6 +89,8 @@ def _log(random: Random) -> list[str]:
 def _command(random: Random, request_id: str) -> Command:
     if random.random() < 0.03:
         return SetRetention(request_id, random.choice(KEYS), random.choice((700, 5000)))
+    if random.random() < 0.04:
+        return PinChangeset(request_id, random.randrange(1, 80), random.random() < 0.3)
     command = _plain_command(random, request_id)
     if isinstance(command, ChangesetWrite) and random.random() < 0.4:
         number = random.choice((0, random.randrange(8), random.randrange(60)))
@@ -95,6 +100,9 @@ def _command(random: Random, request_id: str) -> Command:
 
 def _plain_command(random: Random, request_id: str) -> Command:
     kind, key = random.randrange(6), random.choice(KEYS)
+    if random.random() < 0.05:
+        lease = implicit_lease_id(random.randrange(1, 80)), 3000, random.randrange(20_000)
+        return RevertTxn(request_id, (), (PutOp(key, b"1", lease[0]),), revived=(lease,))
     if kind == 0:
         return Put(request_id, key, random.choice(TEXTS))
     if kind == 1:

@@ -2,12 +2,12 @@
 
 from kvorum.mvcc import fingerprints
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.kv import reverts
+from kvorum.node.kv import revert_rules, reverts
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
-def _mutant(name: str, description: str, edit: Edit) -> Mutant:
-    return Mutant(name, description, ("changesets",), (edit,))
+def _mutant(name: str, description: str, edit: Edit, kit: str = "changesets") -> Mutant:
+    return Mutant(name, description, (kit,), (edit,))
 
 
 CHANGESET_VERDICTS = (
@@ -15,7 +15,8 @@ CHANGESET_VERDICTS = (
         _mutant(
             "revert-overwrites-later-write",
             "a revert restores a key that another client has changed since",
-            Edit(reverts, "decide", "not _is_same(change.after, current)", "False"),
+            Edit(revert_rules, "_has_changed_since", "not change.has_left(state)", "False"),
+            "reverts",
         ),
         "the revert of",
     ),
@@ -24,8 +25,27 @@ CHANGESET_VERDICTS = (
             "revert-without-guards",
             "a revert writes although another client has written since its plan",
             Edit(reverts.Reverts, "_write_page", "[_guard_of(item) for item in written]", "[]"),
+            "reverts",
         ),
         "the revert of",
+    ),
+    (
+        _mutant(
+            "revert-writes-a-lock",
+            "a revert deletes or recreates the entry of a lock",
+            Edit(revert_rules, "is_lock_change", "is_lock_entry(change.key, side.lease)", "False"),
+            "reverts",
+        ),
+        "wrote b'undo/lock/",
+    ),
+    (
+        _mutant(
+            "revert-restarts-a-ttl",
+            "a key comes back with more time than it would have left",
+            Edit(reverts.Reverts, "_ended_ttls", "row.deadline_ms", "machine.time_ms + row.ttl_ms"),
+            "reverts",
+        ),
+        "is revived",
     ),
     (
         _mutant(

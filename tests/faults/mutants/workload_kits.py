@@ -20,6 +20,7 @@ from tests.simulator.workloads.etcd_locks import EtcdLocks
 from tests.simulator.workloads.members import Moves, ReadReplicas
 from tests.simulator.workloads.quorum_loss import QuorumLoss
 from tests.simulator.workloads.retention import Retention
+from tests.simulator.workloads.reverts import RevertedChanges
 from tests.simulator.workloads.values import Values
 
 SECONDS = 12.0
@@ -48,6 +49,7 @@ WORKLOAD_KITS: Mapping[str, Callable[[int], Report]] = {
     "bulk": partial(alone, Bulk, ()),
     "retention": partial(alone, Retention, ()),
     "changesets": partial(alone, Changesets, ("kill", "stalled disk")),
+    "reverts": partial(alone, RevertedChanges, ("kill", "stalled disk")),
     "values": partial(alone, Values, ()),
     "administration": partial(alone, Administration, ()),
     "continuous backup": partial(alone, ContinuousBackup, ()),

@@ -330,6 +330,26 @@ def test_the_history_reverts_one_changeset_or_shows_a_rollback(
     store.delete(f"/leases/{worker['lease']}")
 
 
+def test_previews_name_the_keys_that_a_revert_cannot_bring_back(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    store.post("/leases", json={"id": "holder", "ttlSeconds": 600}).raise_for_status()
+    for key in ("lock/holder", "leased"):
+        store.put(f"/key/held/{key}", json={"value": 1, "lease": "holder"}).raise_for_status()
+    store.put("/key/held/ttl", json={"value": 1, "ttlSeconds": 600}).raise_for_status()
+    ask_to_delete(page, "held/")
+    page.sees("cannot bring back 1 key of locks or elections", "1 key with a lease once that ends")
+    page.click("Delete 3 keys")
+    page.sees("Done:")
+    store.delete("/leases/holder").raise_for_status()
+    page.click("Undo…")
+    page.sees("Preview: 1 key added", "it belongs to a lock or an election")
+    page.click("Revert")
+    page.sees("The revert is incomplete: 1 key could not be restored.")
+    assert values(store, "held/") == {"ttl": 1}
+    store.delete("/key/held/ttl").raise_for_status()
+
+
 def test_going_back_to_another_folder_closes_a_preview(page: ConsolePage, tmp_path: Path) -> None:
     page.open("keys", "nav/inner/")
     page.click("nav")

@@ -9,6 +9,7 @@ from kvorum.errors import Compacted, InvalidRequest, RequestIdReused
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL
+from kvorum.node.api import RevertPosition
 from tests.support.node.node_cluster import cluster_of
 from tests.support.rest.asgi import Reply
 from tests.support.rest.secured_api import Api, api_of
@@ -141,21 +142,20 @@ async def test_a_whole_changeset_is_read_as_the_net_change_of_each_key() -> None
         await kv.write("3", (), [PutOp(b"twice", b"3"), PutOp(b"between", b"3")], label=label)
         for number in range(3):  # more than one page
             await kv.write(f"many-{number}", (), many, label=label)
-        read = await kv.read_changeset(label.changeset)
-        net = {
-            c.key: (c.before and c.before.value, c.after and c.after.value) for c in read.changes
+        read = (await kv.reverts.preview(label.changeset, RevertPosition())).changeset
+        net = {c.key: c.before and c.before.value for c in read.changes}
+        assert net == {op.key: None for op in many} | {
+            b"twice": b"0",
+            b"between": b"2",
+            b"gone": b"0",
         }
-        assert net == {op.key: (None, b"1") for op in many} | {
-            b"twice": (b"0", b"3"),
-            b"between": (b"2", b"3"),
-            b"gone": (b"0", None),
-        }
-        assert (read.message, read.hidden) == ("m", 0)
+        assert all(change.has_left(kv.local_store().get(change.key)) for change in read.changes)
+        assert read.message == "m"
         with pytest.raises(InvalidRequest, match="part of changeset"):
-            await kv.read_changeset(kv.revision)
+            await kv.reverts.preview(kv.revision, RevertPosition())
         await kv.compact("c", label.changeset)
         with pytest.raises(Compacted):
-            await kv.read_changeset(label.changeset)
+            await kv.reverts.preview(label.changeset, RevertPosition())
 
 
 # --- Reused request IDs ---

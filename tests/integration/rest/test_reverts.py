@@ -2,11 +2,12 @@
 
 import asyncio
 import itertools
-from random import Random
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from kvorum.mvcc import pins
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     Access,
@@ -17,11 +18,9 @@ from kvorum.mvcc.commands import (
     WriteOp,
 )
 from kvorum.mvcc.types import EVERYTHING, prefix_range
-from kvorum.node.kv import reverts
-from tests.support.node.node_cluster import NodeCluster, cluster_of
-from tests.support.rest.asgi import Reply
+from kvorum.node.kv import held_changesets, reverts
+from tests.support.node.node_cluster import cluster_of
 from tests.support.rest.secured_api import Api, api_of
-from tests.support.tasks import cancel_and_join
 from tests.support.virtual_time import in_virtual_time
 
 type State = dict[bytes, tuple[bytes, str]]
@@ -47,8 +46,8 @@ def state(api: Api) -> State:
     return {key: (record.value, record.content_type) for key, record in page.items}
 
 
-async def pages(api: Api, method: str, number: int, query: str = "") -> list[Any]:
-    found = [{"cursor": ""}]
+async def pages(api: Api, method: str, number: int, query: str = "", start: str = "") -> list[Any]:
+    found = [{"cursor": start}]
     while "cursor" in found[-1]:
         line = f"{method} /changesets/{number}/revert?cursor={found[-1]['cursor']}{query}"
         found.append(await api(line))
@@ -56,7 +55,9 @@ async def pages(api: Api, method: str, number: int, query: str = "") -> list[Any
 
 
 def actions(found: list[Any]) -> dict[str, str]:
-    return {item["key"]: item["action"] for page in found for item in page["items"]}
+    return {
+        item["key"]: item.get("reason", item["action"]) for page in found for item in page["items"]
+    }
 
 
 @in_virtual_time
@@ -86,12 +87,80 @@ async def test_only_keys_with_the_changesets_value_return() -> None:
 @in_virtual_time
 async def test_a_key_returns_with_its_lease_unless_that_has_ended() -> None:
     async with api_of() as api:
-        await api.node.member.auth.internal.grant_lease("grant", "l", 60_000)
-        await write(api, PutOp(b"leased", b"0", lease="l"), PutOp(b"ttl", b"0", ttl_ms=60_000))
-        number = await write(api, DeleteOp(b"leased"), DeleteOp(b"ttl"))
+        kv, ttls_ms = api.node.service, {"alive": 60_000, "expired": 2000, "revoked": 60_000}
+        for lease, ttl_ms in ttls_ms.items():
+            await kv.grant_lease(lease, lease, ttl_ms)
+        await write(api, *(PutOp(lease.encode(), b"0", lease=lease) for lease in ttls_ms))
+        number = await write(api, DeleteOp(b"", b""))
+        await api("DELETE /leases/revoked")
+        await asyncio.sleep(3)
         done = await pages(api, "POST", number)
-        assert actions(done) == {"leased": "recreate", "ttl": "leaseEnded"}
-        assert (await api("GET /key/leased"))["lease"] == "l"
+        assert actions(done) == {"alive": "recreate", "expired": "expired", "revoked": "leaseEnded"}
+        assert (await api("GET /key/alive"))["lease"] == "alive"
+
+
+@in_virtual_time
+async def test_a_ttl_returns_with_the_time_that_it_would_have_left() -> None:
+    async with api_of() as api:
+        ttls_ms = {b"deleted": 20_000, b"replaced": 20_000, b"short": 7000, b"short-replaced": 7000}
+        await write(api, *(PutOp(key, b"0", ttl_ms=ttl_ms) for key, ttl_ms in ttls_ms.items()))
+        lease = (await api("GET /key/deleted"))["lease"]
+        await asyncio.sleep(5)
+        await api(f"POST /leases/{lease}/keepalive")
+        replacing = PutOp(b"replaced", b"1"), PutOp(b"short-replaced", b"1")
+        number = await write(api, DeleteOp(b"deleted"), DeleteOp(b"short"), *replacing)
+        await asyncio.sleep(5)
+        assert actions(await pages(api, "POST", number)) == {
+            "deleted": "recreate",
+            "replaced": "restore",
+            "short": "expired",
+            "short-replaced": "delete",
+        }
+        assert set(actions(await pages(api, "POST", number)).values()) == {"expired"}
+        for expected in ([b"deleted", b"replaced"], [b"deleted"], []):  # at 17, 22 and 27 s
+            await asyncio.sleep(7 if len(expected) == 2 else 5)
+            assert list(state(api)) == expected
+
+
+@in_virtual_time
+async def test_an_expiry_is_no_change_but_another_clients_ttl_is() -> None:
+    async with api_of() as api:
+        keys = (b"expired", b"deleted", b"later-ttl", b"rewritten")
+        await write(api, *(PutOp(key, b"0") for key in keys))
+        number = await write(api, *(PutOp(key, b"1", ttl_ms=1000) for key in keys))
+        later = PutOp(b"later-ttl", b"1", ttl_ms=60_000), PutOp(b"rewritten", b"1", ttl_ms=1000)
+        await write(api, DeleteOp(b"deleted"), *later)
+        await asyncio.sleep(2)
+        done = await pages(api, "POST", number)
+        assert actions(done) == dict.fromkeys(map(bytes.decode, keys), "keep") | {
+            "expired": "recreate"
+        }
+        await asyncio.sleep(2)
+        assert state(api) == {b"expired": (b"0", ""), b"later-ttl": (b"1", "")}
+
+
+@in_virtual_time
+@pytest.mark.parametrize("key", [b"_locks/job/00000000000000ab", b"jobs/ab"])
+async def test_the_entry_of_a_lock_is_never_written(key: bytes) -> None:
+    async with api_of() as api:
+        await api.node.service.grant_lease("grant", "00000000000000ab", 60_000)
+        for op in (PutOp(key, b"1", lease="00000000000000ab"), DeleteOp(key)):
+            number = await write(api, op)
+            [done] = await pages(api, "POST", number)
+            assert (actions([done]), done["changed"]) == ({key.decode(): "lock"}, 0)
+
+
+@in_virtual_time
+async def test_a_key_that_the_preview_has_kept_stays_kept() -> None:
+    async with api_of() as api:
+        await write(api, PutOp(b"z/deleted", b"0"))
+        number = await write_many(api, 600, PutOp(b"z/changed", b"1"), DeleteOp(b"z/deleted"))
+        await write(api, PutOp(b"z/changed", b"2"), PutOp(b"z/deleted", b"2"))
+        preview = await pages(api, "GET", number)
+        await write(api, PutOp(b"z/changed", b"1"), DeleteOp(b"z/deleted"))
+        done = await pages(api, "POST", number, start=preview[-1]["revertCursor"])
+        assert actions(done) == actions(preview)
+        assert state(api) == {b"z/changed": (b"1", "")}
 
 
 @in_virtual_time
@@ -123,19 +192,80 @@ async def test_one_forbidden_key_stops_it_before_its_first_write(is_readable: bo
 
 
 @in_virtual_time
-async def test_it_needs_the_start_but_outlives_a_compaction_between_its_steps() -> None:
+async def test_a_later_page_shows_no_key_to_a_user_who_may_not_read_it() -> None:
     async with api_of() as api:
-        number = await write_many(api, 600)
-        line = f"/changesets/{number}/revert"
-        cursor = (await api(f"POST {line}"))["cursor"]
+        await api.secure()
+        number = await write_many(api, 512, PutOp(b"t/secret", b"1"))
+        for key, status in ((b"s/0000", 403), (b"t/", 403), (b"z", 400)):
+            line = f"GET /changesets/{number}/revert?cursor=0.{key.hex()}"
+            reply = await api.send(line, user="ann")
+            assert (reply.status, b"secret" in reply.body) == (status, False)
+
+
+@in_virtual_time
+@pytest.mark.parametrize("end", ["finish", "forget", "wait"])
+async def test_a_pin_outlives_a_compaction_and_a_restart(
+    end: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(pins, "PIN_MS", 20_000)
+    async with cluster_of(3, snapshot_entries=5, snapshot_keep_entries=1) as cluster:
+        await cluster.settled()
+        await asyncio.sleep(1)  # The format level rises.
+        api = Api(cluster, cluster.ids[0], [])
+        await write(api, PutOp(b"z/ttl", b"0", ttl_ms=600_000), PutOp(b"z/expired", b"0"))
+        last = DeleteOp(b"z/ttl"), PutOp(b"z/expired", b"1", ttl_ms=1000)
+        number = await write_many(api, 600, *last)
+        await asyncio.sleep(2)
+        await api(f"POST /changesets/{number}/revert")
         await api.compact()
-        for rejected in (f"POST {line}", f"GET {line}", f"GET {line}?cursor={cursor}"):
-            assert (await api.send(rejected)).status == 410
-        assert len(state(api)) == 88
-        await api(f"POST {line}?cursor={cursor}")
-        assert state(api) == {}
-        await asyncio.sleep(reverts.HELD_IDLE_S + 1)
-        assert (await api.send(f"POST {line}?cursor={cursor}")).status == 410
+        for _ in range(5):  # These make the state machine drop the deadlines that it does not need.
+            await write(api, PutOp(b"busy", b"0", ttl_ms=600_000))
+        await write(api, DeleteOp(b"busy"))
+        await cluster.restart(*cluster.ids)
+        await cluster.settled()
+        api = Api(cluster, cluster.ids[1], [])
+        if end == "finish":
+            assert actions(await pages(api, "GET", number)) == actions(
+                await pages(api, "POST", number)
+            )
+            assert state(api) == {b"z/expired": (b"0", ""), b"z/ttl": (b"0", "")}
+            return
+        await (api("POST /retention/forget?key=other") if end == "forget" else asyncio.sleep(25))
+        assert (await api.send(f"GET /changesets/{number}/revert")).status == 410
+
+
+@in_virtual_time
+async def test_unfinished_reverts_are_bounded() -> None:
+    async with api_of(history_bytes_max=200_000) as api:
+        numbers = []
+        for folder in (b"a", b"b", b"c"):
+            ops = [PutOp(b"%b/%d" % (folder, number), b"1") for number in range(520)]
+            numbers.append(await write(api, *ops[:500]))
+            await write(api, *ops[500:], changeset=numbers[-1])
+            reply = await api.send(f"POST /changesets/{numbers[-1]}/revert")
+        assert reply.status == 429
+        assert f"changesets are {numbers[0]}, {numbers[1]}" in reply.json["detail"]
+        assert len(state(api)) == 8 + 8 + 520
+        await pages(api, "POST", numbers[0])
+        await pages(api, "POST", numbers[2])
+        assert len(state(api)) == 8
+
+
+@in_virtual_time
+async def test_concurrent_previews_read_a_changeset_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    reading = Mock(wraps=held_changesets.read_net_changes)
+    monkeypatch.setattr(held_changesets, "read_net_changes", reading)
+    async with api_of() as api:
+        numbers = [await write_many(api, 600) for _ in range(5)]
+        await asyncio.gather(*(pages(api, "GET", number) for number in numbers * 3))
+        assert reading.call_count == 5
+        await write(api, PutOp(b"late", b"1"), changeset=numbers[0])
+        assert (await pages(api, "GET", numbers[0]))[0]["keys"] == 601
+        cursor = (await pages(api, "GET", numbers[1]))[0]["cursor"]
+        await api.compact()
+        assert (
+            await api.send(f"GET /changesets/{numbers[1]}/revert?cursor={cursor}")
+        ).status == 410
 
 
 @in_virtual_time
@@ -156,6 +286,36 @@ async def test_a_retried_step_has_the_result_of_its_first_attempt() -> None:
         assert second.json == first.json
         assert second.headers[b"kvorum-changeset"] == first.headers[b"kvorum-changeset"]
         assert list(state(api)) == [b"s/0000"]
+
+
+@in_virtual_time
+async def test_a_retried_step_is_never_reported_as_not_applied() -> None:
+    async with api_of() as api:
+        line = f"POST /changesets/{await write_many(api, 2)}/revert"
+        await api.send(line, key="step")
+        await api.compact()
+        assert (await api.send(line, key="step")).status == 504
+
+
+@in_virtual_time
+async def test_rewriting_keys_in_turn_cannot_starve_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with api_of() as api:
+        number = await write_many(api, 3)
+        kv, write_of, turns = api.node.service, reverts._write_of, itertools.count()
+
+        def overtake(item: reverts.RevertItem) -> object:
+            if item.key == b"s/0002":
+                kv.put(kv.new_request_id(), b"s/%04d" % (next(turns) % 2), b"1")
+            return write_of(item)
+
+        monkeypatch.setattr(reverts, "_write_of", overtake)
+        line, cursor = f"POST /changesets/{number}/revert", ""
+        for step in range(3):
+            first = await api.send(f"{line}?cursor={cursor}", key=f"step-{step}")
+            retry = await api.send(f"{line}?cursor={cursor}", key=f"step-{step}")
+            assert (retry.status, retry.json["items"]) == (200, first.json["items"])
+            cursor = first.json.get("cursor")
+        assert (cursor, list(state(api))) == (None, [b"s/0000", b"s/0001"])
 
 
 @in_virtual_time
@@ -196,129 +356,8 @@ async def test_an_operator_sees_unfinished_and_impossible_reverts(
         line = f"POST /changesets/{number}/revert"
         await api(line, user="ann")
         await pages(api, "POST", number)
-        await api.compact()
+        await api("POST /retention/forget?key=other")
         await api.send(line)
         events = ("started", "finished", "compacted")
         assert [api.node.sample("kvorum_reverts_total", event=each) for each in events] == [2, 1, 1]
     assert f"'ann' has started the revert of changeset {number}, which has 600 keys" in caplog.text
-
-
-# --- Interleaved changesets against a model ---
-
-
-class Model:
-    """The store, and for each changeset and key the values before and after its last run."""
-
-    def __init__(self) -> None:
-        self.values: dict[str, int] = {}
-        self.changes: dict[int, dict[str, tuple[int | None, int | None]]] = {}
-        self._last_writers: dict[str, int] = {}
-
-    def write(self, number: int, key: str, value: int | None) -> None:
-        before = self.values.pop(key, None)
-        if value is not None:
-            self.values[key] = value
-        elif before is None:
-            return
-        changes = self.changes.setdefault(number, {})
-        is_absent_again = key in changes and changes[key][1] is None and before is None
-        if self._last_writers.get(key) == number or is_absent_again:
-            before = changes[key][0]
-        changes[key] = before, value
-        self._last_writers[key] = number
-
-    def undoing(self, number: int) -> dict[str, int | None]:
-        changes = self.changes[number].items()
-        return {key: old for key, (old, new) in changes if old != new == self.values.get(key)}
-
-
-class Killer:
-    """Sends requests to three nodes, and cuts their power in the middle of some."""
-
-    def __init__(self, cluster: NodeCluster, random: Random) -> None:
-        self.api = Api(cluster, cluster.ids[0], [])
-        self.kills = 0
-        self._cluster = cluster
-        self._random = random
-        self._ids = map(str, itertools.count())
-
-    async def send(self, line: str, body: object = None, **options: Any) -> Reply:
-        """Return the response to a request, or to its retry with the same ID after a kill."""
-        cluster, random, key = self._cluster, self._random, next(self._ids)
-        if random.random() < 0.07:
-            lost = asyncio.create_task(self.api.send(line, body, key=key, **options))
-            await asyncio.sleep(random.uniform(0, 0.008))
-            victims = {self.api.node.id, *random.sample(cluster.ids, random.choice((0, 1, 3)))}
-            await cancel_and_join(lost)
-            await cluster.restart(*sorted(victims))
-            await cluster.settled()
-            self.kills += 1
-            tokens = self.api.tokens
-            self.api = Api(cluster, random.choice(cluster.ids), [])
-            self.api.tokens = tokens
-        return await self.api.send(line, body, key=key, **options)
-
-
-async def revert_until_killed(
-    api: Killer, model: Model, number: int, user: str, steps: int
-) -> bool:
-    """Send up to ``steps`` requests, and return whether the revert is complete."""
-    undoing, own, cursor = model.undoing(number), 0, ""
-    for _ in range(steps):
-        line = f"POST /changesets/{number}/revert?cursor={cursor}"
-        reply = await api.send(line, user=user, changeset=own)
-        own = int(reply.headers.get(b"kvorum-changeset", own))
-        for key, action in actions([reply.json]).items():
-            if action != "keep":
-                model.write(own, key, undoing.pop(key))
-        cursor = reply.json.get("cursor")
-        if cursor is None:
-            assert not undoing
-            return True
-    return False
-
-
-@pytest.mark.parametrize("seed", range(6))
-@in_virtual_time
-async def test_interleaved_changesets_revert_as_in_a_model(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Two users write, lose history, and are killed within commands and reverts, as are nodes."""
-    monkeypatch.setattr(reverts, "TXN_OPS_MAX", 2)
-    random, model, compacted, completed = Random(seed), Model(), 0, 0
-    running = {"root": 0, "ann": 0}
-    async with cluster_of(3, seed=seed, snapshot_entries=25, snapshot_keep_entries=5) as cluster:
-        await cluster.settled()
-        await asyncio.sleep(1)  # The format level rises.
-        api = Killer(cluster, random)
-        await api.api.secure()
-        for _ in range(120):
-            user, chance = random.choice(list(running)), random.random()
-            if chance < 0.6 or not model.changes:
-                keys = random.sample([f"s/{name}" for name in "abcdefgh"], 3)
-                values = {key: random.choice((None, 1, 2, 3)) for key in keys}
-                operations = [
-                    {"put": {"key": key, "value": value}} if value else {"delete": {"key": key}}
-                    for key, value in values.items()
-                ]
-                body = {"operations": operations}
-                reply = await api.send("POST /batch", body, user=user, changeset=running[user])
-                running[user] = int(reply.headers.get(b"kvorum-changeset", running[user]))
-                for key, value in values.items():
-                    model.write(running[user], key, value)
-            elif chance < 0.75:
-                running[user] = 0
-            elif chance < 0.78:
-                await api.api.compact()
-                compacted = api.api.node.member.auth.internal.revision
-            elif (number := random.choice(list(model.changes)[-4:])) <= compacted:
-                reply = await api.send(f"POST /changesets/{number}/revert", user=user)
-                assert reply.status == 410
-            else:
-                steps = random.choice((1, 2, 9, 9))
-                completed += await revert_until_killed(api, model, number, user, steps)
-            await cluster.level()
-            stored = {key.decode(): int(value) for key, (value, _) in state(api.api).items()}
-            assert stored == model.values
-    assert completed
-    assert api.kills

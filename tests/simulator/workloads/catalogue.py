@@ -15,6 +15,7 @@ from tests.simulator.workloads.late_starts import LateStarts
 from tests.simulator.workloads.members import Moves, ReadReplicas, Upgrade
 from tests.simulator.workloads.quorum_loss import QuorumLoss
 from tests.simulator.workloads.retention import Retention
+from tests.simulator.workloads.reverts import RevertedChanges
 from tests.simulator.workloads.stale_age import StaleAge
 from tests.simulator.workloads.values import Values
 
@@ -26,6 +27,7 @@ WORKLOADS: tuple[type[Workload], ...] = (
     Bulk,
     Retention,
     Changesets,
+    RevertedChanges,
     Values,
     StaleAge,
     Administration,

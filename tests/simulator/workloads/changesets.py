@@ -3,7 +3,6 @@
 1. Each write joins the changeset that the reference model chooses, or is refused with it.
 2. A changeset is read whole or not at all, from the store's history or from a retained one.
 3. A request ID that has a fingerprint never acknowledges another request.
-4. A revert writes only keys that have the changeset's value, and gives them their earlier one.
 
 The keys are those of the retention workload, so some changesets lie in a declared prefix, and some
 span several.
@@ -16,7 +15,6 @@ from functools import partial
 from msgspec.structs import astuple
 
 from kvorum.errors import (
-    Compacted,
     Conflict,
     InvalidRequest,
     OutcomeUnknown,
@@ -26,10 +24,10 @@ from kvorum.errors import (
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DeleteOp, PutOp, WriteOp
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL
+from kvorum.mvcc.net_changes import NetChanges
 from kvorum.mvcc.types import Outcome, Record, Status
-from kvorum.node.kv.reverts import RevertPage, RevertPosition
 from kvorum.node.service import KvService
-from kvorum.node.types import ATTEMPT, ChangesetRead
+from kvorum.node.types import ATTEMPT
 from tests.simulator.history import WrongAnswer
 from tests.simulator.oracle import Oracle
 from tests.simulator.plain_store import Kept
@@ -38,7 +36,6 @@ from tests.simulator.workloads.base import Workload
 
 _PREFIXES = (b"r/a/", b"r/b/", b"c/")
 _RECENT = 8
-_PLANNING_S = 0.005
 
 type _Net = dict[bytes, tuple[Kept | None, Kept | None]]
 """Each key's record before and after a changeset."""
@@ -52,7 +49,6 @@ class Changesets(Workload):
         self.add_client(self._write_several, pause_s=0.5)
         self.add_client(self._write_several, self._continue_any, self._reuse_id, pause_s=0.5)
         self.add_client(self._read, pause_s=0.2)
-        self.add_client(self._revert, pause_s=0.5)
 
     def check(self, oracle: Oracle) -> None:
         for check in self._checks:
@@ -132,48 +128,20 @@ class Changesets(Workload):
         else:
             self._expect("reused request IDs", partial(_fail_as_reused, second))
 
-    async def _revert(self) -> None:
-        """Revert a changeset, sometimes while another client writes one of its keys."""
-        number = self.random.choice(self._numbers[-_RECENT:])
-        if number == 1:  # It is another workload's.
-            return
-        preview = await self.attempt(lambda service: service.reverts.preview(number, None))
-        clients = [self._revert_pages(number)]
-        if preview is not None and preview.items and self.random.random() < 0.5:
-            clients.append(self._interfere(self.random.choice(preview.items).key))
-        await asyncio.gather(*clients)
-
-    async def _interfere(self, key: bytes) -> None:
-        """Write a key at about the time between a step's plan and its transaction."""
-        await asyncio.sleep(self.random.random() * _PLANNING_S)
-        await self.write(lambda service, id_: service.put(id_, key, b"3"))
-
-    async def _revert_pages(self, number: int) -> None:
-        """Send a revert's steps. One that has lost a race is repeated, on any node."""
-        start = None
-        while page := await self.attempt(partial(_step, self.new_id(), number, start)):
-            if page.outcome is not None and page.outcome.changed:
-                self._expect("reverts", partial(_check_revert, page))
-            if page.rest is None:
-                return
-            self.counts["reverts that lost a race"] += 1
-            start = page.rest
-
     # --- Reads ---
 
     async def _read(self) -> None:
         recent = self._numbers[-_RECENT:]
         number = self.random.choice((*recent, self.random.randint(1, self._revision)))
 
-        async def ask(service: KvService) -> tuple[int, ChangesetRead | None, int]:
+        async def ask(service: KvService) -> tuple[int, NetChanges | None, int]:
             await service.catch_up()
             earliest = service.revision
-            try:
-                return earliest, await service.read_changeset(number), service.revision
-            except Compacted:
-                if number > service.local_store().compacted_revision:
-                    raise WrongAnswer(f"changeset {number} is in the history") from None
-                return earliest, None, service.revision
+            await service.find_changeset(number)
+            read = await service._held_changesets.read(number)
+            if read is None and number > service.local_store().compacted_revision:
+                raise WrongAnswer(f"changeset {number} is in the history")
+            return earliest, read, service.revision
 
         if (answer := await self.attempt(ask)) and answer[1] is not None:
             self._expect("changeset reads", partial(_check_read, number, *answer))
@@ -181,12 +149,6 @@ class Changesets(Workload):
     def _expect(self, name: str, check: Callable[[Oracle], None]) -> None:
         self._checks.append(check)
         self.counts[name] += 1
-
-
-async def _step(
-    request_id: str, number: int, start: RevertPosition | None, service: KvService
-) -> RevertPage:
-    return await service.reverts.step(request_id, number, start, None)
 
 
 def _check_refused(request_id: str, oracle: Oracle) -> None:
@@ -207,38 +169,32 @@ def _fail_as_reused(outcome: Outcome, _oracle: Oracle) -> None:
 
 
 def _check_read(
-    number: int, earliest: int, read: ChangesetRead | None, latest: int, oracle: Oracle
+    number: int, earliest: int, read: NetChanges | None, latest: int, oracle: Oracle
 ) -> None:
     """Require that a read shows the changeset as of some revision during the call."""
     assert read is not None, "only successful reads are checked"
-    found = {change.key: (_kept(change.before), _kept(change.after)) for change in read.changes}
     revisions = oracle.changesets.revisions_of(number)
     # A paused entry has a revision, but no history yet.
     is_complete = [
         r <= earliest and oracle.made_by[r] < oracle.made_by[earliest] for r in revisions
     ]
     counts = range(max(1, sum(is_complete)), sum(r <= latest for r in revisions) + 1)
-    expected = [_net_changes(revisions[:count], oracle) for count in counts]
-    if found not in expected:
-        raise WrongAnswer(f"changeset {number} is {found}, but the log says {expected}")
-    if found and read.message != oracle.changesets.label_of(number).message:
+    expected = [net_changes(revisions[:count], oracle) for count in counts]
+    if not any(_is_equal(read, net) for net in expected):
+        raise WrongAnswer(f"changeset {number} is {read.changes}, but the log says {expected}")
+    if read.changes and read.message != oracle.changesets.label_of(number).message:
         raise WrongAnswer(f"changeset {number} has the message {read.message!r}")
 
 
-def _check_revert(page: RevertPage, oracle: Oracle) -> None:
-    assert page.outcome is not None, "only reverts that wrote are checked"
-    changes = {change.key: change for change in page.changeset.changes}
-    for key, sides in _net_changes([page.outcome.revision], oracle).items():
-        expected = changes[key].after, changes[key].before
-        if list(map(_content, sides)) != list(map(_content, expected)):
-            raise WrongAnswer(f"the revert of {changes[key]} made the change {sides}")
+def _is_equal(read: NetChanges, net: _Net) -> bool:
+    return [change.key for change in read.changes] == sorted(net) and all(
+        change.before == _record(net[change.key][0])
+        and change.has_left(_record(net[change.key][1]))
+        for change in read.changes
+    )
 
 
-def _content(record: Record | Kept | None) -> tuple[bytes, str] | None:
-    return None if record is None else (record.value, record.content_type)
-
-
-def _net_changes(revisions: list[int], oracle: Oracle) -> _Net:
+def net_changes(revisions: list[int], oracle: Oracle) -> _Net:
     net: _Net = {}
     for revision in revisions:
         for key, after in oracle.store.events[revision - 1].items():
@@ -248,5 +204,5 @@ def _net_changes(revisions: list[int], oracle: Oracle) -> _Net:
     return net
 
 
-def _kept(record: Record | None) -> Kept | None:
-    return None if record is None else Kept(*astuple(record))
+def _record(kept: Kept | None) -> Record | None:
+    return None if kept is None else Record(*astuple(kept))

@@ -1,7 +1,7 @@
 """The `revert` command. The node plans the revert; this shows, asks, and sends its steps."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import author_name, revert_preview
@@ -31,11 +31,13 @@ class _Pages:
         self.tally = RevertTally(number)
         self.counts = Counter[str]()
         self.title = f"changeset {number}"
+        self.revert_cursor = ""
         self._number = number
 
     def changes(self, pages: Iterable[RevertPage]) -> Iterator[KeyChange]:
         for page in pages:
             self.tally.add(page)
+            self.revert_cursor = page.revert_cursor
             if page.message:
                 self.title = f"changeset {self._number} ({printable(page.message)})"
             for item in page.items:
@@ -46,24 +48,43 @@ class _Pages:
 
     def left_alone(self) -> Iterator[str]:
         """Yield a line for each key that is not reverted, once the pages have been read."""
+        for key in self.tally.lease_ended:
+            yield f"! {printable_key(key)}: not restored, because its lease has ended"
         for kept in self.tally.kept:
             author = author_name(kept.author, kept.user)
             by = f" by {printable(author)}" if author else ""
             yield f"! {printable_key(kept.key)}: kept, because it was changed since{by}"
-        for key in self.tally.lease_ended:
-            yield f"! {printable_key(key)}: not restored, because its lease has ended"
+        for key in self.tally.locks:
+            yield f"! {printable_key(key)}: left alone, because it belongs to a lock or an election"
+        for key in self.tally.expired:
+            yield f"! {printable_key(key)}: not restored, because it would have expired by now"
 
     def summary(self, verb: str) -> str:
+        tally = self.tally
+        left = len(tally.kept) + len(tally.lease_ended) + len(tally.locks) + len(tally.expired)
+        if not self.counts and left:
+            return f"nothing to change: {counted(left, 'key')} of {self.title} left alone"
         if not self.counts:
             return f"nothing to change: the keys of {self.title} are as they were before it"
         counts = [f"{self.counts[kind]} {kind}" for kind in KINDS]
-        if left := len(self.tally.kept) + len(self.tally.lease_ended):
+        if left:
             counts.append(f"{left} left alone")
         return f"{verb} {self.title}: {', '.join(counts)}"
 
     def fields(self) -> dict[str, object]:
         tally = self.tally
-        return {"kept": tally.kept, "leaseEnded": tally.lease_ended, "unchanged": tally.unchanged}
+        return {
+            "kept": tally.kept,
+            "leaseEnded": tally.lease_ended,
+            "locks": tally.locks,
+            "expired": tally.expired,
+            "unchanged": tally.unchanged,
+        }
+
+    @property
+    def exit_code(self) -> int:
+        """4 if a key that no other client has changed cannot be restored."""
+        return Exit.CONFLICT if self.tally.lease_ended else Exit.DONE
 
 
 def _change_of(item: RevertItem) -> KeyChange:
@@ -87,8 +108,8 @@ def _bounded(lines: Iterable[str]) -> Iterator[str]:
 class _RevertRun(MultiWrite):
     verb = "reverted"
 
-    def steps(self, client: ToolClient, number: int) -> Iterator[RevertPage]:
-        journal, cursor = self.journal, ""
+    def steps(self, client: ToolClient, number: int, cursor: str) -> Iterator[RevertPage]:
+        journal = self.journal
         own = journal.begin(client)
         while True:
             with journal.sending(changes=OPERATIONS_MAX):
@@ -107,7 +128,7 @@ class _RevertRun(MultiWrite):
 
 
 @with_client
-def run_revert(client: ToolClient, arguments: RevertArguments, console: Console) -> None:
+def run_revert(client: ToolClient, arguments: RevertArguments, console: Console) -> int:
     console = console.outliving_reader()
     asks = console.stdin.isatty() and not (arguments.yes or arguments.dry_run)
     try:
@@ -119,10 +140,10 @@ def run_revert(client: ToolClient, arguments: RevertArguments, console: Console)
     if arguments.dry_run:
         if arguments.output not in ("json", "raw"):
             console.say(preview.summary("would revert"))
-        return
+        return preview.exit_code
     if asks and preview.counts:
         confirm(f"Revert {counted(preview.counts.total(), 'key')} of {preview.title}?", console)
-    _revert(client, list(preview.left_alone()), arguments, console)
+    return _revert(client, preview, arguments, console)
 
 
 def _preview(
@@ -145,14 +166,14 @@ def _preview(
 
 
 def _revert(
-    client: ToolClient, shown: Sequence[str], arguments: RevertArguments, console: Console
-) -> None:
-    """Send the steps and print the result. ``shown`` has the preview's lines about kept keys."""
+    client: ToolClient, preview: _Pages, arguments: RevertArguments, console: Console
+) -> int:
+    """Send the steps that a preview has shown, print the result, and return the exit code."""
     run = _RevertRun(arguments, console)
     done, sent = _Pages(arguments.changeset), SentKeys()
     changes = []
     with run.running():
-        for change in done.changes(run.steps(client, arguments.changeset)):
+        for change in done.changes(run.steps(client, arguments.changeset, preview.revert_cursor)):
             sent.add(change.key)
             if run.as_json:
                 changes.append(change_fields(change, values=False))
@@ -164,8 +185,9 @@ def _revert(
         elif arguments.output == "raw":
             lines = iter([str(revision or "")])
         else:
-            known = set(shown)
+            known = set(preview.left_alone())
             newly = _bounded(line for line in done.left_alone() if line not in known)
             lines = iter([*newly, done.summary("reverted"), *run.undo_lines()])
         console.say_lines(lines)
         show_verdicts(client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, run=run)
+    return done.exit_code

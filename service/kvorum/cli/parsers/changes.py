@@ -51,12 +51,14 @@ Undo a changeset, and nothing else. A changeset is all that one command wrote; `
 --changesets` lists them. Each key that still has the value that the changeset gave it returns to
 its earlier bytes and content type, or is deleted if it was new.
 
-A key that has changed since is kept, and listed with its author (!). So is a key whose earlier
-lease has ended. If that leaves nothing to revert, the exit code is 4.
+A key comes back with its lease, or with the time to live that it would have left. If it would have
+expired by now, it is deleted or stays missing. Three kinds of keys are left alone, and listed (!):
+those that have changed since, those of locks and elections, and those whose lease was revoked.
+The exit code is 4 if a lease was revoked, or if changed keys leave nothing to revert.
 
 The command shows its changes, asks on a terminal, and writes up to 512 keys per transaction. If it
-is interrupted, repeat it. It needs the whole changeset in the history, and permission to read and
-write each of its keys. A revert is a changeset too.
+is interrupted, repeat it within an hour. To start, it needs the whole changeset in the history, and
+permission to read and write each of its keys. A revert is a changeset too.
 
 examples:
   kvorum revert 46 --dry-run

@@ -22,7 +22,7 @@ from kvorum.client.aio.changesets import Changeset, run_write
 from kvorum.client.aio.connections import Job, leader_job
 from kvorum.client.aio.executor import Executor
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
-from kvorum.client.errors import NotFound, TypeMismatch
+from kvorum.client.errors import ClientError, NotFound, TypeMismatch
 from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import (
     MISSING,
@@ -655,13 +655,16 @@ class AsyncClient:
         """Undo a changeset, and nothing else.
 
         Each key that still has the value that the changeset gave it returns to its earlier state.
-        The others are kept, and listed in the result. The revert is a changeset too. It takes one
-        transaction for each 512 keys, with ``timeout_s`` for each. If it fails midway, repeat it.
+        The others are kept, and listed in the result. Check its ``lease_ended`` for keys that could
+        not be restored. The revert is a changeset too. It takes one transaction for each 512 keys,
+        with ``timeout_s`` for each. A ``Refused`` error means that nothing was written.
 
         Raises:
             Conflict: Keys differ from their earlier state, and none of them can be reverted.
-            Compacted: The history lacks a part of the changeset. Nothing was written.
-            PermissionDenied: The user may not read and write all of its keys. Nothing was written.
+            Compacted: The history lacks a part of the changeset.
+            PermissionDenied: The user may not read and write all of its keys.
+            RevertIncomplete: It stopped after some writes. Repeat it within an hour, as you can
+                after ``OutcomeUnknown``.
         """
         own = self.changeset(message)
         with import_lock:
@@ -670,7 +673,11 @@ class AsyncClient:
         page = await own.run(revert_calls.step(changeset, ""), timeout_s)
         tally.add(page)
         while page.cursor:
-            page = await own.run(revert_calls.step(changeset, page.cursor), timeout_s)
+            try:
+                page = await own.run(revert_calls.step(changeset, page.cursor), timeout_s)
+            except ClientError as error:
+                tally.check_unwritten(error, own.number)
+                raise
             tally.add(page)
         tally.check()
         return tally.result(own.number)

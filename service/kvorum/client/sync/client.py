@@ -19,7 +19,7 @@ from typing import Any, Self, TypeForm, Unpack, overload
 lazy import httpx
 
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
-from kvorum.client.errors import NotFound, TypeMismatch
+from kvorum.client.errors import ClientError, NotFound, TypeMismatch
 from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import (
     MISSING,
@@ -654,13 +654,16 @@ class Client:
         """Undo a changeset, and nothing else.
 
         Each key that still has the value that the changeset gave it returns to its earlier state.
-        The others are kept, and listed in the result. The revert is a changeset too. It takes one
-        transaction for each 512 keys, with ``timeout_s`` for each. If it fails midway, repeat it.
+        The others are kept, and listed in the result. Check its ``lease_ended`` for keys that could
+        not be restored. The revert is a changeset too. It takes one transaction for each 512 keys,
+        with ``timeout_s`` for each. A ``Refused`` error means that nothing was written.
 
         Raises:
             Conflict: Keys differ from their earlier state, and none of them can be reverted.
-            Compacted: The history lacks a part of the changeset. Nothing was written.
-            PermissionDenied: The user may not read and write all of its keys. Nothing was written.
+            Compacted: The history lacks a part of the changeset.
+            PermissionDenied: The user may not read and write all of its keys.
+            RevertIncomplete: It stopped after some writes. Repeat it within an hour, as you can
+                after ``OutcomeUnknown``.
         """
         own = self.changeset(message)
         with import_lock:
@@ -669,7 +672,11 @@ class Client:
         page = own.run(revert_calls.step(changeset, ""), timeout_s)
         tally.add(page)
         while page.cursor:
-            page = own.run(revert_calls.step(changeset, page.cursor), timeout_s)
+            try:
+                page = own.run(revert_calls.step(changeset, page.cursor), timeout_s)
+            except ClientError as error:
+                tally.check_unwritten(error, own.number)
+                raise
             tally.add(page)
         tally.check()
         return tally.result(own.number)

@@ -4,10 +4,17 @@ from typing import Literal
 
 from msgspec import Struct
 
-from kvorum.client.errors import Conflict, InvalidRequest
+from kvorum.client.errors import (
+    ClientError,
+    Conflict,
+    InvalidRequest,
+    OutcomeUnknown,
+    RevertIncomplete,
+)
 from kvorum.client.model import Author, KeptKey, Reverted
 from kvorum.client.request import Call, Query, WireKeyValue, flag
 from kvorum.client.wire.calls import read_call, reader, write_call
+from kvorum.util.text import counted
 
 
 class RevertItem(Struct):
@@ -15,6 +22,7 @@ class RevertItem(Struct):
 
     key: str
     action: Literal["restore", "recreate", "delete", "keep", "leaseEnded"]
+    reason: str = ""
     author: Author | None = None
     user: str | None = None
     old: WireKeyValue | None = None
@@ -34,6 +42,7 @@ class RevertPage(Struct, rename="camel"):
     author: Author | None
     user: str | None
     cursor: str = ""
+    revert_cursor: str = ""
 
 
 def preview(number: int, cursor: str, *, values: bool = False) -> Call[RevertPage]:
@@ -64,11 +73,19 @@ class RevertTally:
         self.unchanged = 0
         self.kept: list[KeptKey] = []
         self.lease_ended: list[str] = []
+        self.locks: list[str] = []
+        self.expired: list[str] = []
+        self._written = 0
 
     def add(self, page: RevertPage) -> None:
         self.unchanged += page.unchanged
+        self._written += page.changed
         for item in page.items:
-            if item.action == "keep":
+            if item.reason == "lock":
+                self.locks.append(item.key)
+            elif item.reason == "expired":
+                self.expired.append(item.key)
+            elif item.action == "keep":
                 self.kept.append(KeptKey(item.key, item.author, item.user))
             elif item.action == "leaseEnded":
                 self.lease_ended.append(item.key)
@@ -77,7 +94,7 @@ class RevertTally:
 
     def check(self) -> None:
         """Raise ``Conflict`` if keys differ from their earlier state, and none can return to it."""
-        if self.reverted or not (self.kept or self.lease_ended):
+        if self.reverted or self._written or not (self.kept or self.lease_ended):
             return
         if self.kept:
             reason = f"{self.kept[0].key!r} has changed since"
@@ -85,6 +102,25 @@ class RevertTally:
             reason = f"the lease of {self.lease_ended[0]!r} has ended"
         raise Conflict(f"no key of changeset {self._number} can be reverted: {reason}")
 
+    def check_unwritten(self, error: ClientError, changeset: int) -> None:
+        """Raise ``RevertIncomplete`` if ``error`` would deny the writes of the earlier steps."""
+        if self._written and not isinstance(error, OutcomeUnknown):
+            raise RevertIncomplete(
+                f"reverted {counted(self._written, 'key')} of changeset {self._number}, then: "
+                f"{error.summary}. Repeat the revert to finish it",
+                changeset=changeset,
+                reverted=self._written,
+                problem=error.problem,
+            ) from error
+
     def result(self, changeset: int) -> Reverted:
         kept, lease_ended = tuple(self.kept), tuple(self.lease_ended)
-        return Reverted(changeset, self.reverted, self.unchanged, kept, lease_ended)
+        return Reverted(
+            changeset,
+            self.reverted,
+            self.unchanged,
+            kept,
+            lease_ended,
+            tuple(self.locks),
+            tuple(self.expired),
+        )

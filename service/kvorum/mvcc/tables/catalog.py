@@ -5,11 +5,13 @@ from typing import Any, Final
 
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
 from kvorum.mvcc.tables.interface import Contents, Table
 from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.members import MEMBERS
 from kvorum.mvcc.tables.outcomes import OUTCOMES
+from kvorum.mvcc.tables.pins import PINS
 from kvorum.mvcc.tables.retention import RETENTION
 from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.tables.users import USERS
@@ -25,6 +27,8 @@ TABLES: Final[tuple[Table[Any], ...]] = (
     RETENTION,
     FULLNESS,
     CLUSTER_RECORDS,
+    PINS,
+    ENDED_LEASES,
 )
 """In the order of their blocks in a snapshot. Append new tables; the order is a stored format."""
 

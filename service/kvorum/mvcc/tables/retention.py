@@ -27,6 +27,7 @@ from kvorum.mvcc.tables.interface import (
     packed,
     require_intact,
 )
+from kvorum.mvcc.tables.pins import PINS
 from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.types import (
     NO_ROOM_FOR_BUDGET_MESSAGE,
@@ -124,6 +125,7 @@ class _Retention(Table[Retention]):
             retention.remove(table)
         else:
             retention.forget(command.key)
+            state[PINS].clear()
             # Mirrors replace their copies after the change, and those events hold the value too.
             store.compact(store.revision)
         return 0

@@ -37,6 +37,7 @@ from kvorum.mvcc.commands import (
     LeaseRevoke,
     Mode,
     Permission,
+    PinChangeset,
     Put,
     PutOp,
     RemoveRetention,
@@ -209,7 +210,7 @@ class UserPermissions(Permissions):
                 self.check_lease(_WRITE, self._machine.lease(lease))
             case LeaseKeepAlives(_, leases):
                 self._check_leases(leases)
-            case LeaseGrant():
+            case LeaseGrant() | PinChangeset():  # A revert checks the keys of its pin itself.
                 self.refresh()
             case Compact():
                 self.check_role(OPERATOR, Action("compact"))

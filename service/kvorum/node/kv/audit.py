@@ -36,6 +36,8 @@ _OPERATIONS: Final = {
     commands.IncrementWithTtl: "increment",
     commands.Txn: "txn",
     commands.EtcdTxn: "txn",
+    commands.RevertTxn: "txn",
+    commands.PinChangeset: "pinChangeset",
     commands.LeaseGrant: "grantLease",
     commands.LeaseRevoke: "revokeLease",
     commands.LeaseKeepAlive: "renewLease",

@@ -129,9 +129,7 @@ class HistoryReader:
         """Read a page of a changeset. Raises ``InvalidRequest`` if no changeset has its number."""
         number = query.changeset
         source = self._machine.history_of_changeset(number)
-        check_readable(number, 0, source.revision)
-        if number > source.oldest_revision and (other := source.labels.find(number).changeset):
-            raise InvalidRequest(f"revision {number} is a part of changeset {other}; use {other}")
+        check_changeset(number, source)
         may_read_all, hidden = may_read(query.keys), set[bytes]()
 
         def is_selected(key: bytes) -> bool:
@@ -197,6 +195,13 @@ class HistoryReader:
 
     def _since_ms(self, unix_ms: int) -> int:
         return max(0, self._unix_ms() - unix_ms)
+
+
+def check_changeset(number: int, source: HistorySource) -> None:
+    """Raise ``InvalidRequest`` if a number is in the future, or continues another changeset."""
+    check_readable(number, 0, source.revision)
+    if number > source.oldest_revision and (other := source.labels.find(number).changeset):
+        raise InvalidRequest(f"revision {number} is a part of changeset {other}; use {other}")
 
 
 def _labels_of(source: HistorySource, revisions: Iterable[int]) -> dict[int, Label]:

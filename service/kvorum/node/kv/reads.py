@@ -1,6 +1,6 @@
 """The read path of a caller: linearizable reads by read index, or stale reads from local state."""
 
-from asyncio import Future, get_running_loop, sleep
+from asyncio import Future, get_running_loop
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from functools import partial
@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from kvorum.errors import Compacted, Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
+from kvorum.errors import Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.history_sources import EXAMINED_MAX
 from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
@@ -26,14 +26,13 @@ from kvorum.node.access import Permissions, holder_of, weight_of_page
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
-from kvorum.node.kv.history_reads import HistoryReader
+from kvorum.node.kv.history_reads import HistoryReader, check_changeset
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX
 from kvorum.node.types import (
     ADDRESS,
-    ChangesetRead,
     ChangesQuery,
     ChangesRead,
     CountQuery,
@@ -45,7 +44,6 @@ from kvorum.node.types import (
     KeyRead,
     LeaseView,
     LevelRead,
-    NetChange,
     PastKeysQuery,
     Query,
     RangeQuery,
@@ -57,7 +55,6 @@ from kvorum.util.compiling import mypyc_attr
 
 _READ: Final = Access.READ  # A global is faster to load than an enum member.
 
-_CHANGESET_PAGE: Final = 1000
 
 type _Executor = Callable[[Any, Staleness | None], Any]
 
@@ -390,39 +387,15 @@ class ReadService:
             before = min(query.before, self._machine.complete_revision + 1)
         return await self._query(replace(query, before=before))
 
-    async def read_changeset(self, number: int) -> ChangesetRead:
-        """Read a whole changeset linearizably, as far as the caller may read its keys.
+    async def find_changeset(self, number: int) -> None:
+        """Catch up with the leader, and audit a read of a changeset, which may be compacted.
 
-        The result shares its records with the history, so it copies no value. Raises ``Compacted``
-        unless the history has every change, and ``InvalidRequest`` if there is no such changeset.
+        Raises ``InvalidRequest`` if there is no such changeset.
         """
-        query = ChangesQuery(EVERYTHING, _CHANGESET_PAGE, value_bytes_max=0, changeset=number)
-        changes: dict[bytes, NetChange] = {}
-        interrupted: set[bytes] = set()  # Another client wrote these between two of the changes.
-        hidden, attribution, message = 0, None, ""
-        while True:
-            page = await self._query(query)
-            if not page.is_complete:
-                raise Compacted(
-                    f"the history no longer has all of changeset {number}",
-                    oldest_revision=self._machine.compacted_revision,
-                )
-            hidden += page.hidden
-            for event, _, attribution in page.changes:  # noqa: B007 - the last one is returned
-                message = page.labels[event.revision].message
-                later = changes.get(event.key)
-                if later is None:
-                    changes[event.key] = NetChange(event.key, event.previous, event.record)
-                elif later.before != event.record or event.key in interrupted:
-                    interrupted.add(event.key)
-                else:
-                    changes[event.key] = NetChange(event.key, event.previous, later.after)
-            if page.rest is None:
-                by_key = [changes[key] for key in sorted(changes)]
-                return ChangesetRead(by_key, hidden, attribution, message)
-            await sleep(0)  # A stale read never yields.
-            revision, ordinal = page.rest
-            query = replace(query, revision=revision, ordinal=ordinal, stale=True)
+        await self.catch_up()
+        check_changeset(number, self._machine.history_of_changeset(number))
+        if self._auditor is not None:
+            self._auditor.record_read("history", (EVERYTHING,))
 
     def level(
         self,

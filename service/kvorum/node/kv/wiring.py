@@ -9,10 +9,10 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
+from kvorum.node.kv.held_changesets import HeldChangesets
 from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_tables
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
-from kvorum.node.kv.reverts import HeldChangesets
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.node.ports import Clock
@@ -47,7 +47,7 @@ class Kv:
         ages = RevisionAges(machine, boot_clock, behind_s)
         history = HistoryReader(machine, ages, driver.log_time.now_ms, context.unix_ms)
         self.shared = Shared(self.hub, self.new_request_id, history)
-        self.held_changesets = HeldChangesets(boot_clock)
+        self.held_changesets = HeldChangesets(machine, boot_clock)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)
         self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
         limits.add(*self.hub.limits)

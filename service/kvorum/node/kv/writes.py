@@ -48,10 +48,12 @@ from kvorum.mvcc.commands import (
     LeaseKeepAlive,
     LeaseKeepAlives,
     LeaseRevoke,
+    PinChangeset,
     PlainCommand,
     Put,
     PutOp,
     RetentionCommand,
+    RevertTxn,
     SetAlarm,
     Txn,
     WriteOp,
@@ -90,6 +92,7 @@ type WriteRequest = (
     | SetAlarm
     | ChangeUsers
     | RetentionCommand
+    | PinChangeset
 )
 """The writes that a front end may submit."""
 
@@ -183,7 +186,11 @@ class WriteChecks:
                 self.check_key(compare.key, operand)
             else:
                 self.check_key(compare.key)
-        return Txn(request.request_id, tuple(compares), self._writes(then), self._writes(orelse))
+        branches = self._writes(then), self._writes(orelse)
+        if request.revived:
+            revived = tuple(request.revived)
+            return RevertTxn(request.request_id, tuple(compares), *branches, revived=revived)
+        return Txn(request.request_id, tuple(compares), *branches)
 
     def _writes(self, ops: Sequence[TxnOp]) -> tuple[WriteOp, ...]:
         writes: list[WriteOp] = []
@@ -508,6 +515,10 @@ class ReadWriteService(ReadService):
     def change_retention(self, command: RetentionCommand) -> Future[Outcome]:
         """Change retained history."""
         return self.propose(command)
+
+    def pin_changeset(self, number: int, *, is_finished: bool = False) -> Future[Outcome]:
+        """Pin a changeset. The caller must have checked its keys, and for ``TEAMS_LEVEL``."""
+        return self.propose(PinChangeset(self._shared.new_request_id(), number, is_finished))
 
     def change_users(self, request_id: str, change: Change) -> Future[Outcome]:
         """Change users, roles or tokens. The outcome is USERS_REFUSED if the change is invalid."""

@@ -41,6 +41,16 @@ from kvorum.rest.schemas import common_fields, doc
 
 _NUMBER = "[1-9][0-9]{0,18}"
 _CURSOR = re.compile(r"([0-9]{1,19})\.((?:[0-9a-f]{2})*)")
+_ACTIONS = {
+    RevertAction.RESTORE: ("restore", ""),
+    RevertAction.RECREATE: ("recreate", ""),
+    RevertAction.DELETE: ("delete", ""),
+    RevertAction.KEEP: ("keep", ""),
+    RevertAction.LOCK: ("keep", "lock"),
+    RevertAction.LEASE_ENDED: ("leaseEnded", ""),
+    RevertAction.EXPIRED: ("leaseEnded", "expired"),
+}
+"""The fields ``action`` and ``reason`` of each action."""
 
 Number = Annotated[str, in_path("number", "The changeset.", "46", pattern=f"^{_NUMBER}$")]
 RevertCursor = Annotated[str | None, in_query("The `cursor` of the previous response.")]
@@ -56,10 +66,19 @@ class RevertedKey(schemas.Model, frozen=True, kw_only=True):
         str,
         doc(
             "`restore`, `recreate` or `delete` returns the key to its earlier state. `keep` leaves "
-            "it because it has changed since, and `leaseEnded` because its earlier lease has.",
+            "it because it has changed since, and `leaseEnded` because its earlier lease has. "
+            "With `leaseEnded` and no `reason`, the revert is incomplete.",
             "restore",
         ),
     ]
+    reason: Annotated[
+        str | UnsetType,
+        doc(
+            "`lock` if the key is kept because it belongs to a lock or an election, and `expired` "
+            "if it would have expired by now.",
+            "lock",
+        ),
+    ] = UNSET
     author: Annotated[
         str | UnsetType | None, doc("With `keep`: the author of the last change, if known.", "user")
     ] = UNSET
@@ -82,6 +101,14 @@ class RevertResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
     changed: Annotated[int, doc("The keys that this request has written.", 512)]
     revision: schemas.Revision
     cursor: Annotated[str, doc("Start of the next page, if any.", "0.6b")] | UnsetType = UNSET
+    revert_cursor: Annotated[
+        str | UnsetType,
+        doc(
+            "In a preview: the `cursor` for the first POST. The revert then keeps every key that "
+            "is written after the preview.",
+            "52.",
+        ),
+    ] = UNSET
 
 
 class ChangesetController(Controller):
@@ -123,7 +150,8 @@ class ChangesetController(Controller):
         `Idempotency-Key` and the same `X-Kvorum-Changeset` until the response has no `cursor`.
 
         The first request fails unless the caller may read and write all of the changeset's keys,
-        and the history has all of its changes.
+        and the history has all of its changes. A changeset of several pages then stays available
+        for an hour, on every node. If too many reverts are unfinished, that request gets 429.
         """
         changeset = _parse_number(number)
         page = await kv.reverts.step(request_id, changeset, _position(cursor), label)
@@ -141,19 +169,23 @@ def _parse_number(text: str) -> int:
     return int(text)
 
 
-def _position(cursor: str | None) -> RevertPosition | None:
+def _position(cursor: str | None) -> RevertPosition:
     if not cursor:
-        return None
+        return RevertPosition()
     parts = _CURSOR.fullmatch(cursor)
     if parts is None:
         raise InvalidRequest("cursor is invalid; pass the cursor of the previous page unchanged")
     return RevertPosition(bytes.fromhex(parts[2]), int(parts[1]))
 
 
+def _cursor(position: RevertPosition | None) -> str | UnsetType:
+    return UNSET if position is None else f"{position.seen_revision}.{position.key.hex()}"
+
+
 def _response(
     kv: KvService, request_id: str, number: int, page: RevertPage, items: list[RevertedKey]
 ) -> RevertResponse:
-    rest, outcome = page.rest, page.outcome
+    outcome = page.outcome
     return RevertResponse(
         **common_fields(kv, request_id),
         changeset=number,
@@ -164,7 +196,8 @@ def _response(
         unchanged=page.unchanged,
         changed=0 if outcome is None else outcome.changed,
         revision=kv.revision if outcome is None else outcome.revision,
-        cursor=UNSET if rest is None else f"{rest.raced_revision}.{rest.key.hex()}",
+        cursor=_cursor(page.rest),
+        revert_cursor=_cursor(page.confirmation),
     )
 
 
@@ -178,13 +211,15 @@ def _item(item: RevertItem, preview: int | None) -> RevertedKey:
 
     text = key_text(item.key)
     last_change = attribution_fields(item.attribution)
+    action, reason = _ACTIONS[item.action]
     is_kept = item.action is RevertAction.KEEP
     return RevertedKey(
         key=text,
         key_base64=UNSET if text.encode() == item.key else to_base64(item.key),
-        action=item.action.value,
+        action=action,
+        reason=reason or UNSET,
         author=last_change["author"] if is_kept else UNSET,
         user=last_change["user"] if is_kept else UNSET,
         old=side(item.current),
-        new=side(item.earlier),
+        new=side(item.restored),
     )

@@ -334,6 +334,8 @@ def _log_command(command: commands.PlainCommand) -> LogCommand:  # noqa: C901, P
             kind, new = "compact", {"revision": revision}
         case commands.SetRetention() | commands.RemoveRetention() | commands.ForgetKey():
             kind, key, new = _retention_details(command)
+        case commands.PinChangeset(_, changeset, is_finished):
+            kind, new = "pin_changeset", {"changeset": changeset, "isFinished": is_finished}
         case commands.Begin():
             kind, new = "begin", {}
         case commands.SetAlarm(_, member, is_on):

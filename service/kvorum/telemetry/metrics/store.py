@@ -94,10 +94,11 @@ class StoreMetrics(SampledTopic[StoreSample]):
         self.reverts = self.counters_by(
             "kvorum_reverts_total",
             "Reverts that this node has started, finished, or rejected because the history lacks "
-            "the changeset (compacted). A revert that starts but does not finish must be repeated. "
+            "the changeset (compacted) or too many are unfinished (overloaded). A revert that "
+            "starts but does not finish must be repeated within an hour. "
             "After compacted, raise the HISTORY_ limits or retain the prefix's history.",
             "event",
-            ("started", "finished", "compacted"),
+            ("started", "finished", "compacted", "overloaded"),
         )
         for name, (text, value_of) in _RETENTION_GAUGES.items():
             self._retention_gauge(f"kvorum_retention_{name}", text, value_of)

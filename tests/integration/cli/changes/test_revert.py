@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from kvorum.cli.changes import revert
 from kvorum.cli.stdio import Exit
 from kvorum.client import Client, KeptKey
-from kvorum.client.errors import Conflict, Unavailable
+from kvorum.client.errors import Compacted, Conflict, RevertIncomplete, Unavailable
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete, put
+from kvorum.client.wire import revert_calls
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
@@ -106,6 +108,57 @@ def test_the_client_reverts_in_one_changeset(client: Client, own: str) -> None:
     assert [change.message for change in client.history(changeset=done.changeset)] == ["no"] * 999
     with pytest.raises(Conflict):
         client.revert(deploy.number)
+
+
+def test_an_error_after_a_write_does_not_deny_it(
+    client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    deploy = client.changeset()
+    for first in (0, 500):
+        client.batch((put(f"{own}{first + at}", 1) for at in range(500)), changeset=deploy)
+    step = revert_calls.step
+
+    def erase_before_the_second(number: int, cursor: str) -> object:
+        if cursor:
+            client.retention.forget(f"{own}0")
+        return step(number, cursor)
+
+    monkeypatch.setattr(revert_calls, "step", erase_before_the_second)
+    with pytest.raises(RevertIncomplete, match="reverted 512 keys") as raised:
+        client.revert(deploy.number)
+    assert isinstance(raised.value.__cause__, Compacted)
+    assert (raised.value.reverted, client.count(prefix=own)) == (512, 488)
+    assert raised.value.changeset > deploy.number
+
+
+def test_only_a_key_that_cannot_be_restored_makes_it_exit_with_4(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    lease = kvorum("lease", "grant", "1h", "-o", "raw").out.strip()
+    client.put(f"{own}ttl", 1, ttl_s=3600)
+    client.put(f"{own}lock/{lease}", 1, lease=lease)
+    number = str(client.delete_range(prefix=own).revision)
+    lock_line = f"! {own}lock/{lease}: left alone, because it belongs to a lock or an election"
+    assert lock_line in kvorum("revert", number).lines
+    assert kvorum("revert", number).lines[-1].startswith("nothing to change: 1 key of")
+    assert client.get(f"{own}ttl").lease
+
+    client.put(f"{own}leased", 1, lease=lease)
+    number = str(client.delete_range(prefix=own).revision)
+    client.leases.revoke(lease)
+    kvorum("revert", number, "--dry-run", code=Exit.CONFLICT)
+    done = kvorum("revert", number, "-o", "json", code=Exit.CONFLICT).json
+    assert (done["leaseEnded"], values(client, own)) == ([f"{own}leased"], {"ttl": 1})
+
+
+def test_it_writes_no_key_that_its_preview_has_kept(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    number = str(client.batch(put(own + name, 1) for name in "ab").revision)
+    client.put(f"{own}b", 2)
+    monkeypatch.setattr(revert, "confirm", lambda *_: client.put(f"{own}b", 1))
+    kvorum("revert", number, typed="")
+    assert values(client, own) == {"b": 1}
 
 
 @pytest.mark.parametrize(
