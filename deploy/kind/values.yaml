@@ -9,7 +9,7 @@ auth:
 config:
   QUOTA_BYTES: 268435456
 persistence:
-  size: 2Gi
+  size: 3Gi
 resources:
   requests:
     cpu: 100m

@@ -77,7 +77,8 @@ persistence:
   storageClass: ""
   # -- Access modes of the PVCs. ReadWriteOncePod is stricter, if the driver supports it.
   accessModes: [ReadWriteOnce]
-  # -- Volume size: at least six times QUOTA_BYTES (2 GiB) plus 256 MiB. It cannot be changed by a
+  # -- Volume size: at least 6.3 × QUOTA_BYTES (2 GiB) + 6 × HISTORY_BYTES_MAX (64 MiB) + 256 MiB.
+  # It cannot be changed by a
   # plain upgrade. If you try, the error explains how to expand the volumes.
   size: 20Gi
   # -- Annotations for the PVCs. Immutable after installation.
@@ -92,8 +93,8 @@ persistence:
 # Pods -------------------------------------------------------------------------------------------
 
 # -- Resources of each node. A node can use most of one core. Do not set a CPU limit: throttling
-# delays heartbeats and causes elections. Set the memory limit to 2.5 times QUOTA_BYTES plus 512
-# MiB, because a node holds a second copy of the store while it loads a snapshot. Set the memory
+# delays heartbeats and causes elections. Set the memory limit to 2.5 × (1.05 × QUOTA_BYTES +
+# HISTORY_BYTES_MAX) + 512 MiB, because a node holds a second copy of the store while it loads a snapshot. Set the memory
 # request to `kvorum_store_bytes`. The default fits a few hundred thousand small keys.
 resources:
   requests:
@@ -504,7 +505,7 @@ backup:
   # -- Number of failed Jobs to keep.
   failedJobsHistoryLimit: 3
   # -- Resources of the backup pod. Verification loads the whole store, so set the memory limit to
-  # QUOTA_BYTES plus 512 MiB.
+  # 1.05 × QUOTA_BYTES + 512 MiB.
   resources:
     requests:
       cpu: 100m

@@ -45,9 +45,10 @@ WARNINGS = [
     ({"config": {"QUOTA_BYTES": 0}}, "QUOTA_BYTES=0: the store can grow"),
     (
         {"config": {"QUOTA_BYTES": 3 << 30}},
-        "memory limit (6Gi) is less than a full store may need: 8192Mi",
+        "memory limit (6Gi) is less than a full store may need: 8736Mi",
     ),
     ({"config": {"QUOTA_BYTES": "8589934592"}}, "volumes (20Gi) are smaller"),
+    ({"config": {"HISTORY_BYTES_MAX": "1GiB"}}, "a full store may need: 8448Mi"),
     ({"resources.limits.memory": "5500M"}, "memory limit (5500M) is less"),
     (
         {
@@ -55,9 +56,9 @@ WARNINGS = [
             "backup.persistence.enabled": True,
             "config": {"QUOTA_BYTES": 3 << 30},
         },
-        "may need 3584Mi for QUOTA_BYTES=3221225472, but the limit is 3Gi",
+        "may need 3738Mi for QUOTA_BYTES=3221225472, but the limit is 3Gi",
     ),
-    ({"persistence.size": "8Gi"}, "volumes (8Gi) are smaller than a full store may need: 12544Mi"),
+    ({"persistence.size": "8Gi"}, "volumes (8Gi) are smaller than a full store may need: 13543Mi"),
     (
         {"config": {"OTEL_SERVICE_NAME": "$(POD_NAME)"}},
         "config.OTEL_SERVICE_NAME contains $(POD_NAME), which is not expanded there",

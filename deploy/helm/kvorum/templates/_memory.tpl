@@ -43,35 +43,39 @@ only when the Job is created.
 {{- toYaml $problems -}}
 {{- end -}}
 
-{{/* The effective QUOTA_BYTES. 0 means unlimited. */}}
-{{- define "kvorum.quotaBytes" -}}
-{{- $rules := include "kvorum.settingRules" . | fromJson -}}
-{{- $quota := include "kvorum.effectiveNumber" (list $rules (include "kvorum.givenSettings" . | fromJson) "QUOTA_BYTES") -}}
-{{- $quota | default (int64 $rules.settings.QUOTA_BYTES.default) -}}
+{{/* The effective value of a setting in bytes, or its default if only the pod knows it. Takes (list $ name). */}}
+{{- define "kvorum.settingBytes" -}}
+{{- $rules := include "kvorum.settingRules" (first .) | fromJson -}}
+{{- $bytes := include "kvorum.effectiveNumber" (list $rules (include "kvorum.givenSettings" (first .) | fromJson) (last .)) -}}
+{{- $bytes | default (int64 (get $rules.settings (last .)).default) -}}
 {{- end -}}
 
 {{/* Warning lines about memory and disk sizes. See `resources` and `persistence.size`. */}}
 {{- define "kvorum.sizingWarnings" -}}
-{{- $quota := include "kvorum.quotaBytes" . | int64 -}}
+{{- $quota := include "kvorum.settingBytes" (list . "QUOTA_BYTES") | int64 -}}
+{{- /* A full store has used its reserve of 5 %. Nodes also hold the folders' histories, which backups lack. */ -}}
+{{- $store := add $quota (div $quota 20) -}}
+{{- $data := add $store (include "kvorum.settingBytes" (list . "HISTORY_BYTES_MAX")) -}}
 {{- $limit := dig "limits" "memory" "" (.Values.resources | default dict) -}}
 {{- $mib := 1048576 -}}
 {{- if eq $quota 0 -}}
 - QUOTA_BYTES=0: the store can grow until all nodes run out of memory and are killed.
 {{ else -}}
-{{- $memory := add (div (mul $quota 5) 2) (mul 512 $mib) -}}
+{{- $memory := add (div (mul $data 5) 2) (mul 512 $mib) -}}
 {{- if and $limit (lt (include "kvorum.bytes" $limit | int64) $memory) -}}
-- The memory limit ({{ $limit }}) is less than a full store may need: {{ div $memory $mib }}Mi for QUOTA_BYTES={{ $quota }}.
+- The memory limit ({{ $limit }}) is less than a full store may need: {{ div (add $memory $mib -1) $mib }}Mi for QUOTA_BYTES={{ $quota }}.
   Raise resources.limits.memory, or lower config.QUOTA_BYTES.
 {{ end -}}
-{{- $backup := add $quota (mul 512 $mib) -}}
+{{- $backup := add $store (mul 512 $mib) -}}
 {{- $backupLimit := dig "limits" "memory" "" (.Values.backup.resources | default dict) -}}
 {{- if and .Values.backup.enabled $backupLimit (lt (include "kvorum.bytes" $backupLimit | int64) $backup) -}}
-- Backups of a full store can run out of memory. They may need {{ div $backup $mib }}Mi for QUOTA_BYTES={{ $quota }},
+- Backups of a full store can run out of memory. They may need {{ div (add $backup $mib -1) $mib }}Mi for QUOTA_BYTES={{ $quota }},
   but the limit is {{ $backupLimit }}. Raise backup.resources.limits.memory.
 {{ end -}}
-{{- $disk := add (mul $quota 6) (mul 256 $mib) -}}
+{{- $disk := add (mul $data 6) (mul 256 $mib) -}}
 {{- if and .Values.persistence.enabled (lt (include "kvorum.bytes" .Values.persistence.size | int64) $disk) -}}
-- The volumes ({{ .Values.persistence.size }}) are smaller than a full store may need: {{ div $disk $mib }}Mi for QUOTA_BYTES={{ $quota }}.
+- The volumes ({{ .Values.persistence.size }}) are smaller than a full store may need: {{ div (add $disk $mib -1) $mib }}Mi
+  for QUOTA_BYTES={{ $quota }}.
 {{ end -}}
 {{- end -}}
 {{- end -}}
