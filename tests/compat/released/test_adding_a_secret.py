@@ -31,7 +31,7 @@ def test_two_rolling_restarts_close_the_peer_port(
                 "LISTEN_ADDRESS": f"0.0.0.0:{port}",
                 "OTHER_NODES": addresses,
             }
-            nodes.start(number, PYTHONPATH=str(latest_release.path))
+            nodes.start(number, PYTHONPATH=str(latest_release.path), ALLOW_ANONYMOUS="true")
         nodes.await_ready(NODES)
         if has_users:
             with Client(nodes.endpoints(NODES), timeout_s=60) as anonymous:

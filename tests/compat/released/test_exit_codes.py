@@ -68,7 +68,8 @@ SCRIPT = (
     Step("token create deploy --for nobody -o json", 3, "not-found"),
     Step("token rotate 0123456789abcdef -o json", 3, "not-found"),
     Step("certs --host node1", 0),
-    Step("certs --host node2", 0),
+    Step("certs --host node2", 2),  # It would drop node1.
+    Step("certs --host node1 --host node2", 0),
     Step("certs --host node1:8081", 2),
 )
 

@@ -91,11 +91,7 @@ def test_the_job_of_the_release_restores_upgraded_pods_too(mixed: MixedCluster) 
     mixed.start_upgrade((2,), leader=0)
     backup = Backup(mixed)
     own = {"DATA_DIR": str(mixed.directory), "PYTHONPATH": str(mixed.released.path)}
-    # The release's own `restore-job` writes its default into the Job.
-    arguments = [
-        word.replace("--users=latest", "--users=backup")
-        for word in arguments_of(backup.manifest(0))
-    ]
+    arguments = arguments_of(backup.manifest(0))
     done = subprocess.run(
         [sys.executable, "-m", "kvorum.cli.main", *arguments],
         env={**os.environ, **mixed.settings, **own},
