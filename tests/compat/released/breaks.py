@@ -13,6 +13,7 @@ class Break(NamedTuple):
     ``step`` quotes one line of the changelog's "Upgrade" section. ``surface`` has the beginnings of
     the differences that ``test_surface.py`` reports, and ``examples`` those of the manual's
     commands that ``test_programs.py`` or ``test_exit_codes.py`` find failing.
+    ``old_examples`` fail only with the last release's CLI or client, against today's nodes.
     ``rejects`` selects the cells of the
     conversion tables that have become errors, by their form, type, stored value and result.
     """
@@ -20,10 +21,15 @@ class Break(NamedTuple):
     step: str
     surface: tuple[str, ...] = ()
     examples: tuple[str, ...] = ()
+    old_examples: tuple[str, ...] = ()
     rejects: Callable[[str, str, str, str], bool] = lambda *_cell: False
 
 
 BREAKS: tuple[Break, ...] = (
+    Break(
+        "Backup jobs with the CLI of 0.15.0",
+        old_examples=("snapshot save", "snapshot status backup"),
+    ),
     Break(
         "read `Changeset.has_message`",
         surface=tuple(

@@ -26,17 +26,16 @@ def test_two_rolling_restarts_close_the_peer_port(
         addresses = ",".join(f"127.0.0.1:{port}" for port in ports)
         nodes[STRANGER].environ |= {"OTHER_NODES": addresses, "READ_REPLICA": "true"}
         for number, port in enumerate(ports):
-            nodes[number].environ |= {
-                "SELF_ADDRESS": f"127.0.0.1:{port}",
-                "LISTEN_ADDRESS": f"0.0.0.0:{port}",
-                "OTHER_NODES": addresses,
-            }
-            nodes.start(number, PYTHONPATH=str(latest_release.path), ALLOW_ANONYMOUS="true")
+            nodes[number].environ |= {"SELF_ADDRESS": f"127.0.0.1:{port}", "OTHER_NODES": addresses}
+            nodes.start(number, PYTHONPATH=str(latest_release.path))
         nodes.await_ready(NODES)
         if has_users:
             with Client(nodes.endpoints(NODES), timeout_s=60) as anonymous:
                 anonymous.users.add("root", PASSWORD, roles=["root"])
                 anonymous.users.set_mode("on", root_password=PASSWORD)
+        # The release enables authentication only on loopback, so the port opens with the upgrade.
+        for number, port in enumerate(ports):
+            nodes[number].environ["LISTEN_ADDRESS"] = f"0.0.0.0:{port}"
 
         def restart(number: int, lines: str, **settings: str) -> None:
             assert nodes[number].stop() == 0

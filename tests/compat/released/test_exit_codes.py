@@ -102,7 +102,9 @@ def differences(node: NodeProcess, release: Released | None = None) -> dict[str,
     )
     assert ran.returncode == 0, ran.stderr
     results = json.loads(ran.stdout)
-    listed = () if release else tuple(start for each in BREAKS for start in each.examples)
+    listed = tuple(
+        start for each in BREAKS for start in (each.old_examples if release else each.examples)
+    )
     return {
         command: results[command]
         for command in expected

@@ -46,20 +46,34 @@ async def change_program(arena: Arena, node: int, program: Path) -> None:
 # --- going back ----------------------------------------------------------------------------
 
 
-async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
-    """Check that the released CLI can save a snapshot from a current node and restore it."""
+async def released_snapshot(released: Released, *words: str) -> tuple[int | None, str]:
+    """Run `kvorum snapshot` of the release, and return its exit code and its messages."""
+    command = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-m", "kvorum.cli.main", "snapshot", *words),
+        env={**os.environ, "PYTHONPATH": str(released.path)},
+        stdout=DEVNULL,
+        stderr=PIPE,
+    )
+    _, reported = await command.communicate()
+    return command.returncode, reported.decode()
+
+
+async def check_backup(arena: Arena, node: int, released: Released, level: int) -> None:
+    """Check that the released CLI can save a snapshot from a current node and restore it.
+
+    If the cluster's ``level`` is beyond the release, it must fail instead, and leave no file.
+    """
     place = Path(tempfile.mkdtemp(dir=arena.processes.directory))
     backup, data = str(place / "backup"), str(place / "data")
     at = "http://{}:{}".format(*arena.processes.places.clients[node])
-    for words in (("save", backup, "--endpoint", at), ("restore", backup, "--data-dir", data)):
-        command = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "kvorum.cli.main", "snapshot", *words),
-            env={**os.environ, "PYTHONPATH": str(released.path)},
-            stdout=DEVNULL,
-            stderr=PIPE,
-        )
-        _, reported = await command.communicate()
-        assert command.returncode == 0, f"{words[0]} by the released command: {reported.decode()}"
+    code, reported = await released_snapshot(released, "save", backup, "--endpoint", at)
+    if level > released.level:
+        assert (code, f"format level {level}" in reported) == (1, True), reported
+        assert not await asyncio.to_thread(os.listdir, place)
+        return
+    assert code == 0, f"save by the released command: {reported}"
+    code, reported = await released_snapshot(released, "restore", backup, "--data-dir", data)
+    assert code == 0, f"restore by the released command: {reported}"
 
 
 async def levels_of(processes: Processes) -> set[int | None]:
@@ -106,11 +120,11 @@ def one_by_one(released: Released) -> Step:
             await hand_over(arena, first)
             for program in (SERVICE, released.path, SERVICE):
                 await change_program(arena, second, program)
-            await can_be_backed_up(arena, first, released)
+            await check_backup(arena, first, released, released.level)
             await await_level(arena.processes, released.level)
             await change_program(arena, last, SERVICE)
             await await_level(arena.processes, NEWEST_LEVEL)
-            await can_be_backed_up(arena, first, released)
+            await check_backup(arena, first, released, NEWEST_LEVEL)
 
     return step
 
