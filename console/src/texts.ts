@@ -144,3 +144,6 @@ export function failure(error: unknown): string {
       return `${error.title}: ${error.message}${error.requestId ? ` (request ${error.requestId})` : ""}`;
   }
 }
+
+/** Explain a `*` in a prefix, which looks like a wildcard but would match only itself. */
+export const PATTERN_PROBLEM = "A prefix or key is not a pattern. Remove the *, or give the text before it.";

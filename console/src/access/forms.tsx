@@ -9,6 +9,7 @@ import { secondsOf, visible } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
 import { encodedName } from "../locks/claims.ts";
 import { isAdmin, me, type Permission } from "../session.ts";
+import { PATTERN_PROBLEM } from "../texts.ts";
 
 export interface User {
   name: string;
@@ -191,6 +192,7 @@ export const grant = ({ name }: Role): Form => ({
   ),
   requests: (text) => {
     const keys = text("keys");
+    if (keys.includes("*")) throw new Error(PATTERN_PROBLEM);
     const locks = text("scope") === "locks" ? ["_locks/", "_elections/"].map((kind) => kind + encodedName(keys)) : [];
     const field = text("scope") === "key" ? "key" : "prefix";
     return [keys, ...locks].map((one) => ["POST", pathOf("roles", name, "permissions"), { access: text("access"), [field]: one }]);

@@ -38,6 +38,6 @@ export function rollbackWords(prefix: string, revision: number, keys: string[] =
   const to = ["--to", String(revision)];
   if (keys.length) return keys.some((key) => key.startsWith("-")) ? [...to, "--", ...keys] : [...keys, ...to];
   if (!prefix) return ["--all", ...to];
-  if (prefix.endsWith("/")) return [...option("--prefix", prefix), ...to];
+  if (prefix.endsWith("/") && !prefix.includes("*")) return [...option("--prefix", prefix), ...to];
   return [...option("--start", prefix), ...option("--end", below(prefix).end!), ...to];
 }

@@ -196,6 +196,8 @@ export interface ImportFile {
   name: string;
   entries: Entry[];
   leftOut: number;
+  /** Whether the file maps names to values. The entries of an export state their encoding. */
+  isSettings: boolean;
 }
 
 /** Decode a `put`. Throws `Error` if its fields do not describe one key and one value. */
@@ -214,6 +216,7 @@ function checkedEntry(put: string): Entry {
 
 /** Decode and check a whole file. Throws `Error` if any part of it is invalid. */
 export function importFile(name: string, raw: Uint8Array): ImportFile {
-  const { puts, leftOut } = imported(decoded(raw));
-  return { name, entries: puts.map(checkedEntry), leftOut };
+  const text = decoded(raw);
+  const { puts, leftOut } = imported(text);
+  return { name, entries: puts.map(checkedEntry), leftOut, isSettings: isMap(wholeOf(text)) };
 }

@@ -14,7 +14,7 @@ export function Import({ prefix, file, onClose }: { prefix: string; file: Import
   const outside = keys.filter((key) => !key.startsWith(prefix));
   const choices = useMemo(() => destinations(keys, prefix), [file, prefix]);
   const chosen = useSignal(choices[0]!);
-  const previewer = useMemo(() => importPreviewer(entriesAt(chosen.value, file.entries)), [file, chosen.value]);
+  const previewer = useMemo(() => importPreviewer(entriesAt(chosen.value, file.entries), file.isSettings), [file, chosen.value]);
   const options = outside.length > 0 && (
     <div class="note destinations" role="radiogroup" aria-label="Keys outside this folder">
       <p>

@@ -2,7 +2,7 @@
 
 import { text as ask } from "../api.ts";
 import { plural, visible } from "../format.ts";
-import { child, parse } from "../json_text.ts";
+import { child, parse, stringOf } from "../json_text.ts";
 import { may, single } from "../session.ts";
 import { countsOf, isEffective, type KeyChange, kindOf, NO_KEYS } from "./changes.ts";
 import { elementsOf, type Entry, type Item, itemOf, operationOf, type TxnResponse } from "./item.ts";
@@ -66,7 +66,14 @@ async function write(batches: KeyChange[][], recording: Recording): Promise<Resu
   return {};
 }
 
-export function importPreviewer(entries: Entry[]): Previewer {
+/** Return a string as plain text if its key holds plain text, whose readers would take quotes for part of it. */
+function asStored(entry: Entry, before: Item | undefined): Entry {
+  const text = entry.bytes ? undefined : stringOf(entry.text!);
+  if (text === undefined || !before?.bytes || before.text === undefined) return entry;
+  return { ...entry, text, bytes: new TextEncoder().encode(text), contentType: before.contentType };
+}
+
+export function importPreviewer(entries: Entry[], isSettings: boolean): Previewer {
   return async (signal, onRead) => {
     const keys = entries.map(({ key }) => key);
     const denied = keys.find((key) => !may("both", single(key)));
@@ -77,7 +84,8 @@ export function importPreviewer(entries: Entry[]): Previewer {
       for (const item of await readKeys(some, signal)) stored.set(item.key, item);
       onRead(some.length);
     }
-    const changes = entries.map((after) => ({ key: after.key, before: stored.get(after.key) ?? null, after })).filter(isEffective);
+    const wanted = isSettings ? entries.map((entry) => asStored(entry, stored.get(entry.key))) : entries;
+    const changes = wanted.map((after) => ({ key: after.key, before: stored.get(after.key) ?? null, after })).filter(isEffective);
     const batches = batchesOf(changes);
     const same = entries.length - changes.length;
     return {

@@ -42,6 +42,7 @@ export function reachText({ oldestRevision, oldestTimeMs, oldestAgeMs }: Reach):
 /** Return the command that makes a compacted folder keep its history, or "" if there is none. */
 export function retentionCommand(folder: string, { oldestRevision, retention, retainedPrefixes }: Reach): string {
   if (!oldestRevision || retention || retainedPrefixes.length) return "";
+  if (folder.includes("*")) return ""; // The command rejects what looks like a pattern.
   // A name that is not shown as it is could not be copied.
   if (!folder || isInternal(folder) || visible(folder) !== folder) return "";
   const word = shellWord(folder);

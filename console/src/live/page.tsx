@@ -11,6 +11,7 @@ import { go, route, to } from "../route.ts";
 import { below, may } from "../session.ts";
 import { cluster } from "../status.ts";
 import { type Change, follow, isActiveTab, type Shown } from "../stream.ts";
+import { PATTERN_PROBLEM } from "../texts.ts";
 import { type Entry, type Gap, gather, KEPT, KEYS_MAX, matches, type Several } from "./entries.ts";
 
 const PREVIEW = 1000;
@@ -148,7 +149,8 @@ function Controls({ changes }: { changes: Changes }) {
           autocomplete="off"
           autocapitalize="off"
           value={query.prefix ?? ""}
-          onChange={(event) => set({ prefix: event.currentTarget.value })}
+          onInput={(event) => event.currentTarget.setCustomValidity(event.currentTarget.value.includes("*") ? PATTERN_PROBLEM : "")}
+          onChange={(event) => event.currentTarget.reportValidity() && set({ prefix: event.currentTarget.value })}
         />
       </label>
       {TYPES.map((type) => (

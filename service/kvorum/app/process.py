@@ -618,6 +618,9 @@ class _Process:
         """
         member = node.member
         writes = InternalWrites("restore", member.options, member.driver.proposals)
+        member.users.seal.is_on = lambda: self._agent.are_users_sealed(
+            self._identity.cluster_id, parse_history(member.machine.restore_history)
+        )
         while not self._agent.committed.is_set():
             state = NodeState(
                 cluster_id=self._identity.cluster_id,
@@ -633,7 +636,7 @@ class _Process:
             )
             if self.damage is None:
                 ids = state.cluster_id, state.cluster_uid
-                self._agent.offer_users(partial(KnownUsers.of, member.machine, *ids))
+                self._agent.offer_users(state, partial(KnownUsers.of, member.machine, *ids))
             missing = self._agent.update(state)
             for record in missing if state.has_leader else ():
                 writes.write(Introduce, restore_record_id(record), "", "")

@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
@@ -15,6 +15,7 @@ from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.key_changes import KeyChange, SentKeys, count_of
 from kvorum.bulk.planning.lookups import first_overlap
+from kvorum.bulk.planning.plain_text import as_stored, plain_types_of_entries
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
@@ -124,6 +125,7 @@ class FileImport:
         self._sent = SentKeys()
         self._continued = 0  # the changeset of an interrupted run
         self._has_warned_of_state_file = False
+        self._lookup_error: ClientError | ToolError | None = None  # of a dry run
 
     def run(self) -> ImportResult:
         """Import the file. Raises :class:`ToolError` or the client's errors."""
@@ -144,7 +146,7 @@ class FileImport:
         # Read the whole file first, so that nothing is written if it has a fatal error.
         total = None if source.is_stream else sum(1 for _ in source.entries())
         with self._connect() as client:
-            entries = source.entries()
+            entries = self._entries()
             first = list(islice(entries, 1))  # Only this shows that a stream has an array.
             if source.is_document:
                 self._check_accepted(client)
@@ -197,6 +199,7 @@ class FileImport:
 
     def _validate_alone(self, settings_types: Mapping[str, type], why: str) -> ImportResult:
         """Validate the file as if the cluster were empty."""
+        self._plain_types = {}
         entries, deleted = self._final_entries()
         if self._options.replace:
             self._check_not_empty(entries)
@@ -224,6 +227,8 @@ class FileImport:
             deleted += entry.is_delete
         invalid, why_not_compared = self._invalid, ""
         try:
+            if self._lookup_error:
+                raise self._lookup_error
             with (
                 self._connect() as client,
                 self._reporter.progress("comparing", total) as on_progress,
@@ -264,7 +269,7 @@ class FileImport:
         """Raise unless the node accepts every entry of a document."""
         changes = [
             KeyChange(entry.key, None, None if entry.is_delete else entry)
-            for entry in self._source.entries()
+            for entry in self._entries()
             if isinstance(entry, Entry) and not _is_skipped(entry)
         ]
         check_accepted(client, changes)
@@ -414,10 +419,39 @@ class FileImport:
             name = printable(self._source.name)
             hint = self._source.format_hint(all_invalid=is_empty)
             raise ToolError(f"{name} has invalid entries; nothing was changed", hint=hint)
+        if self._options.replace and not is_empty and self._source.may_be_cut:
+            raise InvalidOption(
+                f"{self._source.form} has no end mark, so a pipe whose writer was killed looks "
+                "complete, and --replace would delete the missing keys; nothing was changed",
+                hint="Write the input to a file first, or use --format json on both ends.",
+            )
+
+    def _entries(self) -> Iterator[Entry | InvalidEntry]:
+        """Yield the file's entries, with the strings of a settings file as `put` would store them.
+
+        The entries of an export state their encoding, so they stay as they are.
+        """
+        for entry in self._source.entries():
+            if self._source.is_settings and isinstance(entry, Entry):
+                yield as_stored(entry, self._plain_types)
+            else:
+                yield entry
+
+    @cached_property
+    def _plain_types(self) -> Mapping[str, str]:
+        try:
+            with self._connect() as client:
+                return plain_types_of_entries(client, self._source.entries())
+        except (ClientError, ToolError) as error:
+            options = self._options
+            if options.replace or options.settings_types or not options.dry_run:
+                raise
+            self._lookup_error = error  # Without a cluster, a dry run still checks the file.
+            return {}
 
     def _valid_entries(self) -> Iterator[Entry]:
         """Yield the entries to write. Count and report the invalid ones."""
-        for entry in self._source.entries():
+        for entry in self._entries():
             if isinstance(entry, InvalidEntry):
                 self._add_invalid(Failure(entry.line, entry.reason))
             elif _is_skipped(entry):
@@ -506,7 +540,7 @@ class FileImport:
             return ImportState(job), set()
         remaining = (
             (number, entry)
-            for number, entry in islice(enumerate(source.entries()), state.done, None)
+            for number, entry in islice(enumerate(self._entries()), state.done, None)
             if isinstance(entry, Entry) and not _is_skipped(entry)
         )
         written = written_positions(client, state, remaining)

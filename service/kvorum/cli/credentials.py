@@ -11,7 +11,6 @@ from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Self
-from urllib.parse import urlsplit
 
 import msgspec
 
@@ -31,7 +30,7 @@ from kvorum.util.directory_lock import locked_directory
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 
-_THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
+_OWN_TLS_ENDPOINT = DEFAULT_ENDPOINT.replace("http:", "https:")
 _TERMINAL = "CONIN$" if sys.platform == "win32" else "/dev/tty"
 
 
@@ -103,7 +102,8 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         )
         if given.as_user and given.token_file:
             raise InvalidRequest("give --user or --token-file, not both")
-        endpoints = given.endpoint or environment.endpoints()
+        is_named = given.endpoint or environ.get("KVORUM_ENDPOINT")
+        endpoints = given.endpoint or (environment.endpoints() if is_named else _default(environ))
         names_caller = given.as_user or given.token_file
         connection = cls(
             endpoints=endpoints,
@@ -120,7 +120,7 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
             is_signing_in=is_signing_in,
             socket_file=socket_in(endpoints),
         )
-        if given.endpoint is not None:
+        if is_named:
             return connection
         socket = _admin_socket(connection, environ)
         return msgspec.structs.replace(connection, admin_socket=socket).through_admin_socket()
@@ -189,29 +189,21 @@ def login_warning(connection: Connection | None) -> str:
 def _admin_socket(connection: Connection, environ: Mapping[str, str]) -> Path | None:
     """Return the path of the admin socket in DATA_DIR, which the command uses if it exists.
 
-    Return None if the command has other credentials, targets another node, or is `login` or
-    `logout`.
+    Return None if the command has other credentials, or is `login` or `logout`.
     """
     directory = with_home(environ.get("DATA_DIR", ""))
     has_credentials = connection.user or connection.token_file or connection.is_by_certificate
-    if not directory or has_credentials or _may_be_remote(connection.endpoints, environ):
+    if not directory or has_credentials:
         return None
     if connection.is_signing_in or Logins().token(connection.endpoints):
         return None
     return Path(directory) / ADMIN_SOCKET
 
 
-def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
-    """Return whether the endpoints may lead to a node other than the local one.
-
-    Another local port counts too, because it may be a tunnel to a different cluster.
-    """
-    urls = [urlsplit(endpoint) for endpoint in endpoints]
-    if {url.hostname for url in urls} - _THIS_MACHINE:
-        return True
-    own_port = environ.get("REST_ADDRESS", "").strip().rpartition(":")[2]
-    is_chosen = environ.get("KVORUM_ENDPOINT")
-    return bool(own_port and is_chosen) and own_port not in {str(url.port or 443) for url in urls}
+def _default(environ: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the default endpoint. In the environment of a node with TLS, that is https."""
+    has_tls = environ.get("DATA_DIR") and environ.get("TLS_CERT_FILE")
+    return (_OWN_TLS_ENDPOINT if has_tls else DEFAULT_ENDPOINT,)
 
 
 def password_file_of(user: str, connection: Connection) -> str | None:

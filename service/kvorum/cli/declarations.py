@@ -169,6 +169,11 @@ def number(what: str, low: int = 1, high: int = 2**63 - 1) -> Callable[[str], in
     return read
 
 
+def may_have_star(text: str) -> str:
+    """Accept a ``*`` in a PREFIX that names an existing declaration. REST can create those."""
+    return text
+
+
 def may_be_empty(text: str) -> str:
     """Accept any string. This type marks an argument whose empty value has a meaning."""
     return text

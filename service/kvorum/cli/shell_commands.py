@@ -38,7 +38,7 @@ class Invocation(NamedTuple):
         Scripts read the revision from the end of the command, so further options precede --to.
         """
         prefix = str(bounds.get("prefix", ""))
-        if prefix and not ends_in_separator(prefix):
+        if prefix_problem(prefix):
             bounds = _range_of(prefix)
         selection = _selection(bounds)
         if any("\0" in word for word in (*names, *selection)):
@@ -91,20 +91,36 @@ class Invocation(NamedTuple):
         return self.argv[:end], self.argv[end:]
 
 
-def check_separator(prefix: str | None) -> None:
-    """Reject a prefix that ends within a name, before its keys are changed or granted."""
-    if not prefix or ends_in_separator(prefix):
+def check_prefix(prefix: str | None) -> None:
+    """Reject a pattern, or a prefix that ends within a name, before keys are changed or granted."""
+    if not prefix:
         return
-    problem = separator_problem(prefix)
-    as_range = shell_line(_selection(_range_of(prefix.rstrip("*") or prefix)))
-    raise InvalidOption(f"{problem}. To select every key with that start, use {as_range}")
+    if "*" in prefix:
+        raise InvalidOption(pattern_problem(prefix, has_range=True))
+    if problem := prefix_problem(prefix):
+        as_range = shell_line(_selection(_range_of(prefix)))
+        raise InvalidOption(f"{problem}. To select every key with that start, use {as_range}")
 
 
-def separator_problem(prefix: str) -> str:
+def prefix_problem(prefix: str) -> str:
+    """Say why keys must not be changed or granted by this prefix, or return ""."""
+    if "*" in prefix:
+        return pattern_problem(prefix)
+    if not prefix or ends_in_separator(prefix):
+        return ""
     name = printable(prefix)
-    if prefix.endswith("*"):
-        return f"{name} is a prefix, not a pattern: remove the *"
     return f"the prefix {name} also selects {name}-admin/: end it with a separator, as in {name}/"
+
+
+def pattern_problem(prefix: str, *, has_range: bool = False) -> str:
+    """Explain a prefix with ``*``. ``has_range`` says whether the command takes --start."""
+    is_at_end = "*" not in prefix.rstrip("*")
+    advice = "remove the *" if is_at_end else "give the text before the *, or each prefix in full"
+    problem = f"{printable(prefix)} is a prefix, not a pattern: {advice}"
+    if has_range:
+        as_range = shell_line(_selection(_range_of(prefix)))
+        return f"{problem}. If the keys contain the *, use {as_range}"
+    return problem
 
 
 def _range_of(prefix: str) -> dict[str, str]:

@@ -161,8 +161,9 @@ class TxnResult(Struct, frozen=True):
     """The result of a transaction. It is truthy if all comparisons held.
 
     ``results`` has one entry per operation of the branch that ran, in order. Accessing it raises
-    ``ClientError`` if the results exceeded 64 MiB, or if this is a replay and the revision has been
-    compacted. The other fields are described in :class:`Written`.
+    ``ClientError`` if a ``get_range`` without a limit selected more than 100 keys, if the results
+    exceeded 64 MiB, or if this is a replay and the revision has been compacted. The other fields
+    are described in :class:`Written`.
     """
 
     succeeded: bool

@@ -253,7 +253,10 @@ def get_range(
     end: str | None = None,
     limit: int | None = None,
 ) -> Get:
-    """Build an operation that reads up to ``limit`` keys with ``prefix``, or in a range."""
+    """Build an operation that reads up to ``limit`` keys with ``prefix``, or in a range.
+
+    Without a limit, the transaction's ``results`` raise if there are more than 100 keys.
+    """
     fields: dict[str, object] = dict(selector(prefix=prefix, start=start, end=end))
     return Get(fields if limit is None else {**fields, "limit": limit})
 

@@ -26,6 +26,7 @@ from kvorum.etcd.convert import KVS, add_pair
 from kvorum.etcd.errors import EtcdError, failure_of
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.types import Record
+from kvorum.net.forwarding import FORWARDING_HEADERS
 from kvorum.net.http2.calls import (
     Call,
     CallFailed,
@@ -353,7 +354,7 @@ class Callers:
         """
         auth, peer = self._auth, call.peer
         found: KvService | None = auth.anonymous
-        if not auth.ignores_credentials(peer):
+        if not auth.ignores_credentials(peer, is_forwarded=_is_forwarded(call)):
             found = auth.cached_service(caller_of(call))
         elif (certificate := call.certificate) is not None:
             auth.record_certificate(certificate)
@@ -392,7 +393,17 @@ def caller_of(call: Call, unknown_host: bytes = b"") -> Caller:
     metadata = call.metadata
     token = metadata.get("token", "").partition(",")[0] or metadata.get("authorization", "")
     credentials = token.encode("latin-1", "replace")
-    return Caller(credentials, call.certificate, host_of(call.peer), unknown_host=unknown_host)
+    return Caller(
+        credentials,
+        call.certificate,
+        host_of(call.peer),
+        unknown_host=unknown_host,
+        is_forwarded=_is_forwarded(call),
+    )
+
+
+def _is_forwarded(call: Call) -> bool:
+    return not FORWARDING_HEADERS.isdisjoint(call.metadata)
 
 
 # --- Cached responses -----------------------------------------------------------------------------

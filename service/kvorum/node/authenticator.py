@@ -10,9 +10,10 @@ route cannot forget a check. What a caller gets depends on the cluster's authent
   :mod:`kvorum.node.auth.login` raises it for invalid credentials, and
   :mod:`kvorum.node.auth.permissions` for missing or revoked ones.
 
-A caller is *admitted* without credentials only from the node's own machine, or with a client
-certificate, unless ALLOW_ANONYMOUS is set. Any other caller needs valid credentials in every mode,
-and gets ``AnonymousDenied`` (HTTP 403) if it has none. It has only its user's permissions.
+A caller is *admitted* without credentials only from the node's own machine and without a proxy's
+forwarding header, or with a client certificate, unless ALLOW_ANONYMOUS is set. Any other caller
+needs valid credentials in every mode, and gets ``AnonymousDenied`` (HTTP 403) if it has none. It
+has only its user's permissions.
 
 Verified credentials are cached together with their service. Each request checks the cached entry
 against the users table, so a revocation takes effect as soon as this node applies it.
@@ -90,8 +91,8 @@ _REMEDIES: Final = (
     "a node's machine. To serve every client, set ALLOW_ANONYMOUS=true on the nodes"
 )
 _ONLY_LOCAL: Final = (
-    "this node serves clients without credentials only from its own machine, at localhost; send a "
-    "password or a token. " + _REMEDIES
+    "this node serves clients without credentials only from its own machine, at localhost and "
+    "not through a proxy; send a password or a token. " + _REMEDIES
 )
 _ONLY_CERTIFIED: Final = (
     "this node has TLS_CLIENT_CA_FILE, so it serves no client without credentials; send a client "
@@ -315,8 +316,8 @@ class Authenticator:
         self._sessions: dict[_CacheKey, _Session] = {}
         self._hmac_key = secrets.token_bytes(32)
 
-    def ignores_credentials(self, peer: str) -> bool:
-        """Return whether every request from ``peer`` (host:port) gets the ``anonymous`` service.
+    def ignores_credentials(self, peer: str, *, is_forwarded: bool) -> bool:
+        """Return whether a request from ``peer`` (host:port) gets the ``anonymous`` service.
 
         That is so if authentication is off, the address is admitted, and nothing is audited. It is
         false while a new cluster waits for its initial users.
@@ -325,7 +326,8 @@ class Authenticator:
             return False
         if self._needs_setup and self.awaits_users:
             return False
-        return self._admits_all or (self._admits_local and peer.startswith(_LOCAL_PEERS))
+        is_local = not is_forwarded and peer.startswith(_LOCAL_PEERS)
+        return self._admits_all or (self._admits_local and is_local)
 
     @property
     def awaits_users(self) -> bool:
@@ -356,10 +358,8 @@ class Authenticator:
         return self._machine.users.counters.mode is not _ON and self._admits(caller)
 
     def _admits(self, caller: Caller) -> bool:
-        if not caller.unknown_host and (
-            self._admits_all
-            or (self._admits_local and (caller.address[:4] == "127." or caller.address == "::1"))
-        ):
+        is_admitted = self._admits_all or (self._admits_local and caller.is_local)
+        if is_admitted and not caller.unknown_host:
             return True
         return caller.is_owner or caller.certificate is not None
 

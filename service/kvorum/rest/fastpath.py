@@ -38,6 +38,7 @@ from kvorum.net.asgi import (
     UnreadResponses,
     encode_json,
 )
+from kvorum.net.forwarding import RAW_FORWARDING_HEADERS
 from kvorum.node.api import (
     ATTEMPT,
     RANGE_KEYS_MAX,
@@ -137,8 +138,8 @@ _VARIABLE_HEADER: Final = re.compile(
 )
 """Headers that differ between users or requests, which are removed before the cache lookup.
 
-Apart from the X-Kvorum headers, the second group is added by proxies and tracing libraries, and
-does not affect the response.
+Apart from the X-Kvorum headers, the second group is added by proxies and tracing libraries. It
+includes all forwarding headers.
 """
 _UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
 _HOST: Final = re.compile(rb"\nhost: ?([^\r]*)", re.IGNORECASE)
@@ -250,6 +251,7 @@ class RequestParser:
             head.unknown_host,
             values.get(CHANGESET),
             values.get(MESSAGE),
+            not RAW_FORWARDING_HEADERS.isdisjoint(values),
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
         if len(values) == 1 and head.authorization.startswith(b"Bearer "):
@@ -852,9 +854,16 @@ class FastPath:
         if request is None:
             return False
         caller, head = connection.caller, parsed.head
-        if caller.authorization != head.authorization or caller.unknown_host != head.unknown_host:
+        if (
+            caller.authorization != head.authorization
+            or caller.unknown_host != head.unknown_host
+            or caller.is_forwarded != head.is_forwarded
+        ):
             caller = connection.caller = replace(
-                caller, authorization=head.authorization, unknown_host=head.unknown_host
+                caller,
+                authorization=head.authorization,
+                unknown_host=head.unknown_host,
+                is_forwarded=head.is_forwarded,
             )
         # This check is last, because it counts against the user's rate limit.
         kv = self._auth.cached_service(caller)

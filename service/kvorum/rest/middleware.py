@@ -28,6 +28,7 @@ from kvorum.net.asgi import (
     challenges_for,
     on_start,
 )
+from kvorum.net.forwarding import RAW_FORWARDING_HEADERS
 from kvorum.node.api import (
     Authenticator,
     Caller,
@@ -208,8 +209,12 @@ def caller_of(scope: HTTPScope) -> Caller:
     if caller is None:
         client = scope["client"]
         caller = Caller(address=client[0] if client else "")
-    unknown_host = backend.options.browsers.unknown_host(scope)
-    return replace(caller, authorization=b", ".join(sent), unknown_host=unknown_host)
+    return replace(
+        caller,
+        authorization=b", ".join(sent),
+        unknown_host=backend.options.browsers.unknown_host(scope),
+        is_forwarded=any(name in RAW_FORWARDING_HEADERS for name, _ in scope["headers"]),
+    )
 
 
 def _is_public(path: str) -> bool:

@@ -39,7 +39,7 @@ def test_required_tls_applies_to_probes_hooks_and_scraping() -> None:
     voter = node(found)
     for probe in ("livenessProbe", "readinessProbe"):
         assert voter[probe]["httpGet"]["scheme"] == "HTTPS"
-    assert environment(voter)["KVORUM_ENDPOINT"] == "https://localhost:8081"
+    assert "KVORUM_ENDPOINT" not in environment(voter)  # It would replace the admin socket.
     jobs = [pod for name, pod in connected_pods(found) if "StatefulSet" not in name]
     assert jobs
     names = one(found, "Certificate")["spec"]["dnsNames"]

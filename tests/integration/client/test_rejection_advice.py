@@ -99,7 +99,7 @@ def test_the_undo_of_a_wider_delete_keeps_later_writes(shop: Shop, prefix: str) 
 
 def test_an_import_that_replaces_the_settings_is_undone(shop: Shop) -> None:
     words = ("import", "-", "--format", "env", "--prefix", shop.folder, "--replace")
-    printed = shop.cli(*words, stdin=b"rate=7")
+    printed = shop.cli(*words, redirected=b"rate=7")
     assert "rejects this change" in printed.err
     assert shop.follow(printed.out + printed.err) == BEFORE
 

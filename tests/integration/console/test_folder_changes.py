@@ -74,6 +74,21 @@ def ask_to_delete(page: ConsolePage, folder: str) -> None:
     page.click("Delete this folder…")
 
 
+def test_an_import_keeps_plain_text_plain(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    plain = {"key": "svc/host", "valueBase64": "ZGItMQ==", "contentType": "text/plain"}  # db-1
+    store.post("/txn", json={"then": [{"put": plain}]}).raise_for_status()
+    page.open("keys", "svc/")
+    choose_file(page, tmp_path, {"svc/host": "db-2", "svc/user": "ann"})
+    page.sees("Preview: 1 key added, 1 key changed")
+    page.click("Import")
+    page.sees("Done:")
+    host, user = store.get("/keys", params={"prefix": "svc/"}).json()["items"]
+    assert (host["valueBase64"], host["contentType"]) == ("ZGItMg==", "text/plain")
+    assert user["value"] == "ann"
+
+
 def test_an_import_leaves_its_folder_only_on_request(
     page: ConsolePage, store: httpx.Client, tmp_path: Path
 ) -> None:

@@ -6,7 +6,9 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from msgspec import Struct
@@ -56,17 +58,28 @@ class CommandLine:
         self.environ = {"KVORUM_ENDPOINT": endpoint} if endpoint else {}
 
     def __call__(
-        self, *words: str, stdin: bytes = b"", typed: str | None = None, code: int | None = 0
+        self,
+        *words: str,
+        stdin: bytes = b"",
+        redirected: bytes | None = None,
+        typed: str | None = None,
+        code: int | None = 0,
     ) -> Ran:
         """Run a command in this process and assert its exit code, unless ``code`` is None.
 
-        With ``typed``, standard input is a terminal that supplies this text.
+        Standard input is like a pipe with ``stdin``, a file with ``redirected``, or a terminal that
+        supplies the text ``typed``.
         """
         streams = [io.TextIOWrapper(io.BytesIO(raw), "utf-8") for raw in (stdin, b"", b"")]
         streams[0] = streams[0] if typed is None else Terminal(typed)
         arguments = parse(words, self.environ)
-        console = Console(*streams)
-        ended = load(arguments.run)(arguments, console)
+        with ExitStack() as stack:
+            if redirected is not None:
+                file = Path(stack.enter_context(TemporaryDirectory()), "stdin")
+                file.write_bytes(redirected)
+                streams[0] = stack.enter_context(file.open(encoding="utf-8"))
+            console = Console(*streams)
+            ended = load(arguments.run)(arguments, console)
         console.settle()
         raw, err = (_written(stream) for stream in streams[1:])
         assert code is None or ended == code, f"{words} ended with {ended}: {raw!r} {err!r}"

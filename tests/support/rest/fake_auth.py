@@ -16,7 +16,7 @@ class DisabledAuth:
     def __init__(self, service: KvService) -> None:
         self.internal = self.anonymous = service
 
-    def ignores_credentials(self, _: str) -> bool:
+    def ignores_credentials(self, _: str, **_origin: bool) -> bool:
         return True
 
     def serves_anonymously(self, _: Caller) -> bool:

@@ -35,7 +35,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     monkeypatch.setattr(
         importing, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(node))
     )
-    file = tmp_path / "app.env"
+    file = tmp_path / "app.toml"
     file.write_text("".join(f"K{number}=1\n" for number in range(OPERATIONS_MAX + 1)))
     run = CommandLine("http://a:1")
     ran = run("import", str(file), "--prefix", "app/", "--replace", code=Exit.FAILED)

@@ -10,7 +10,7 @@ import pytest
 
 from kvorum.cli import credentials
 from kvorum.cli.arguments import parse
-from kvorum.cli.auth import commands
+from kvorum.cli.auth import commands, passwords
 from kvorum.cli.credentials import Connection, Logins, credentials_of
 from kvorum.cli.session import connection_of
 from kvorum.client import Client, ClientOptions
@@ -20,7 +20,7 @@ from tests.support.overlap import overlapping
 
 # --- Users and tokens ------------------------------------------------------------------------
 
-ENDPOINT = "https://localhost:1"
+ENDPOINT = "https://localhost:8081"
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """Return the environment of a host that runs a node and has its admin socket."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     (tmp_path / ADMIN_SOCKET).touch()
-    return {"DATA_DIR": str(tmp_path), "KVORUM_ENDPOINT": ENDPOINT}
+    return {"DATA_DIR": str(tmp_path), "TLS_CERT_FILE": "tls.crt"}
 
 
 def resolved(words: list[str], environ: dict[str, str]) -> Connection:
@@ -46,32 +46,31 @@ def test_a_saved_login_takes_precedence_over_the_admin_socket(environ: dict[str,
     assert credentials_of(resolved(["user", "list"], environ)) == socket
 
 
-@pytest.mark.parametrize(
-    ("endpoint", "is_own"),
-    [
-        ("http://localhost:18081", False),  # as through a tunnel
-        ("https://localhost", False),
-        ("http://localhost:8081", True),
-        ("http://localhost:8082,http://localhost:8081", True),  # several nodes of one cluster
-        ("", True),
-    ],
-)
-def test_the_socket_is_only_for_the_nodes_own_port(
-    environ: dict[str, str], endpoint: str, *, is_own: bool
+@pytest.mark.parametrize("endpoint", ["http://localhost:18081", "https://localhost", ENDPOINT])
+@pytest.mark.parametrize("settings", [{}, {"REST_ADDRESS": "0.0.0.0:8081"}])
+def test_a_named_endpoint_wins_over_the_admin_socket(
+    environ: dict[str, str], endpoint: str, settings: dict[str, str]
 ) -> None:
-    settings = {"REST_ADDRESS": "0.0.0.0:8081", "KVORUM_ENDPOINT": endpoint}
-    connection = resolved(
-        ["del", "--all"], {name: text for name, text in (environ | settings).items() if text}
-    )
-    assert ("socket_file" in credentials_of(connection)) is is_own
-    assert is_own or connection.endpoints == (endpoint,)
+    """Any local port can be a tunnel to another cluster."""
+    connection = resolved(["del", "--all"], environ | settings | {"KVORUM_ENDPOINT": endpoint})
+    assert connection.endpoints == (endpoint,)
+    assert credentials_of(connection) == ClientOptions()
+    assert connection.through_admin_socket() is connection
+
+
+def test_the_default_endpoint_has_tls_only_beside_a_node_with_tls(environ: dict[str, str]) -> None:
+    words = ["status", "--user", "ann"]
+    assert resolved(words, environ).endpoints == (ENDPOINT,)
+    for name, value in environ.items():
+        assert resolved(words, {name: value}).endpoints == ("http://localhost:8081",)
 
 
 def test_the_file_of_a_user_is_not_sent_for_another_one(
     environ: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`kvorum dev --users` suggests such variables."""
-    monkeypatch.setattr(credentials, "prompt_password", lambda question: f"typed: {question}")
+    for module in (credentials, passwords):
+        monkeypatch.setattr(module, "prompt_password", lambda question: f"typed: {question}")
     sent: list[bytes] = []
 
     def handler(request: httpx.Request) -> httpx.Response:
@@ -89,11 +88,12 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
     }
     by_option = credentials_of(resolved(["--user", "ann", "get", "a"], run.environ))
     assert by_option["password"] == "typed: Password for ann: "
-    assert "commands will run as root until" in run("login", "ann").err
+    assert "commands will run as root until" in run("login", "ann", typed="").err
     assert "typed: " in sent[-1].decode()
     assert run("login").err == ""
     assert "roots" in sent[-1].decode()
-    assert "commands will run as root until" in run("--user", "bob", "login", "ann").err
+    as_bob = run("--user", "bob", "login", "ann", typed="")
+    assert "commands will run as root until" in as_bob.err
     del run.environ["KVORUM_USER"]
     assert run("login", "ann").err == ""
     assert run("--user", "bob", "login", "ann").err == ""

@@ -131,3 +131,24 @@ def test_the_error_of_an_address_has_no_password(address: str) -> None:
     with pytest.raises(ValueError, match="takes no credentials") as raised:
         split_address(address)
     assert "hunter2" not in str(raised.value)
+
+
+@pytest.mark.parametrize("prefix", ["shop/*", "tenants/*/settings/", "*"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        *("ls", "du", "retention set", "import a.json --only", "import a.json --prefix"),
+        *(f"{name} --prefix" for name in ("get", "ls", "del", "watch", "history", "export")),
+        "rollback --to 1 --prefix",
+    ],
+)
+def test_a_prefix_is_not_a_pattern(
+    command: str, prefix: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert "not a pattern" in rejection(f"{command} {prefix}", capsys)
+
+
+def test_keys_with_a_star_are_selected_as_a_range(capsys: pytest.CaptureFixture[str]) -> None:
+    advice = rejection("del --prefix certs/*.example/", capsys).rpartition(" use ")[2]
+    arguments = parse(["del", *shlex.split(advice)], {})
+    assert (arguments.start, arguments.end) == ("certs/*.example/", "certs/*.example0")

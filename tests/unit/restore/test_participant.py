@@ -195,3 +195,18 @@ def test_a_nodes_response_has_its_history_as_text_records() -> None:
     assert [opening.command for opening in state.history.openings] == [COMMAND]
     assert state.history.origins == {RestoreOrigin("new", 1000, "old", 7)}
     assert state.to_fields()["history"] == records
+
+
+def test_users_stay_sealed_across_a_restart_until_the_request_ends() -> None:
+    node = claimed()
+    with pytest.raises(ParticipantUnavailable):
+        node.participant.seal(COMMAND, "another job")
+    assert not node.participant.history.are_users_sealed("old")
+    node.participant.seal(COMMAND, "job")
+    node.restart()
+    replicated = parse_history(node.participant.history.shared.records())
+    assert replicated.are_users_sealed("old")
+    assert not replicated.are_users_sealed(node.staged)
+    assert node.is_open(0)
+    assert not node.is_open(LEASE_S + 1)
+    assert not node.participant.history.are_users_sealed("old")

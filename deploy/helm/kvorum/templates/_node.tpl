@@ -97,8 +97,6 @@ that refers to it, or one that overrides a value which it takes from the ConfigM
 {{- end }}
 {{- if eq (include "kvorum.scheme" .) "https" }}
 {{- /* For commands that an operator runs in the pod. */}}
-- name: KVORUM_ENDPOINT
-  value: https://localhost:8081
 {{- with include "kvorum.trustEnv" . }}{{ . | nindent 0 }}{{ end }}
 {{- end }}
 {{- range $variable := .Values.extraEnv }}

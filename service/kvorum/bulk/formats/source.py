@@ -3,8 +3,9 @@
 import json
 import os
 import re
+import stat
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from io import BufferedIOBase, BufferedReader, BytesIO, StringIO, TextIOWrapper
 from itertools import chain
@@ -198,6 +199,13 @@ class Source:
             parts.append(f"only={self._options.only}")
         return "+".join(parts)
 
+    @property
+    def may_be_cut(self) -> bool:
+        """Whether it is a pipe in a format that is also valid without its end. Read it first."""
+        if not self.is_stream or (self.is_document and self.form in ("json", "jsonl")):
+            return False
+        return not (self.name == STANDARD_INPUT and _is_file(self._stdin))
+
     def format_hint(self, *, all_invalid: bool) -> str:
         """Return a hint if the format of a file that was read may have been guessed wrongly."""
         if all_invalid and self._is_guessed and not self._is_failed_export:
@@ -362,6 +370,12 @@ class Source:
         if is_internal(key) and not self.folder.startswith(INTERNAL_PREFIXES):
             return entry._replace(is_record=True)
         return entry._replace(key=key) if self.prefix else entry
+
+
+def _is_file(stream: TextIO) -> bool:
+    with suppress(OSError):  # a stream in memory
+        return stat.S_ISREG(os.fstat(stream.fileno()).st_mode)
+    return False
 
 
 def _first_is_valid(entries: Entries) -> Entries:

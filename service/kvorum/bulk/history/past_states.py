@@ -9,6 +9,7 @@ from heapq import heappop, heappush, merge
 from itertools import chain, groupby, islice, takewhile
 from typing import NamedTuple
 
+from kvorum.bulk.caller import caller_of
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.selection import Scope, Selection, Span, named
@@ -458,4 +459,6 @@ class OtherAuthors:
 
     @cached_property
     def _user(self) -> str:
-        return self._client.users.me().user
+        """The caller's name. If it is unknown, all users count as other authors."""
+        me = caller_of(self._client)
+        return "" if me is None else me.user

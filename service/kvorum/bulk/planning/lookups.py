@@ -17,23 +17,28 @@ _READ_AT_ONCE = 16
 def stored_keys(client: Client, names: Sequence[str]) -> Iterator[KeyValue]:
     """Yield those of the keys that exist. This needs permission for only those keys."""
     for first in range(0, len(names), _READ_AT_ONCE):
-        yield from _read(client, names[first : first + _READ_AT_ONCE])
+        yield from read_keys(client, names[first : first + _READ_AT_ONCE])
 
 
-def _read(client: Client, names: Sequence[str]) -> Iterable[KeyValue]:
-    """Read keys in one transaction. If that fails, bisect them."""
+def read_keys(
+    client: Client, names: Sequence[str], skipped: tuple[type[ClientError], ...] = ()
+) -> Iterable[KeyValue]:
+    """Read keys in one transaction. If that fails, bisect them.
+
+    A key is left out if it is missing, or if reading it raises one of ``skipped``.
+    """
     if len(names) == 1:
-        try:
+        with suppress(NotFound, *skipped):
             return [client.get(names[0])]
-        except NotFound:
-            return []
+        return []
     with suppress(InvalidRequest, PermissionDenied):
         with changing_nothing():
             done = client.txn(then=[get(name) for name in names])
         with suppress(ClientError):  # The values exceed one response.
             return [item for result in done.results for item in result.items]
     middle = len(names) // 2
-    return (item for half in (names[:middle], names[middle:]) for item in _read(client, half))
+    halves = names[:middle], names[middle:]
+    return (item for half in halves for item in read_keys(client, half, skipped))
 
 
 def first_overlap(

@@ -13,13 +13,13 @@ from msgspec import Struct
 from kvorum.bulk.formats.entries import Unreadable
 from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.cli.parsers.retention import age_s, budget_bytes
-from kvorum.cli.shell_commands import separator_problem
+from kvorum.cli.shell_commands import pattern_problem, prefix_problem
 from kvorum.client.model import Access
 from kvorum.schemas.conventions import OIDC, ROLES_MAX, SUBJECT_CHARACTERS_MAX
 from kvorum.schemas.verdicts import RECORDS, record_folder
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import decoded
-from kvorum.util.text import ends_in_separator, printable
+from kvorum.util.text import printable
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _SERVICE_ACCOUNT = re.compile(r"[a-z0-9-]+/[a-z0-9.-]+")
@@ -170,9 +170,9 @@ def _prefix_problems(application: Application) -> Iterator[str]:
         elif re.search(r"\$[\w{(]|\{\{", prefix):
             yield f"{prefix!r} has a variable, but the file is not expanded"
         elif "*" in prefix:
-            yield f"{prefix!r} is a prefix, not a pattern; remove the *"
-        elif prefix in application.prefixes and not ends_in_separator(prefix):
-            yield separator_problem(prefix)
+            yield pattern_problem(prefix)
+        elif prefix in application.prefixes and (problem := prefix_problem(prefix)):
+            yield problem
 
 
 def _retention_problems(

@@ -359,7 +359,7 @@ def run_apply(client: ToolClient, arguments: ApplyArguments, console: Console) -
         mode = client.users.mode().mode
         steps = Planner(client.users, file_name).plan(wanted, passwords)
         steps += _retention_steps(client, wanted, warn)
-        if not (file_name or arguments.remove_unlisted):
+        if not arguments.remove_unlisted:
             _reject_removals(steps)
         for step in steps:
             step.check()
@@ -392,12 +392,13 @@ def _read(file: str, console: Console) -> bytes:
 
 
 def _reject_removals(steps: list[Step]) -> None:
-    """Keep a file without a name from removing users, which another such file may have created."""
+    """Keep a copy of another team's file from removing that team's users, which has no undo."""
     if removed := ", ".join(step.removed_user for step in steps if step.removed_user):
         raise InvalidOption(
-            f"this file would remove {printable(removed)}, but without a `name` it cannot be told "
-            "from the file that created them; nothing was changed",
-            hint="Give this file a `name`. If it is the only one without, add --remove-unlisted.",
+            f"this file would remove the users {printable(removed)} and their tokens, because a "
+            "file with the same `name` has created them; nothing was changed",
+            hint="If they are another file's, give this one its own `name`. To remove them, add "
+            "--remove-unlisted.",
         )
 
 

@@ -7,14 +7,8 @@ from math import inf
 from typing import TypedDict
 
 from kvorum.cli.auth.applications import lock_prefixes
-from kvorum.cli.auth.passwords import (
-    check_password_source,
-    current_password,
-    login_password,
-    new_password,
-    rejected_login,
-)
-from kvorum.cli.credentials import Connection, Logins
+from kvorum.cli.auth.passwords import PasswordReader
+from kvorum.cli.credentials import Connection, Logins, password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, Result, columns, counted, printable, printable_key
@@ -36,10 +30,10 @@ from kvorum.cli.parsers.auth import (
 )
 from kvorum.cli.parsers.common import ClientArguments
 from kvorum.cli.session import connection_of, reports_errors, with_client
-from kvorum.cli.shell_commands import check_separator
+from kvorum.cli.shell_commands import check_prefix
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
-from kvorum.client.errors import NotSignedIn, Refused
+from kvorum.client.errors import Refused
 from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
 from kvorum.util.reporting import InvalidOption, ToolError
 
@@ -165,7 +159,9 @@ def run_enable(client: Client, arguments: EnableArguments, console: Console) -> 
     if connection.user == "root" and not connection.token_file:
         password = connection.password
     else:
-        password = current_password("root", connection, console)
+        file = None if arguments.password_stdin else _own_password_file("root", connection)
+        reader = PasswordReader(console, password_stdin=arguments.password_stdin)
+        password = reader.existing("root", file)
     return Result(client.users.set_mode("on", root_password=password), "authentication enabled")
 
 
@@ -194,8 +190,8 @@ def run_whoami(client: Client, _arguments: ClientArguments, _console: Console) -
 def run_add_user(client: Client, arguments: AddUserArguments, console: Console) -> Result:
     password = None
     if not arguments.no_password:
-        check_password_source(console, password_stdin=arguments.password_stdin)
-        password = new_password(arguments.name, console)
+        reader = PasswordReader(console, password_stdin=arguments.password_stdin)
+        password = reader.new(arguments.name)
     added = client.users.add(arguments.name, password, roles=arguments.role)
     return Result(added, f"added user {arguments.name}")
 
@@ -209,9 +205,10 @@ def run_delete_user(client: Client, arguments: UserArguments, _console: Console)
 def run_set_password(client: Client, arguments: SetPasswordArguments, console: Console) -> Result:
     name = _named_user(client, arguments)
     needs_current = _needs_current_password(client, name, arguments.connection)
-    check_password_source(console, password_stdin=arguments.password_stdin)
-    current = current_password(name, arguments.connection, console) if needs_current else None
-    password = new_password(name, console, follows_current=needs_current)
+    reader = PasswordReader(console, password_stdin=arguments.password_stdin)
+    file = _own_password_file(name, arguments.connection)
+    current = reader.existing(name, file) if needs_current else None
+    password = reader.new(name)
     done = client.users.set_password(name, password, current_password=current)
     return Result(done, f"changed the password of {name}, who must log in again")
 
@@ -285,9 +282,11 @@ class _PermissionsRun(MultiWrite):
 def run_grant_permission(
     client: Client, arguments: GrantPermissionArguments, console: Console
 ) -> Result:
-    check_separator(arguments.prefix)
-    if arguments.key and arguments.key.endswith("*"):
-        raise InvalidOption("KEY is a single key, not a pattern; use --prefix, without the *")
+    check_prefix(arguments.prefix)
+    if arguments.key and "*" in arguments.key:
+        raise InvalidOption(
+            "KEY is a single key, not a pattern; use --prefix, without the *, or --start and --end"
+        )
     prefixes = _lock_prefixes(arguments)
     grant = partial(client.users.roles.grant, arguments.name, arguments.access)
     run = _PermissionsRun(arguments, console)
@@ -435,6 +434,11 @@ def _named_user(client: Client, arguments: OwnUserArguments) -> str:
     return name
 
 
+def _own_password_file(user: str, connection: Connection) -> str | None:
+    """Return the user's password file, unless the command authenticates with that file."""
+    return None if connection.user else password_file_of(user, connection)
+
+
 def _needs_current_password(client: Client, name: str, connection: Connection) -> bool:
     """Return whether a password change needs the current password.
 
@@ -459,12 +463,10 @@ def run_login(arguments: LoginArguments, console: Console) -> None:
     user = arguments.name or arguments.connection.user
     if not user:
         raise InvalidOption("a user name is required: kvorum login NAME")
-    password = login_password(user, arguments.connection, console)
+    file = None if arguments.password_stdin else password_file_of(user, arguments.connection)
+    password = PasswordReader(console, password_stdin=arguments.password_stdin).existing(user, file)
     with Client(**connection_of(arguments.connection)) as client:
-        try:
-            token = client.users.tokens.login(user, password, name="kvorum login")
-        except NotSignedIn as error:
-            raise rejected_login(error, user, arguments.connection, console) from error
+        token = client.users.tokens.login(user, password, name="kvorum login")
     logins = Logins()
     logins.keep(arguments.connection.endpoints, token.text, arguments.connection.cert_file)
     if logins.problem:

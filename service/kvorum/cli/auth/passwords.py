@@ -1,90 +1,92 @@
 """The passwords that `login`, `auth enable`, `user add` and `user passwd` ask for.
 
 In ``bash < script``, ``bash <<EOF`` and ``while read``, standard input is the rest of the script or
-of its data. So an existing password consumes only its own line. A new one comes from standard input
-only if that is meant for this command: with --password-stdin, or as a file that nothing has read.
+of its data. So a password comes from standard input only if that is meant for this command: with
+--password-stdin, or as a file that nothing has read. Each password consumes one line.
 """
 
 import os
 import stat
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from contextlib import suppress
 from typing import TextIO
 
-from kvorum.cli.credentials import (
-    Connection,
-    first_line,
-    password_file_of,
-    password_of,
-    prompt_password,
-)
-from kvorum.cli.errors import CommandFailed, as_failure
+from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.keys.values import read_stdin, text_of
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import SECRET_FILE_BYTES_MAX
-from kvorum.client.errors import NotSignedIn
-from kvorum.util.reporting import InvalidOption
-
-_NO_PASSWORD = "no password on standard input; nothing was changed"
+from kvorum.util.reporting import InvalidOption, ToolError
 
 
-def login_password(user: str, connection: Connection, console: Console) -> str:
-    """Read a password from the password file, from redirected standard input, or a prompt."""
-    if password_file_of(user, connection) or console.stdin.isatty():
-        return password_of(user, connection)
-    return _next_line(console.stdin) or password_of(user, connection)
+class PasswordReader:
+    """Reads the passwords of one command, from a prompt or from standard input."""
 
+    def __init__(self, console: Console, *, password_stdin: bool) -> None:
+        self._console = console
+        self._is_chosen = password_stdin
+        self._is_terminal = console.stdin.isatty()
+        self._is_file = _is_unread_file(console.stdin)
+        self._has_read = False
+        self._decoded_lines: list[str] = []
 
-def rejected_login(
-    error: NotSignedIn, user: str, connection: Connection, console: Console
-) -> CommandFailed:
-    """Return the error of a login, which says so if it has consumed a line of standard input."""
-    failure = as_failure(error)
-    if not (password_file_of(user, connection) or console.stdin.isatty()):
-        failure.hint = (
-            "The password was read from the next line of standard input. In a script that is piped "
-            "to a shell, that line was not run: add `< FILE`, or set KVORUM_PASSWORD_FILE."
-        )
-    return failure
+    def existing(self, user: str, file: str | None) -> str:
+        """Return a user's current password. ``file`` is its password file, if it has one."""
+        if file:
+            return first_line(file)
+        if self._is_terminal:
+            return prompt_password(f"Password for {user}: ")
+        return self._from_stdin()
 
-
-def current_password(user: str, connection: Connection, console: Console) -> str:
-    """Read an existing user's password from the password file, a prompt or standard input."""
-    if not connection.user and (file := password_file_of(user, connection)):
-        return first_line(file)
-    if console.stdin.isatty():
-        return prompt_password(f"Password for {user}: ")
-    if not (password := _next_line(console.stdin)):
-        raise InvalidOption(_NO_PASSWORD)
-    return password
-
-
-def check_password_source(console: Console, *, password_stdin: bool) -> None:
-    """Reject a standard input that may belong to a script. Call this before reading from it."""
-    if not (password_stdin or console.stdin.isatty() or _is_unread_file(console.stdin)):
-        raise InvalidOption(
-            "a new password needs a terminal or a file; nothing was changed",
-            hint="Add `< FILE`, or --password-stdin to read it from a pipe.",
-        )
-
-
-def new_password(user: str, console: Console, *, follows_current: bool = False) -> str:
-    """Prompt twice for a new password, or read the only remaining line of standard input."""
-    if console.stdin.isatty():
-        password = prompt_password(f"New password for {user}: ")
-        if prompt_password("Repeat the password: ") != password:
-            raise InvalidOption("the passwords do not match; nothing was changed")
+    def new(self, user: str) -> str:
+        """Return a new password. A terminal prompts for it twice."""
+        if self._is_terminal:
+            password = prompt_password(f"New password for {user}: ")
+            if prompt_password("Repeat the password: ") != password:
+                raise InvalidOption("the passwords do not match; nothing was changed")
+            return password
+        password = self._from_stdin()
+        if not self._is_chosen and self._rest().strip():  # It is probably the wrong file.
+            raise InvalidOption(
+                "the file has further lines after the new password; nothing was changed",
+                hint="To use only its first line, add --password-stdin.",
+            )
         return password
-    text = text_of(read_stdin(console, SECRET_FILE_BYTES_MAX), " of the password")
-    password, _, rest = text.partition("\n")
-    if rest.strip():
-        raise InvalidOption(
-            "standard input has further lines after the new password; nothing was changed",
-            hint="Give the command only the password, for example through `head -n 1`.",
-        )
-    if not (password := password.rstrip("\r")):
-        two_lines = "With a token or a certificate, give two lines: the current password first."
-        raise InvalidOption(_NO_PASSWORD, hint=two_lines if follows_current else "")
-    return password
+
+    def _from_stdin(self) -> str:
+        if not (self._is_chosen or self._is_file):
+            raise InvalidOption(
+                "a password needs a terminal or a file; nothing was changed",
+                hint="Add `< FILE`, or --password-stdin to read it from a pipe.",
+            )
+        if not (password := self._next_line().rstrip("\r\n")):
+            two_lines = "With a token or a certificate, give two lines: the current password first."
+            raise InvalidOption(
+                "no password on standard input; nothing was changed",
+                hint=two_lines if self._has_read else "",
+            )
+        self._has_read = True
+        return password
+
+    def _next_line(self) -> str:
+        """Read one line without a buffer, which would also take the lines after it."""
+        if self._decoded_lines:
+            return self._decoded_lines.pop(0)
+        buffer = self._console.stdin.buffer
+        try:
+            line: bytes = getattr(buffer, "raw", buffer).readline(SECRET_FILE_BYTES_MAX + 1)
+        except OSError as error:
+            raise ToolError(f"standard input cannot be read: {error.strerror or error}") from error
+        if len(line) > SECRET_FILE_BYTES_MAX:
+            raise InvalidOption("the line on standard input is too long for a password")
+        if line.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):  # Its lines do not end at that byte.
+            line += read_stdin(self._console, SECRET_FILE_BYTES_MAX)
+            first, *self._decoded_lines = text_of(line, " of the password").split("\n")
+            return first
+        return text_of(line, " of the password")
+
+    def _rest(self) -> str:
+        unread = read_stdin(self._console, SECRET_FILE_BYTES_MAX)
+        return "".join(self._decoded_lines) + unread.decode(errors="replace")
 
 
 def _is_unread_file(stdin: TextIO) -> bool:
@@ -92,12 +94,3 @@ def _is_unread_file(stdin: TextIO) -> bool:
         number = stdin.fileno()
         return stat.S_ISREG(os.fstat(number).st_mode) and os.lseek(number, 0, os.SEEK_CUR) == 0
     return False
-
-
-def _next_line(stdin: TextIO) -> str:
-    """Read one line without a buffer, which would also take the lines after it."""
-    line: bytes = getattr(stdin.buffer, "raw", stdin.buffer).readline(SECRET_FILE_BYTES_MAX)
-    try:
-        return line.decode("utf-8-sig").rstrip("\r\n")
-    except UnicodeDecodeError as error:
-        raise InvalidOption("the password is not UTF-8; nothing was changed") from error

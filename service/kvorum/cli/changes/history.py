@@ -64,7 +64,7 @@ def _prefix_to_retain(client: ToolClient, scope: Selection) -> str:
     """Return a prefix that contains a selection and can be retained, or ""."""
     if not isinstance(scope, Scope):
         return ""
-    if scope.overlaps_own_keys or "*" in scope.name:  # A * is probably meant as a pattern.
+    if scope.overlaps_own_keys or "*" in scope.name:  # `retention set` rejects a *.
         return ""
     folder = scope.name[: scope.name.rfind("/") + 1]
     if scope.is_prefix or not folder or Scope(folder, is_prefix=True).overlaps_own_keys:

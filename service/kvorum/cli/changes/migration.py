@@ -21,7 +21,7 @@ from kvorum.cli.parsers.changes import (
 )
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
-from kvorum.cli.shell_commands import option, separator_problem
+from kvorum.cli.shell_commands import option, prefix_problem
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import AsyncClient
@@ -31,7 +31,6 @@ from kvorum.migration.etcd_store import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text
 from kvorum.util.reporting import InvalidOption, ToolError
-from kvorum.util.text import ends_in_separator
 
 FAILURES_LISTED: Final = 1000
 
@@ -79,8 +78,8 @@ def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Consol
 def _options_of(
     etcd: EtcdAddresses, arguments: MigrationArguments, prefix: str, *, is_import: bool
 ) -> MigrationOptions:
-    if (arguments.replace or prefix.endswith("*")) and prefix and not ends_in_separator(prefix):
-        raise InvalidOption(separator_problem(prefix))
+    if arguments.replace and (problem := prefix_problem(prefix)):
+        raise InvalidOption(problem)
     return MigrationOptions(
         is_import=is_import,
         addresses=etcd.addresses,

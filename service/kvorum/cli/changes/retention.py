@@ -29,7 +29,7 @@ from kvorum.cli.parsers.retention import (
     budget_bytes,
 )
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import option, positional, separator_problem
+from kvorum.cli.shell_commands import option, positional
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client, txn
 from kvorum.client.model import RetainedPrefix, RetentionResult
@@ -157,8 +157,6 @@ def run_set(client: ToolClient, arguments: SetArguments, console: Console) -> Re
     prefix = arguments.prefix
     name = printable(prefix)
     planned = {item.prefix: Limits.of(item) for item in retained_prefixes(client).values()}
-    if prefix not in planned and prefix.endswith("*"):
-        raise InvalidOption(separator_problem(prefix))
     limits = planned.get(prefix, Limits.of(None)).with_given(arguments.age, arguments.bytes)
     planned[prefix] = limits
     preview = limits.write(client, prefix, dry_run=True)

@@ -34,7 +34,7 @@ from kvorum.cli.parsers.backups import BackupSelection
 from kvorum.cli.parsers.changes import RollbackArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
-from kvorum.cli.shell_commands import check_separator
+from kvorum.cli.shell_commands import check_prefix
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -105,7 +105,7 @@ def _selection_of(arguments: RollbackArguments) -> Selection:
         raise InvalidOption(
             "give exactly one of: KEY arguments, --prefix PREFIX, --start and --end, or --all"
         )
-    check_separator(arguments.prefix)
+    check_prefix(arguments.prefix)
     if arguments.keys:
         return named(arguments.keys)
     return ranged(arguments.prefix, arguments.start, arguments.end)

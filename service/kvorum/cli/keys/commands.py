@@ -11,8 +11,9 @@ import msgspec
 from msgspec import Raw, Struct
 from msgspec.structs import replace
 
+from kvorum.bulk.caller import AFTER_ALL, end_of_prefix, readable_spans
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.readable import AFTER_ALL, StoredEncodings, end_of_prefix, readable_spans
+from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import (
@@ -38,7 +39,6 @@ from kvorum.cli.parsers.keys import (
     WatchArguments,
 )
 from kvorum.cli.session import note_replay, send, with_client
-from kvorum.cli.shell_commands import separator_problem
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError, NotFound, PermissionDenied, ValueMismatch
@@ -349,7 +349,7 @@ def own_ranges(
 
     Warn that the result is partial, or raise ``denied`` if there is no such range.
     """
-    readable = readable_spans(client)
+    readable = readable_spans(client.users.me())
     spans = [(start, min(end, end_of_prefix(prefix))) for start, end in readable]
     found: list[KeySpan] = []
     reached = prefix
@@ -432,12 +432,10 @@ def run_watch(client: ToolClient, arguments: WatchArguments, console: Console) -
 
 
 def _reject_pattern(client: ToolClient, arguments: WatchArguments) -> None:
-    """Reject a folder as KEY, or a ``*`` as in a glob, unless keys really have that name."""
-    key, prefix = arguments.key, arguments.prefix
+    """Reject a folder or a pattern as KEY, unless a key really has that name."""
+    key = arguments.key
     if key and prefix_hint(key) and not client.count(start=key, end=f"{key}\0", stale=True):
         raise key_not_found_error(key, hint=prefix_hint(key))
-    if prefix and prefix.endswith("*") and not client.count(prefix=prefix, stale=True):
-        raise InvalidOption(separator_problem(prefix))
 
 
 def _events(client: ToolClient, arguments: WatchArguments) -> Iterator[tuple[int, Event]]:

@@ -12,7 +12,7 @@ from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_from_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
 from kvorum.cli.session import note_replay, with_client
-from kvorum.cli.shell_commands import check_separator, option
+from kvorum.cli.shell_commands import check_prefix, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import NotFound, Refused
 from kvorum.client.model import KeyValue, RangeDeleted
@@ -45,7 +45,7 @@ def _check_options(arguments: DeleteArguments, selected: _Range) -> None:
         raise InvalidOption(
             "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
         )
-    check_separator(selected.prefix)
+    check_prefix(selected.prefix)
     if if_revision is not None and len(keys) > 1:
         raise InvalidOption("--if-revision requires a single KEY")
     if arguments.request_id and len(keys) > 1:

@@ -5,8 +5,8 @@ import json
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
+from kvorum.bulk.caller import end_of_prefix
 from kvorum.cli.keys.commands import own_ranges
-from kvorum.cli.keys.readable import end_of_prefix
 from kvorum.cli.output import columns, printable, printable_key
 from kvorum.cli.parsers.keys import DuArguments
 from kvorum.cli.session import with_client

@@ -15,22 +15,22 @@ from msgspec import Raw
 from kvorum.bulk.formats.entries import Unreadable
 from kvorum.bulk.formats.json_files import check_document
 from kvorum.cli.declarations import duration_s
-from kvorum.cli.keys.readable import StoredEncodings
+from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin, text_of
 from kvorum.cli.keys.verdicts import show_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.keys import TxnArguments
 from kvorum.cli.session import note_replay, with_client
-from kvorum.cli.shell_commands import separator_problem
+from kvorum.cli.shell_commands import pattern_problem, prefix_problem
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError
 from kvorum.client.model import JSON_TYPE, OpResult, TxnResult
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Write, delete_range
-from kvorum.util.reporting import InvalidOption
+from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT, with_home
-from kvorum.util.text import ends_in_separator, json_text
+from kvorum.util.text import json_text
 
 # --- Line-based syntax -----------------------------------------------------------------------
 #
@@ -300,8 +300,8 @@ def _delete(line: _Line) -> Fields:
     selector = options if "all" in options else _selector(line, options)
     if options.keys() == {"prefix", "all"}:
         raise ValueError("--all cannot be combined with --prefix")
-    if (prefix := selector.get("prefix")) and not ends_in_separator(prefix):
-        raise ValueError(separator_problem(prefix))
+    if problem := prefix_problem(selector.get("prefix", "")):
+        raise ValueError(problem)
     return selector
 
 
@@ -326,8 +326,6 @@ def _whole(text: str) -> int:
 
 # --- The command -----------------------------------------------------------------------------
 
-_KINDS: Mapping[str, type[Put | Delete | Get]] = {"put": Put, "delete": Delete, "get": Get}
-
 
 class _Wire(msgspec.Struct, forbid_unknown_fields=True):
     """The outline of a `POST /txn` body. The node validates the contents."""
@@ -350,12 +348,14 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
         message=arguments.message,
     )
     branch = then if done.succeeded else otherwise
-    _show(done, branch, arguments, console.outliving_reader())
+    missing = _show(done, branch, arguments, console.outliving_reader())
     writes = [operation.fields for operation in branch if isinstance(operation, Write)]
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
     show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=done.revision)
+    if missing:
+        raise ToolError(missing)
     return Exit.DONE if done.succeeded else Exit.CONFLICT
 
 
@@ -384,16 +384,19 @@ def _parse(text: str, encode: Encode) -> Mapping[str, Any]:
 
 def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Operation]:
     for fields in given:
-        if len(fields) != 1 or not fields.keys() <= _KINDS.keys():
+        if len(fields) != 1 or not fields.keys() <= _BUILDERS.keys():
             named = " and ".join(fields) or "nothing"
             raise InvalidOption(
                 f"invalid operation: expected one of put, delete or get, not {named}"
             )
-    return [
-        _checked_delete(inner) if kind == "delete" else _KINDS[kind](inner)
-        for fields in given
-        for kind, inner in fields.items()
-    ]
+    return [_BUILDERS[kind](inner) for fields in given for kind, inner in fields.items()]
+
+
+def _checked_get(fields: Mapping[str, object]) -> Get:
+    prefix = msgspec.json.decode(msgspec.json.encode(fields.get("prefix")))
+    if isinstance(prefix, str) and "*" in prefix:
+        raise InvalidOption(f"invalid transaction: {pattern_problem(prefix)}")
+    return Get(fields)
 
 
 def _checked_delete(fields: Mapping[str, object]) -> Delete:
@@ -405,29 +408,41 @@ def _checked_delete(fields: Mapping[str, object]) -> Delete:
                 f"invalid transaction: the {name} of a delete is empty. To delete every key, "
                 'write `delete --all`, or "all": true in JSON'
             )
-    if isinstance(prefix := plain.get("prefix"), str) and not ends_in_separator(prefix):
-        raise InvalidOption(f"invalid transaction: {separator_problem(prefix)}")
+    if isinstance(prefix := plain.get("prefix"), str) and (problem := prefix_problem(prefix)):
+        raise InvalidOption(f"invalid transaction: {problem}")
     if plain.get("all") is True and plain.keys() <= {"all", "limit"}:
         del plain["all"]
         return Delete({**plain, **delete_range(everything=True).fields})
     return Delete(fields)
 
 
+_BUILDERS: Mapping[str, Callable[[Mapping[str, object]], Operation]] = {
+    "put": Put,
+    "delete": _checked_delete,
+    "get": _checked_get,
+}
+
+
 def _show(
     done: TxnResult, operations: Sequence[Operation], arguments: CommandArguments, console: Console
-) -> None:
+) -> str:
+    """Print the outcome. Return why the keys that it has read are not printed, or ""."""
+    results: Sequence[OpResult] = ()
+    missing = ""
     try:
         results = tuple(done.results)
-    except ClientError as forgotten:
-        console.warn(f"kvorum: {forgotten}")
-        results = ()
+    except ClientError as unavailable:
+        if any(isinstance(operation, Get) for operation in operations):
+            missing = str(unavailable)
+        else:
+            console.warn(f"kvorum: {unavailable}")
     pairs = list(zip(operations, results, strict=False))
     replayed = note_replay(arguments, console, is_replay=done.replayed)
     if arguments.output == "json":
         head = {"succeeded": done.succeeded, "revision": done.revision, "replayed": replayed}
         shown = [_result_fields(operation, result) for operation, result in pairs]
         console.say(json_block({**head, "requestId": done.request_id, "results": shown}))
-        return
+        return missing
     branch = "the conditions hold" if done.succeeded else "the conditions do not hold"
     summary = f"{branch}; revision {done.revision}"
     if arguments.output != "raw":
@@ -438,6 +453,7 @@ def _show(
         elif isinstance(operation, Get):
             for item in result.items:
                 console.say(f"{printable_key(item.key)} = {printable(value_text(item))}")
+    return missing
 
 
 def _result_fields(operation: Operation, result: OpResult) -> dict[str, object]:

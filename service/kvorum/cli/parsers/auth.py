@@ -11,11 +11,12 @@ from kvorum.client.model import Access
 LOGIN = """\
 Log in with a password and save a token, so that later commands to the same endpoints do not need
 --user. NAME defaults to --user or KVORUM_USER. The password is read from KVORUM_PASSWORD_FILE, from
-the first line of standard input, or from a prompt.
+a prompt, from a file on standard input, or with --password-stdin from a pipe.
 
 examples:
   kvorum login ann
   kvorum login ann < password.txt
+  pass show kvorum/ann | kvorum login ann --password-stdin
   kvorum login ann --endpoint https://node1:8081
 """
 
@@ -47,7 +48,7 @@ examples:
 
 APPLY = """\
 Create, change and delete users and roles so that they match the applications in a YAML file. Only
-what a file of the same name created is changed or deleted. A file without a name removes no user.
+what a file of the same name created is changed or deleted. Removing a user needs --remove-unlisted.
 Requires the role root. See docs/reference/permissions.md for all fields.
 
   name: web-team
@@ -92,7 +93,7 @@ examples:
 
 ENABLE = """\
 Enable authentication. This requires root's password, which is read from KVORUM_PASSWORD_FILE, from
-a prompt, or without a terminal from the first line of standard input.
+a prompt, from a file on standard input, or with --password-stdin from a pipe.
 
 examples:
   kvorum auth enable --optional
@@ -101,12 +102,12 @@ examples:
 
 ADD_USER = """\
 Add a user. On a terminal, the password is prompted for. Otherwise redirect a file with one line
-to standard input, or pass --password-stdin to read that line from a pipe.
+to standard input, or pass --password-stdin to read the first line of a pipe.
 
 examples:
   kvorum user add ann --role jobs
   kvorum user add ann --role jobs < password.txt
-  pass show kvorum/ann | head -n 1 | kvorum user add ann --password-stdin
+  pass show kvorum/ann | kvorum user add ann --password-stdin
 """
 
 PASSWD = """\
@@ -119,7 +120,7 @@ examples:
   kvorum user passwd ann < password.txt
 """
 
-_PASSWORD_STDIN = "read the password from a pipe on standard input"
+_PASSWORD_STDIN = "read the password from the first line of standard input"
 
 
 def _brief(group: Commands, example: str, summary: str, run: str) -> Command:
@@ -136,6 +137,7 @@ COMMANDS = Commands()
 )
 class LoginArguments(ClientArguments):
     name = optional("NAME", "user name")
+    password_stdin = flag("--password-stdin", _PASSWORD_STDIN)
 
 
 COMMANDS.add("logout", "log out and delete the saved token", LOGOUT, ".auth.commands:run_logout")
@@ -156,6 +158,7 @@ class EnableArguments(ClientArguments):
     optional = flag(
         "--optional", "do not enforce it yet, but record the clients that it would reject"
     )
+    password_stdin = flag("--password-stdin", _PASSWORD_STDIN)
 
 
 _brief(_auth, "auth disable", "disable authentication", "run_disable")
@@ -172,7 +175,7 @@ class ApplyArguments(ClientArguments):
     file = required("FILE", "YAML file with the applications, or - for standard input")
     dry_run = flag("--dry-run", "print the changes without making them")
     remove_unlisted = flag(
-        "--remove-unlisted", "for the cluster's only file without a name: let it remove users"
+        "--remove-unlisted", "remove the users that this file has created and no longer lists"
     )
 
 

@@ -24,9 +24,9 @@ from itertools import islice
 from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
-from kvorum.cli.declarations import Argument, declare, may_be_empty
+from kvorum.cli.declarations import Argument, declare, may_be_empty, may_have_star
 from kvorum.cli.errors import report_failure
-from kvorum.cli.shell_commands import Invocation
+from kvorum.cli.shell_commands import Invocation, pattern_problem
 from kvorum.cli.stdio import EXIT_CODES, Console
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
@@ -165,8 +165,8 @@ class CommandParser(ArgumentParser):
     the arguments after ``--`` are stored unparsed in ``command_line``.
 
     It rejects what a script's mistake usually looks like: an empty argument, unless its type is
-    :func:`may_be_empty`, and an option with two different values. The errors show no value, which
-    can be a secret.
+    :func:`may_be_empty`, a PREFIX with ``*``, unless its type is :func:`may_have_star`, and an
+    option with two different values. The errors show no value, which can be a secret.
 
     The result's ``given_arguments`` lists the arguments before and after the subcommands, in order.
     """
@@ -226,6 +226,9 @@ class CommandParser(ArgumentParser):
 
     def _get_value(self, action: Action, arg_string: str) -> Any:
         """Convert an argument to its type, after expanding ``~`` if it is a path."""
+        if action.metavar == "PREFIX" and "*" in arg_string and action.type is not may_have_star:
+            has_range = "--start" in self._option_string_actions
+            raise ArgumentError(action, pattern_problem(arg_string, has_range=has_range))
         is_path = action.metavar in _PATHS
         return super()._get_value(action, with_home(arg_string) if is_path else arg_string)
 

@@ -4,7 +4,7 @@ import math
 import re
 from argparse import ArgumentTypeError
 
-from kvorum.cli.declarations import flag, optional, required
+from kvorum.cli.declarations import flag, may_have_star, optional, required
 from kvorum.cli.parsers.common import ClientArguments, Commands
 from kvorum.util.sizes import parse_duration_ms, parse_size
 
@@ -122,7 +122,7 @@ _retention.add("list", "list the retained prefixes", LIST, ".changes.retention:r
 
 @_retention.add("remove", "discard a prefix's history", REMOVE, ".changes.retention:run_remove")
 class RemoveArguments(ConfirmArguments):
-    prefix = required("PREFIX")
+    prefix = required("PREFIX", "a retained prefix", type=may_have_star)
 
 
 @_retention.add("forget", "erase a key's past values", FORGET, ".changes.retention:run_forget")

@@ -60,7 +60,7 @@ from kvorum.client.request import (
     value_fields,
     write_id,
 )
-from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
+from kvorum.client.txn import Comparison, Get, Operation, Write, many_of, wire_operation
 
 
 def reader[T](shape: type[T]) -> Callable[[Response], T]:
@@ -362,14 +362,26 @@ class _UnavailableResults(tuple[OpResult, ...]):
     """A placeholder for transaction results that the node did not send. Any access raises."""
 
     __slots__ = ()
+    reason = "its results were compacted or are too large for one response: read the keys again"
 
     def _raise(self, *_: object) -> NoReturn:
-        raise ClientError(
-            "the transaction was applied, but its results were compacted or are too large for "
-            "one response: read the keys again"
-        )
+        raise ClientError(f"the transaction was applied, but {self.reason}")
 
     __getitem__ = __iter__ = __len__ = _raise
+
+
+class _CutResults(_UnavailableResults):
+    """A placeholder for results in which the node's default limit has cut a listing."""
+
+    __slots__ = ()
+    reason = (
+        "a get without a limit selects more than 100 keys: give it a limit of up to 10,000, or "
+        "list the keys outside the transaction"
+    )
+
+
+def _is_cut(operation: Operation, result: OpResult) -> bool:
+    return isinstance(operation, Get) and result.more and "limit" not in operation.fields
 
 
 def txn(
@@ -379,10 +391,11 @@ def txn(
     *,
     request_id: str = "",
 ) -> Call[TxnResult]:
+    if_true, if_false = many_of(Operation, then), many_of(Operation, otherwise)
     body = {
         "compare": [condition.fields for condition in many_of(Comparison, when)],
-        "then": [wire_operation(operation) for operation in many_of(Operation, then)],
-        "else": [wire_operation(operation) for operation in many_of(Operation, otherwise)],
+        "then": [wire_operation(operation) for operation in if_true],
+        "else": [wire_operation(operation) for operation in if_false],
     }
 
     def read(response: Response) -> TxnResult:
@@ -391,6 +404,9 @@ def txn(
             results: tuple[OpResult, ...] = _UnavailableResults()
         else:
             results = tuple(_op_result(result) for result in parsed.results)
+            branch = if_true if parsed.succeeded else if_false
+            if any(map(_is_cut, branch, results, strict=False)):
+                results = _CutResults()
         return TxnResult(
             parsed.succeeded, parsed.revision, parsed.request_id, results, response.is_replay
         )

@@ -59,6 +59,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
 from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
+from kvorum.node.auth.seal import UsersSeal, outlasts_restore
 from kvorum.node.auth.security import (
     ID_BYTES,
     SECRET_BYTES,
@@ -220,6 +221,7 @@ class AdminContext(Struct, frozen=True):
 
     machine: StateMachine
     passwords: Passwords
+    seal: UsersSeal
     now_ms: Callable[[], int]  # the log's clock
     new_request_id: Callable[[], str]
     pause: Callable[[], Awaitable[None]]  # awaited before each revocation
@@ -297,7 +299,12 @@ class AuthAdmin:
             await context.pause()
         now_ms = context.now_ms()
         change = _limit_lifetime(change, context, now_ms=now_ms, end_ms=end_ms(now_ms))
+        is_lasting = outlasts_restore(change, context.machine.users)
+        if is_lasting:
+            context.seal.check_before_proposal()
         outcome = await self._service.change_users(request_id, change)
+        if is_lasting:
+            context.seal.check_after_commit(request_id)
         if outcome.status is Status.USERS_REFUSED:
             reason = AuthReason(outcome.message)
             text = (

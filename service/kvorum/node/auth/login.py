@@ -143,6 +143,13 @@ class Caller(Struct, frozen=True):
     """Whether the request came through the admin socket, which only the data's owner can open."""
     unknown_host: bytes = b""
     """The Host header, if it is not a name of this node. A web page may then be the sender."""
+    is_forwarded: bool = False
+    """Whether the request has a proxy's header, so that ``address`` is not the sender's."""
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the sender is on the node's machine."""
+        return not self.is_forwarded and (self.address[:4] == "127." or self.address == "::1")
 
 
 class AssertedIdentity(NamedTuple):

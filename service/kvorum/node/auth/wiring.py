@@ -3,6 +3,7 @@
 from kvorum.node.auth.admin import AdminContext, Revocations
 from kvorum.node.auth.expiry import ExpiryMonitor
 from kvorum.node.auth.login import Passwords
+from kvorum.node.auth.seal import UsersSeal
 from kvorum.node.auth.token_usage import TokenUsage
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
@@ -15,9 +16,11 @@ class Users:
         self.revocations = Revocations(context, driver.proposals, kv.hub)
         self.token_usage = TokenUsage(context, driver.proposals, kv.hub, driver.log_time.now_ms)
         self.expiry = ExpiryMonitor(context, kv.hub, driver.log_time.now_ms)
+        self.seal = UsersSeal()
         self.admin = AdminContext(
             machine=context.machine,
             passwords=Passwords(),
+            seal=self.seal,
             now_ms=driver.log_time.now_ms,
             new_request_id=kv.new_request_id,
             pause=self.revocations.pause,

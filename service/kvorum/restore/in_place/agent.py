@@ -7,8 +7,9 @@ cannot start can be restored too. It changes nothing in a directory that another
 =================  =============================================================================
 ``GET /state``     the :class:`NodeState`
 ``POST /intent``   record that an operator has printed the manifest of a restore
-``POST /claim``    make the calling attempt the holder, whose every call renews the request
-``GET /users``     the :class:`KnownUsers` of the running node
+``POST /claim``    make the calling attempt the holder, whose every call renews the request;
+                   with ``seal``, also stop the cluster from acknowledging changes of users
+``GET /users``     the :class:`KnownUsers` of the running node, once its records are replicated
 ``GET /copies``    the :class:`Copy` of the given cluster's data in each directory that has one
 ``GET /backup``    a backup of everything in the given directory's log, committed or not
 ``PUT /staged``    write the snapshot in the body next to the current data
@@ -29,7 +30,7 @@ import socket
 import ssl
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from functools import partial
@@ -52,6 +53,7 @@ from kvorum.net.tls.peer_certificate import verified
 from kvorum.raft.types import ORIGIN
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.in_place.advice import Notices
+from kvorum.restore.in_place.lineage import RestoreHistory
 from kvorum.restore.in_place.manifest import job_prefix
 from kvorum.restore.in_place.node_state import Copy, NodeState
 from kvorum.restore.in_place.participant import Participant, ParticipantUnavailable, unreplicated
@@ -78,6 +80,7 @@ _CALLER_TIMEOUT_S = 30.0
 _USERS_TIMEOUT_S = 3.0
 _CHUNK_BYTES = 1 << 20
 _CALLS_WITHOUT_WRITES = ("/state", "/intent", "/users")
+_UNKNOWN_CALL = "it does not know this call"
 WARNINGS_HEADER = "kvorum-warnings"
 """What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
 
@@ -195,10 +198,20 @@ class RestoreAgent:
         self._reported = state
         return unreplicated(self._participant.history, state)
 
-    def offer_users(self, read: Callable[[], KnownUsers]) -> None:
-        """Read the node's users if a call waits for them."""
-        if (wanted := self._users_wanted) is not None and not wanted.done():
+    def offer_users(self, state: NodeState, read: Callable[[], KnownUsers]) -> None:
+        """Read the node's users if a call waits for them.
+
+        With a leader, the node must have applied its seals first. It then has every change that
+        any node has acknowledged, because all nodes apply the same log.
+        """
+        wanted = self._users_wanted  # First: a call's seal is recorded before it waits.
+        is_behind = state.has_leader and not self._participant.history.seals <= state.history.seals
+        if not (wanted is None or wanted.done() or is_behind):
             wanted.set_result(read())
+
+    def are_users_sealed(self, cluster_id: str, replicated: RestoreHistory) -> bool:
+        """Return whether the node must not acknowledge a change of users now."""
+        return (replicated | self._participant.history).are_users_sealed(cluster_id)
 
     def why_not_to_form(self) -> str:
         """Say why an empty node must not form a new cluster, or return ""."""
@@ -408,17 +421,11 @@ class RestoreAgent:
             raise ParticipantUnavailable(why)
 
     def _dispatch(self, call: _Call) -> None:
-        participant = self._participant
-        request = call.restore
         query = call.query
         response = b""
         match call.command, urlsplit(call.path).path:
             case "GET", "/state":
-                response = msgspec.json.encode(participant.state(request).to_fields())
-            case "POST", "/intent":
-                participant.record_requested()
-            case "POST", "/claim":
-                participant.claim(request, query["attempt"], time.monotonic())
+                response = msgspec.json.encode(self._participant.state(call.restore).to_fields())
             case "GET", "/users":
                 response = msgspec.msgpack.encode(self._await_users())
             case "GET", "/copies":
@@ -431,13 +438,27 @@ class RestoreAgent:
             case "PUT", "/staged":
                 with self._working_for(call):
                     self._stage(call, int(query["level"]), query["uid"])
-            case "POST", "/switch":
+            case "POST", path:
+                self._post(path, call.restore, query)
+            case _:
+                raise ParticipantUnavailable(_UNKNOWN_CALL)
+        call.respond(HTTPStatus.OK, response)
+
+    def _post(self, path: str, request: RestoreRequest, query: Mapping[str, str]) -> None:
+        participant = self._participant
+        match path:
+            case "/intent":
+                participant.record_requested()
+            case "/claim":
+                participant.claim(request, query["attempt"], time.monotonic())
+                if query["seal"]:
+                    participant.seal(request, query["attempt"])
+            case "/switch":
                 participant.switch(request, query["cluster"])
-            case "POST", "/failure":
+            case "/failure":
                 participant.close(request, query["why"])
             case _:
-                raise ParticipantUnavailable("it does not know this call")
-        call.respond(HTTPStatus.OK, response)
+                raise ParticipantUnavailable(_UNKNOWN_CALL)
 
     @contextmanager
     def _working_for(self, call: _Call) -> Iterator[None]:

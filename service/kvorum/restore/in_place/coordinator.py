@@ -43,7 +43,7 @@ class Nodes(Protocol):
         """Prepare the new cluster's first snapshot for ``stage``, and return its cluster ID."""
 
     def have_users_changed(self, survey: Survey) -> bool:
-        """Return whether the cluster has other users than the snapshot was meant to keep."""
+        """Seal the cluster's users, and return whether they differ from those that were loaded."""
 
     def stage(self, node: str) -> None: ...
 

@@ -251,6 +251,8 @@ class _Agents:
         if not self._options.keeps_newest_users:
             return False
         with self._long_step():
+            for voter in survey.voters:
+                self._post(voter, "/claim", {"seal": "users"})
             current = self._replaced_users(survey)
         return current is not None and current.has_changed_since(self._replaced)
 
@@ -264,9 +266,15 @@ class _Agents:
             raise ToolError(str(error)) from error
 
     def _replaced_users(self, survey: Survey) -> KnownUsers | None:
-        """Return the users of the most recent node that can read its data."""
-        nodes = [(state.revision, state.last_index, node) for node, state in survey.current.items()]
-        for _, _, node in sorted(nodes, reverse=True):
+        """Return the users of the most recent node that can read its data.
+
+        Voters with a leader come first, because only they wait for the seal.
+        """
+        nodes = [
+            (state.has_leader and node in survey.voters, state.revision, state.last_index, node)
+            for node, state in survey.current.items()
+        ]
+        for *_, node in sorted(nodes, reverse=True):
             if survey.states[node].is_empty:
                 continue
             with suppress(ParticipantUnavailable), self._call(node, "GET /users", {}) as response:

@@ -3,6 +3,7 @@
 ==========================  =====================================================================
 a cluster ID                a cluster that this one continues; its ID shows which request made it
 ``open-H.R+ATTEMPT``        that attempt holds the request R, whose hash is H, on this node
+``sealed-ID,H``             the cluster ID acknowledges no change of users until H is closed
 ``closed-H``                the request has ended
 ``requested-ID``            an operator has prepared or started a restore of the cluster ID
 ``failed-ID,…``             a restore of the cluster ID has failed, or was cancelled
@@ -64,6 +65,21 @@ class Opening(Struct, frozen=True):
         operation = f".{self.operation}" if self.operation else ""
         attempt = f"+{self.attempt}" if self.attempt else ""
         return f"open-{self.digest}{operation}{attempt}"
+
+
+class Seal(Struct, frozen=True):
+    """A restore has read a cluster's users for the last time, so it would lose a later change."""
+
+    cluster_id: str
+    digest: str
+
+    @classmethod
+    def parse(cls, record: str) -> Self | None:
+        found = re.fullmatch(r"sealed-([^,]*),([0-9a-f]+)", record)
+        return None if found is None else cls(*found.groups())
+
+    def __str__(self) -> str:
+        return f"sealed-{self.cluster_id},{self.digest}"
 
 
 class Replacement(Struct, frozen=True):
@@ -144,6 +160,7 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
     clusters: frozenset[str] = frozenset()
     closed: frozenset[str] = frozenset()  # the digests of requests
     openings: frozenset[Opening] = frozenset()
+    seals: frozenset[Seal] = frozenset()
     replacements: frozenset[Replacement] = frozenset()
     requested: frozenset[str] = frozenset()  # cluster IDs
     failures: frozenset[Failure] = frozenset()
@@ -165,6 +182,11 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
         """The highest revision that the records show this cluster or a predecessor to have had."""
         former_revisions = [switch.former_revision for switch in self.switches]
         return max((0, *self.first_revisions, *former_revisions))
+
+    def are_users_sealed(self, cluster_id: str) -> bool:
+        """Return whether a restore that has not ended would lose a change of a cluster's users."""
+        seals = (seal for seal in self.seals if seal.cluster_id == cluster_id)
+        return any(seal.digest not in self.closed for seal in seals)
 
     def replacement_of(self, cluster_id: str) -> Replacement | None:
         """Return the restore that created this cluster, with the time of its first switch."""
@@ -192,7 +214,8 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
         requested = (f"requested-{cluster_id}" for cluster_id in self.requested)
         revisions = (f"revision-{revision}" for revision in self.first_revisions)
         others = (*self.openings, *self.replacements, *self.failures, *self.switches, *self.origins)
-        return frozenset((*self.clusters, *closed, *requested, *revisions, *map(str, others)))
+        texts = map(str, (*others, *self.seals))
+        return frozenset((*self.clusters, *closed, *requested, *revisions, *texts))
 
 
 @lru_cache(maxsize=256)  # A node reports the same records several times a second.
@@ -213,6 +236,7 @@ def parse_history(records: frozenset[str]) -> RestoreHistory:
     known = RestoreHistory(
         closed=take(partial(_after, "closed-")),
         openings=take(Opening.parse),
+        seals=take(Seal.parse),
         replacements=take(Replacement.parse),
         requested=take(partial(_after, "requested-")),
         failures=take(Failure.parse),

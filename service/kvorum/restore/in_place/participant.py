@@ -19,6 +19,7 @@ from kvorum.restore.in_place.lineage import (
     NodeSwitch,
     Opening,
     RestoreHistory,
+    Seal,
     parse_history,
 )
 from kvorum.restore.in_place.node_state import NodeState
@@ -181,6 +182,14 @@ class Participant:
         self._require_open(request)
         if not attempt or attempt != self._holder(request):
             raise ParticipantUnavailable("this Job does not hold the request")
+
+    def seal(self, request: RestoreRequest, attempt: str) -> None:
+        """Keep this node's cluster from acknowledging changes of users until the request ends."""
+        self.require_holder(request, attempt)
+        if self._cluster_id:
+            seal = Seal(self._cluster_id, request.digest)
+            self.history |= RestoreHistory(seals=frozenset({seal}))
+            self.save()
 
     def switch(self, request: RestoreRequest, cluster_id: str) -> None:
         """Restart with the staged data of ``cluster_id``, or empty if that is ""."""

@@ -7,7 +7,8 @@ same point. Each node has a :mod:`.participant` that follows its calls:
    if it is closed, has expired or names other data (:func:`objection`).
 2. Load the backup, and turn it into the first snapshot of a new cluster.
 3. Stage that snapshot on every voter. The old cluster still serves, and nothing is changed yet.
-   If its users have changed since step 2, go back there.
+   Then seal its users: until the request ends, no node acknowledges a change of them. If they have
+   changed since step 2, go back there.
 4. Switch the first voter. This is the commit point: a Job that must stop cancels the restore before
    it, and finishes the restore after it.
 5. Switch the other voters. The old cluster loses its majority when the new one gains it.

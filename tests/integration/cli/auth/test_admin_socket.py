@@ -28,7 +28,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeProces
 
 def test_commands_name_the_socket(node: NodeProcess, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(node.environ["DATA_DIR"])
-    run = CommandLine(node.url)
+    run = CommandLine("")
     run.environ["DATA_DIR"] = "."
     run("put", "a", "1")
     assert "a = 1" in run("watch", "a", "--from-revision", "1", "--changes", "1").out
@@ -46,7 +46,7 @@ def test_commands_name_the_socket(node: NodeProcess, monkeypatch: pytest.MonkeyP
 def test_the_endpoint_of_a_status_can_be_used_again(node: NodeProcess, tmp_path: Path) -> None:
     too_long = tmp_path / ("d" * 120)
     too_long.symlink_to(node.environ["DATA_DIR"])
-    local = CommandLine(node.url)
+    local = CommandLine("")
     local.environ["DATA_DIR"] = str(too_long)
     status = local.shown("status", "-o", "json")[0]
     endpoint = f"unix:{Path(node.environ['DATA_DIR']).resolve()}/kvorum.sock"

@@ -41,7 +41,7 @@ class OidcNode:
         applications: dict[str, object],
         *options: str,
         name: str = "",
-        is_only: bool = True,
+        removes: bool = True,
         code: int = 0,
     ) -> Ran:
         file = self.node.directory / "applications.yaml"
@@ -49,7 +49,7 @@ class OidcNode:
             json.dumps({"applications": applications} | ({"name": name} if name else {}))
         )
         run = CommandLine(self.node.url)
-        options += ("--remove-unlisted",) * (is_only and not name)
+        options += ("--remove-unlisted",) * removes
         password = self.node.directory / "users/root"
         run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
         return run("auth", "apply", str(file), *options, code=code)
@@ -204,14 +204,17 @@ def test_a_user_moves_to_another_file_with_its_tokens(
     cluster.apply({}, name="web")
 
 
-def test_a_file_without_a_name_removes_no_user(cluster: OidcNode) -> None:
-    cluster.apply({"a": {}}, is_only=False)
-    cluster.apply({"a": {}, "b": {}}, is_only=False)
+@pytest.mark.parametrize("name", ["", "copied"])
+def test_users_are_removed_only_on_request(cluster: OidcNode, name: str) -> None:
+    cluster.apply({"a": {}}, name=name, removes=False)
+    cluster.apply({"a": {}, "b": {}}, name=name, removes=False)
     before = cluster.state()
     for options in ((), ("--dry-run",)):
-        assert "would remove a, b," in cluster.apply({"c": {}}, *options, is_only=False, code=2).err
+        error = cluster.apply({"c": {}}, *options, name=name, removes=False, code=2).err
+        assert "the users a, b " in error
     assert cluster.state() == before
-    assert "- user a" in cluster.apply({"b": {}}, "--remove-unlisted", is_only=False).lines
+    assert "- user a" in cluster.apply({"b": {}}, name=name).lines
+    cluster.apply({}, name=name)
 
 
 def test_mirrors_may_keep_their_records(cluster: OidcNode) -> None:

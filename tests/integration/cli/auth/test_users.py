@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.keys import readable
+from kvorum.cli.keys import encodings
 from kvorum.cli.parsers.auth import AUTH
 from kvorum.client import Client, PermissionDenied
 from kvorum.client.txn import put
@@ -45,6 +45,12 @@ def command_line(node: NodeProcess, **environ: str) -> CommandLine:
     return run
 
 
+def on_machine_of(node: NodeProcess) -> CommandLine:
+    run = CommandLine("")
+    run.environ["DATA_DIR"] = node.environ["DATA_DIR"]
+    return run
+
+
 def secret(folder: Path, name: str, text: str) -> str:
     file = folder / name
     file.write_text(f"{text}\n")
@@ -64,7 +70,7 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
         "read and write jobs/*" in anonymous("role", "grant", "jobs", "both", "--prefix=jobs/").out
     )
     anonymous("user", "add", "ann", "--role", "jobs", "--password-stdin", stdin=ANN.encode())
-    anonymous("auth", "enable", stdin=ROOT.encode())
+    anonymous("auth", "enable", redirected=ROOT.encode())
     refused = anonymous("get", "jobs/1", code=1).err
     assert "authentication is required" in refused
     assert "kvorum login" in refused
@@ -97,7 +103,7 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     socket = Path(node.environ["DATA_DIR"]) / "kvorum.sock"
     eventually("the socket is there", socket.exists)
     assert stat.S_IMODE(socket.stat().st_mode) == 0o600
-    owner = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
+    owner = on_machine_of(node)
     owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
     root("user", "list", code=1)
     owner("auth", "disable")
@@ -123,7 +129,7 @@ def test_an_unreadable_login_file_is_named_only_where_it_matters(
     assert run("get", "b", code=3).err == "kvorum: key not found: b\n"
     assert "warning" not in json.loads(run("get", "b", "-o", "json", code=3).err)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     for line in ("get a", "status --once", "member list", "del a b", "export", "selftest"):
         refused = run(*line.split(), code=1).err
         assert refused.count(f"warning: {problem}. No saved login is used\n") == 1, line
@@ -139,7 +145,7 @@ def test_an_unreadable_login_file_is_named_only_where_it_matters(
     for damaged in (b'{"http://a', b"[]", b'{"http://a": 1}', b'{"\xff": ""}'):
         file.write_bytes(damaged)
         assert f"{file} is damaged: " in run("logout", code=1).err
-    assert "It was replaced" in run("login", "root", stdin=ROOT.encode()).err
+    assert "It was replaced" in run("login", "root", redirected=ROOT.encode()).err
     assert run("get", "a").out == "1\n"
 
 
@@ -173,16 +179,22 @@ def test_a_missing_password_file_does_not_select_the_saved_login(node: NodeProce
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
-    run("auth", "enable", stdin=ROOT.encode())
-    run("login", "root", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
+    run("login", "root", redirected=ROOT.encode())
     command_line(node, KVORUM_USER="ann", KVORUM_PASSWORD_FILE="missing")("put", "a", "1", code=1)
 
 
-def test_a_new_password_is_the_only_line(node: NodeProcess) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_password_is_the_first_line_of_a_pipe(node: NodeProcess, encoding: str) -> None:
     node.start()
-    run, words = command_line(node), ("user", "add", "ann", "--password-stdin")
-    assert "further lines" in run(*words, stdin=f"{ANN}\nmore\n".encode(), code=2).err
-    assert run(*words, stdin=f"{ANN}\r\n\n".encode()).err == ""
+    run, entry = command_line(node), f"{ROOT}\r\nurl: kvorum.example\r\n".encode(encoding)
+    add = ("user", "add", "root", "--role", "root")
+    assert "further lines" in run(*add, redirected=entry, code=2).err
+    for words in (add, ("auth", "enable"), ("login", "root")):
+        assert "--password-stdin" in run(*words, stdin=entry, code=2).err
+        run(*words, "--password-stdin", stdin=entry)
+    with Client(node.url, user="root", password=ROOT) as root:
+        assert root.users.me().mode == "on"
 
 
 def test_a_token_is_found_by_its_name(node: NodeProcess) -> None:
@@ -214,13 +226,12 @@ def test_a_login_reads_only_its_own_line(node: NodeProcess) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
-    script = f"kvorum auth enable\n{ROOT}\nkvorum login root\n{ROOT}\necho the next line runs"
-    printed = run_script(node, 'cat "$SCRIPT" | bash', script).stdout
+    commands = ("kvorum auth enable", "kvorum login root")
+    script = "".join(f"{command}\necho $?\n" for command in commands)
+    assert run_script(node, 'cat "$SCRIPT" | bash', script).stdout == "2\n2\n"
+    script = "".join(f"{command} --password-stdin\n{ROOT}\n" for command in commands)
+    printed = run_script(node, 'cat "$SCRIPT" | bash', f"{script}echo the next line runs").stdout
     assert printed == "authentication enabled\nlogged in as root\nthe next line runs\n"
-    failed = run_script(node, 'cat "$SCRIPT" | bash', "kvorum login root\necho lost\necho $?")
-    assert failed.stdout == "1\n"
-    assert "that line was not run" in failed.stderr
-    assert "lost" not in failed.stderr
 
 
 def test_a_limited_reader_lists_changesets_and_previews_an_import(
@@ -267,7 +278,7 @@ def test_put_reads_the_encoding_of_a_key_only_with_permission(
     run("role", "add", "jobs")
     run("role", "grant", "jobs", "write", "--all")
     run("user", "add", "ann", "--role", "jobs", "--password-stdin", stdin=ANN.encode())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     ann = command_line(node, KVORUM_TOKEN_FILE=secret(tmp_path, "t", new_token(root, "ann")))
 
@@ -285,7 +296,7 @@ def test_put_reads_the_encoding_of_a_key_only_with_permission(
     eventually("the audit log has the later write", lambda: audited("b"))
     assert audited("a") == ["writes", "writes", "reads"]  # The read is that of root.
 
-    monkeypatch.setattr(readable, "has_credentials", lambda _: False)  # as behind a proxy
+    monkeypatch.setattr(encodings, "has_credentials", lambda _: False)  # as behind a proxy
     assert not stays_plain(ann, "c")
     assert root("get", "c").out == "db2\n"
 
@@ -328,7 +339,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
         run("put", key, "1")
     run("token", "create", "other", "--for", "root")
     token = secret(tmp_path, "token", run("token", "create", "t", "--for", "shop").out.strip())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     shop = command_line(node, KVORUM_TOKEN_FILE=token)
 
@@ -384,14 +395,14 @@ def test_the_hint_after_an_expired_token_names_its_file(node: NodeProcess, tmp_p
     run = command_line(node)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
     token = run("token", "create", "brief", "--for", "root", "--lasts", "1s").out.strip()
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     file = secret(tmp_path, "token", token)
     expired = command_line(node, KVORUM_TOKEN_FILE=file)
     eventually("the token has expired", lambda: expired("whoami", code=None).code == 1)
     for command in ("get a", "status", "member list"):
         hint = expired(*command.split(), code=1).err.splitlines()[-1]
         assert hint == f"  Put a valid token into {file}, or pass --user NAME instead."
-    assert file not in expired("login", "root", stdin=ANN.encode(), code=1).err
+    assert file not in expired("login", "root", redirected=ANN.encode(), code=1).err
 
     expired.environ["KVORUM_PASSWORD_FILE"] = secret(tmp_path, "root", ROOT)
     secret(tmp_path, "token", expired("token", "create", "new", "--user", "root").out.strip())
@@ -402,7 +413,7 @@ def test_a_watch_reloads_a_renewed_token_file(node: NodeProcess, tmp_path: Path)
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     former, new = (root("token", "create", name, "-o", "json").json for name in ("a", "b"))
     file = secret(tmp_path, "token", former["token"])
@@ -425,7 +436,7 @@ def test_a_lock_lost_through_a_revoked_role_is_reported(
     run("role", "add", "jobs")
     run("role", "grant", "jobs", "both", "--all")
     run("user", "add", "ann", "--role", "jobs", "--password-stdin", stdin=ANN.encode())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     ann = command_line(node, KVORUM_USER="ann", KVORUM_PASSWORD_FILE=secret(tmp_path, "a", ANN))
     with ann.started(command, "jobs", "--ttl", "3s") as holder:
@@ -440,7 +451,7 @@ def test_a_token_shorter_than_requested_causes_a_warning(node: NodeProcess, tmp_
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     made = root("token", "create", "parent", "--lasts", "1h", "-o", "json")
     assert (3500 < made.json["endsInSeconds"] <= 3600, made.err) == (True, "")
@@ -527,17 +538,17 @@ def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path
         "user", "passwd", "ann", "--password-stdin", stdin=password.encode("cp1252"), code=2
     )
     assert refused.err == "kvorum: byte 2 of the password is not UTF-8\n"
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     command_line(node, KVORUM_PASSWORD_FILE=str(file))("login", "ann")
-    run("login", "ann", stdin=file.read_bytes())
-    run("login", "ann", stdin=b"wrong\n", code=1)
+    run("login", "ann", redirected=file.read_bytes())
+    run("login", "ann", redirected=b"wrong\n", code=1)
 
 
 def test_user_and_role_errors_name_the_cause(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", "--password-stdin", stdin=ROOT.encode())
-    run("auth", "enable", stdin=ROOT.encode())
+    run("auth", "enable", redirected=ROOT.encode())
     run = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
     for words in (("delete", "root"), ("revoke", "root", "root")):
         assert "the user root must exist" in run("user", *words, code=4).err
@@ -598,14 +609,14 @@ def root_setup_dir(parent: Path) -> str:
 
 
 def test_the_admin_socket_works_when_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
-    """Under `kubectl exec` in a secured cluster, the pod's variables point to the TLS port."""
+    """Under `kubectl exec` in a secured cluster, commands have the node's variables."""
     authority = Authority(tmp_path)
     pair = authority.node()
     node.tls = ssl.create_default_context(cafile=authority.ca)
     files = {"TLS_CERT_FILE": str(pair.certificate), "TLS_KEY_FILE": str(pair.key)}
     node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path), **files)
-    owner = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
-    owner.environ |= {"DATA_DIR": node.environ["DATA_DIR"], "KVORUM_CACERT": str(authority.ca)}
+    owner = on_machine_of(node)
+    owner.environ |= files | {"KVORUM_CACERT": str(authority.ca)}
     assert "Node-1" in owner("status", "--once").out
     owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
 
@@ -626,7 +637,7 @@ def test_the_admin_socket_works_with_a_long_data_directory_path(
 ) -> None:
     node.environ["DATA_DIR"] = str(tmp_path / ("x" * 100))
     node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path))
-    owner = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
+    owner = on_machine_of(node)
     owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
 
 

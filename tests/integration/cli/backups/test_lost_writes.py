@@ -160,7 +160,7 @@ def test_permission_to_read_the_prefix_is_enough(node: NodeProcess) -> None:
     kvorum("role", "grant", "reader", "read", "--start=up", "--end=uq")
     for name in ("root", "reader"):
         kvorum("user", "add", name, "--role", name, "--password-stdin", stdin=password.read_bytes())
-    kvorum("auth", "enable", stdin=password.read_bytes())
+    kvorum("auth", "enable", redirected=password.read_bytes())
     kvorum.environ |= {"KVORUM_USER": "reader", "KVORUM_PASSWORD_FILE": str(password)}
     assert kvorum(*export, "--prefix=up").json_lines == [{"key": "updated", "value": 1}]
     assert kvorum(*export, code=1).out == ""

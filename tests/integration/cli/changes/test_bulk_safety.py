@@ -183,7 +183,7 @@ class TestFailedExport:
         error = kvorum(*load, stdin=whole[:size] + ending.encode(), code=Exit.FAILED).err
         assert written == "a cut line" or "If a later attempt succeeded, remove this line" in error
         assert stored(kvorum, own) == values
-        kvorum(*load, stdin=whole)
+        kvorum(*load, redirected=whole)
         assert stored(kvorum, own) == values
 
     @pytest.mark.parametrize("name", ["a.jsonl", "a.json", "a.env", "a.dump"])
@@ -240,7 +240,7 @@ class TestNearlyFullStore:
     def test_a_replacement_and_its_undo_delete_first(
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:
-        ran = kvorum(*self.REPLACE, stdin=lines(self.values("new", 600)))
+        ran = kvorum(*self.REPLACE, redirected=lines(self.values("new", 600)))
         assert "the deletes come first" in ran.err
         assert stored(kvorum, "cfg/") == self.values("new", 600)
         undo(kvorum, ran.err)
@@ -257,9 +257,9 @@ class TestNearlyFullStore:
     def test_with_enough_room_the_puts_come_first(
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:
-        revision = kvorum(*self.REPLACE, "-o", "json", stdin=lines(self.values("new", 400))).json[
-            "revision"
-        ]
+        revision = kvorum(
+            *self.REPLACE, "-o", "json", redirected=lines(self.values("new", 400))
+        ).json["revision"]
         first = ("ls", "cfg/new/", "--count", "--revision", str(revision - 1))
         assert int(kvorum(*first).out) == 400 < len(old)
 
@@ -267,8 +267,10 @@ class TestNearlyFullStore:
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:
         file = lines(self.values("new", 1100))
-        assert "does not fit" in kvorum(*self.REPLACE, "--dry-run", stdin=file).err
-        error = json.loads(kvorum(*self.REPLACE, "-o", "json", stdin=file, code=Exit.FAILED).err)
+        assert "does not fit" in kvorum(*self.REPLACE, "--dry-run", redirected=file).err
+        error = json.loads(
+            kvorum(*self.REPLACE, "-o", "json", redirected=file, code=Exit.FAILED).err
+        )
         assert error["kind"] == "full"
         assert stored(kvorum, "cfg/") == old
         kvorum("put", "other", "1")
@@ -277,7 +279,7 @@ class TestNearlyFullStore:
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:
         file = lines(self.values("new", 600) | {"cfg/" + "k" * 5000: 1})
-        assert "nothing was changed" in kvorum(*self.REPLACE, stdin=file, code=Exit.FAILED).err
+        assert "nothing was changed" in kvorum(*self.REPLACE, redirected=file, code=Exit.FAILED).err
         assert stored(kvorum, "cfg/") == old
 
     @pytest.mark.parametrize("content_type", ["application/json", "text/plain"])

@@ -48,7 +48,7 @@ def test_a_key_of_no_type_fails_the_import(
     kvorum: CommandLine, own: str, options: tuple[str, ...]
 ) -> None:
     assert not kvorum(*command(own), stdin=b"rate=1\nbatch=1").err
-    error = kvorum(*command(own), *options, stdin=b"rate=2\nbach=2", code=1).err
+    error = kvorum(*command(own), *options, redirected=b"rate=2\nbach=2", code=1).err
     assert "invalid: bach matches no field (did you mean batch?)\n" in error
     assert [kvorum("get", own + name).out.strip('"\n') for name in ("rate", "batch")] == ["1", "1"]
 
@@ -62,11 +62,11 @@ def test_a_key_that_another_name_overrides_fails_the_import(kvorum: CommandLine,
 @pytest.mark.parametrize("options", [(), ("--replace",)])
 def test_a_dry_run_needs_no_cluster(nobody: CommandLine, options: tuple[str, ...]) -> None:
     words = (*command("app/"), *options, "--dry-run")
-    assert "\nnot compared with the cluster: " in nobody(*words, stdin=b"rate=1").out
-    error = nobody(*words, stdin=b"rate=x", code=1).err
+    assert "\nnot compared with the cluster: " in nobody(*words, redirected=b"rate=1").out
+    error = nobody(*words, redirected=b"rate=x", code=1).err
     assert "only the file was validated" in error
     assert "would be invalid" in error
-    nobody(*words, "--exit-code", stdin=b"rate=1", code=5)
+    nobody(*words, "--exit-code", redirected=b"rate=1", code=5)
 
 
 def test_a_stored_key_of_no_type_gets_a_warning(kvorum: CommandLine, own: str) -> None:
@@ -110,4 +110,4 @@ def test_a_second_source_reads_from_the_cluster_of_the_command(
     monkeypatch.setattr("kvorum.client.Client.from_env", from_env)
     kvorum("put", f"{own}shared/db_host", "db-prod")
     words = ("import", "-", "--format", "env", "--prefix", f"{own}app/", *options)
-    assert not kvorum(*words, "--type", f"{__name__}:Two", stdin=b"rate=1").err
+    assert not kvorum(*words, "--type", f"{__name__}:Two", redirected=b"rate=1").err

@@ -32,7 +32,7 @@ def load(kvorum: CommandLine, own: str) -> Load:
 
     def run(text: str, *options: str, form: str = "yaml", code: int = 0) -> Any:
         words = ("import", "-", "--format", form, "--prefix", own, *options)
-        return kvorum(*words, stdin=text.encode(), code=code)
+        return kvorum(*words, redirected=text.encode(), code=code)
 
     return run
 

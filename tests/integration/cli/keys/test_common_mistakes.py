@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from kvorum.client import Client
 from tests.support.cli.command_line import CommandLine, ended, pasted
 from tests.support.net.tls_proxy import make_certificate, tls_proxy
 from tests.support.processes.nodes import NodeProcess
@@ -209,14 +210,31 @@ def test_a_transaction_in_json_is_as_strict_as_other_input(
     assert kvorum("get", f"{own}ab").lines == ["1"]
 
 
-@pytest.mark.parametrize("end", ["shop", "shop1", "\u0926\u0941", "shop/*"])
+@pytest.mark.parametrize("end", ["shop", "shop1", "\u0926\u0941"])
 @pytest.mark.parametrize("command", ["del", "rollback --to 1", "role grant nobody read"])
 def test_a_prefix_must_end_in_a_separator(
     kvorum: CommandLine, own: str, command: str, end: str
 ) -> None:
     kvorum("put", f"{own}{end}-admin/a", "1")
     assert "--start" in kvorum(*command.split(), "--prefix", own + end, code=2).err
-    assert kvorum("ls", own + end, "--count").lines == ["1"]
+    assert kvorum("ls", own, "--count").lines == ["1"]
+
+
+@pytest.mark.parametrize("line", ["get --prefix a/*/", "delete --prefix a/*/"])
+def test_a_transaction_has_no_patterns(kvorum: CommandLine, line: str) -> None:
+    operation = {line.split(maxsplit=1)[0]: {"prefix": "a/*/"}}
+    for text in (line, json.dumps({"then": [operation]})):
+        assert "not a pattern" in kvorum("txn", stdin=text.encode(), code=2).err
+
+
+def test_a_grant_with_a_star_can_only_be_revoked(kvorum: CommandLine, node: NodeProcess) -> None:
+    with Client(node.url) as client:
+        client.users.roles.add("starred")
+        words = ("starred", "--prefix", "pay/*/")
+        assert "not a pattern" in kvorum("role", "grant", *words, "read", code=2).err
+        client.users.roles.grant("starred", "read", prefix="pay/*/")
+        assert "no permissions" in kvorum("role", "revoke", *words).out
+        client.users.roles.delete("starred")
 
 
 def test_the_advised_range_selects_the_keys_of_the_prefix(kvorum: CommandLine, own: str) -> None:

@@ -79,7 +79,7 @@ def test_a_replay_after_compaction_has_no_results(kvorum: CommandLine, own: str)
     assert kvorum(*once, stdin=text).json == first
     kvorum("put", own + "a", "2")
     kvorum("compact", "--keep", "1")
-    again = kvorum(*once, stdin=text)
+    again = kvorum(*once, stdin=text, code=1)
     assert again.json == first | {"results": []}
     assert "its results were compacted" in again.err
 
@@ -108,3 +108,17 @@ def test_a_file_that_is_not_there(kvorum: CommandLine) -> None:
     assert kvorum("txn", "/nowhere", code=1).err == (
         "kvorum: /nowhere cannot be read: No such file or directory\n"
     )
+
+
+def test_a_listing_is_cut_only_by_a_given_limit(kvorum: CommandLine, own: str) -> None:
+    keys = "".join(f"put {own}{number:03} 1\n" for number in range(100))
+    kvorum("txn", stdin=keys.encode())
+    listing = f"get --prefix {own}"
+    assert len(kvorum("txn", "-o", "raw", stdin=listing.encode()).lines) == 100
+    kvorum("put", f"{own}100", "1")
+    for text in (listing, json.dumps({"then": [{"get": {"prefix": own}}]})):
+        cut = kvorum("txn", "-o", "raw", stdin=text.encode(), code=1)
+        assert (cut.out, "was applied" in cut.err, "give it a limit" in cut.err) == ("", True, True)
+    for limit, count in ((100, 100), (1000, 101)):
+        text = f"{listing} --limit {limit}"
+        assert len(kvorum("txn", "-o", "raw", stdin=text.encode()).lines) == count

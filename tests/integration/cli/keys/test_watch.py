@@ -125,9 +125,8 @@ def test_a_closed_pipe_ends_the_watch_quietly(kvorum: CommandLine, own: str) -> 
         assert watch.stderr.read() == ""
 
 
-def test_a_folder_or_a_pattern_is_not_watched_in_vain(kvorum: CommandLine, own: str) -> None:
+def test_a_folder_is_not_watched_in_vain(kvorum: CommandLine, own: str) -> None:
     first = revision_of(kvorum, "put", own, "1")
     kvorum("del", own)
     assert f"use --prefix {own}\n" in kvorum("watch", own, code=3).err
-    assert "not a pattern" in kvorum("watch", "--prefix", f"{own}*", code=2).err
     assert kvorum("watch", own, "--changes", "1", "--from-revision", str(first)).err == ""

@@ -12,7 +12,7 @@ import httpx
 import pyrage
 import pytest
 
-from kvorum.client import Client
+from kvorum.client import Client, Unavailable
 from kvorum.restore.in_place import job
 from kvorum.storage.layout import MISMATCH
 from tests.support.cli.command_line import CommandLine
@@ -344,6 +344,32 @@ def test_a_token_that_is_revoked_during_a_restore_stays_revoked(
     with single.client(0, user="root", password=PASSWORDS["root"]) as root:
         assert "leaked" not in [token.name for token in root.users.tokens.list()]
     assert log.count("loading the data") == 2
+
+
+def test_no_change_of_users_is_acknowledged_while_the_voters_switch(
+    three: Release, tmp_path: Path
+) -> None:
+    backup, switch = tmp_path / "backup", job._Agents.switch
+    three.require_users(tmp_path / "users")
+    three.start(0, 1, 2)
+    with three.client(2, user="root", password=PASSWORDS["root"]) as root:
+        leaked = [root.users.tokens.create("leaked")]
+        with root.cluster.snapshot() as download:
+            backup.write_bytes(b"".join(download))
+
+        def revoke_and_switch(agents: job._Agents, node: str, cluster_id: str) -> None:
+            if leaked:
+                with pytest.raises(Unavailable, match="a restore is replacing"):
+                    root.users.tokens.revoke(leaked.pop().id, timeout_s=3)
+                assert root.users.tokens.login("root", PASSWORDS["root"]).text
+            switch(agents, node, cluster_id)
+
+        with patch.object(job._Agents, "switch", revoke_and_switch):
+            Jobs(three).restore(0, "--from", str(backup))
+
+    assert not leaked
+    with three.client(2, user="root", password=PASSWORDS["root"]) as root:
+        assert root.users.tokens.revoke_all("root").ended
 
 
 @pytest.mark.parametrize("is_running", [True, False])

@@ -46,6 +46,9 @@ async def test_the_etcd_port_follows_the_same_rule(mode: Mode) -> None:
             assert (callers.cached_service(call) is not None) == (address in LOCAL)
         with pytest.raises(CallFailed, match=r"permission denied: .*ALLOW_ANONYMOUS"):
             await callers.service_for(call)
+        forwarded = FakeUnaryCall(METHODS["Range"].path, {"x-forwarded-for": "192.0.2.7"})
+        forwarded.peer = "127.0.0.1:5000"
+        assert callers.cached_service(forwarded) is None
 
 
 @OPEN_MODES
