@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Self
+lazy from getpass import getpass
 
 import msgspec
 
@@ -219,8 +220,6 @@ def password_of(user: str, connection: Connection) -> str:
 
 def prompt_password(question: str) -> str:
     """Prompt for a password without echo. Raise ToolError if there is no terminal."""
-    from getpass import getpass  # noqa: PLC0415  # slow import
-
     try:
         with Path(_TERMINAL).open(encoding="utf-8"):
             return getpass(question)

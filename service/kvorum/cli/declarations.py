@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Never, TypedDict, Unpack, overload
 
 from kvorum.client.environment import endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
+lazy from kvorum.util.sizes import parse_duration_ms
 
 type Parse[T] = Callable[[str], T]
 
@@ -142,8 +143,6 @@ def endpoints(text: str) -> tuple[str, ...]:
 
 def duration_s(text: str) -> float:
     """Parse a duration such as ``500ms``, ``30s``, ``1h30m``, ``1d`` or ``30`` to seconds."""
-    from kvorum.util.sizes import parse_duration_ms  # noqa: PLC0415  # slow import
-
     ms = parse_duration_ms(text)
     try:
         value = float(text.removesuffix("s") if ms is None else ms / 1000)

@@ -16,7 +16,6 @@ from abc import ABC, abstractmethod
 from asyncio import CancelledError, Future
 from collections.abc import Callable, Coroutine, Mapping
 from hashlib import sha256
-from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError, Message
@@ -280,7 +279,7 @@ def _method(service: str, name: str) -> Method:
     return Method(f"/{service}/{name}", request, response)
 
 
-METHODS: Mapping[str, Method] = MappingProxyType(
+METHODS: Mapping[str, Method] = frozendict(
     {name: _method(service, name) for service, names in _SERVICES.items() for name in names.split()}
 )
 

@@ -41,7 +41,6 @@ from kvorum.net.asgi import (
 from kvorum.net.forwarding import RAW_FORWARDING_HEADERS
 from kvorum.node.api import (
     ATTEMPT,
-    RANGE_KEYS_MAX,
     Authenticator,
     Caller,
     KeyQuery,
@@ -64,7 +63,6 @@ from kvorum.rest.headers import (
     EXPECTED_CLUSTER,
     EXPIRES_IN,
     MESSAGE,
-    REVISION_MAX,
     check_json_type,
     is_raw,
     parse_after_index,
@@ -85,14 +83,14 @@ from kvorum.rest.keys import (
 from kvorum.rest.load import WAITING, error_of, keys_in_url, path_of, txn_operation
 from kvorum.rest.middleware import RequestAddress, RestObserver, set_status, start_span
 from kvorum.rest.ranges import (
-    PREVIEW_MAX,
     SLICE_ITEMS,
     page_items,
     page_response,
+    parse_list_query,
     plan_listing,
     read_page,
 )
-from kvorum.rest.schemas import PAGE_LIMIT, BatchBody, NodeResponse, PutBody, SwapBody, TxnBody
+from kvorum.rest.schemas import BatchBody, NodeResponse, PutBody, SwapBody, TxnBody
 from kvorum.rest.txn import BRANCH_RAN, batch_response, parse_batch, parse_txn, txn_response
 from kvorum.rest.types import (
     KeyWrite,
@@ -104,7 +102,7 @@ from kvorum.rest.types import (
     RestOptions,
     TxnRequest,
 )
-from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode, select
+from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode
 from kvorum.telemetry.spans import RequestSpans, Span
 from kvorum.util.compiling import mypyc_attr
 from kvorum.util.futures import drop_traceback
@@ -737,23 +735,10 @@ def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | No
     Only short pages without ``countOnly`` or ``delimiter`` qualify.
     """
     raw = Query(parsed.query)
-    key, prefix, start, end = [raw.take(name) for name in ("key", "prefix", "start", "end")]
-    query = ListQuery(
-        selection=select(key, prefix, start, end, key_bytes_max),
-        limit=raw.integer("limit", 1, RANGE_KEYS_MAX) or PAGE_LIMIT,
-        cursor=raw.take("cursor") or b"",
-        reverse=raw.flag("reverse"),
-        keys_only=raw.flag("keysOnly"),
-        count_only=False,
-        offset=raw.integer("offset", 0, REVISION_MAX),
-        delimiter=b"",
-        contains=raw.take("contains") or b"",
-        preview=raw.integer("preview", 1, PREVIEW_MAX) or 0,
-        revision=raw.integer("revision", 1, REVISION_MAX) or 0,
-        stale=raw.is_stale(),
-    )
+    query = parse_list_query(raw, key_bytes_max)
     listing = plan_listing(query)
-    if raw.unread or query.limit > SLICE_ITEMS or not isinstance(listing, Listing):
+    is_short_page = query.limit <= SLICE_ITEMS and not query.count_only
+    if raw.unread or not is_short_page or not isinstance(listing, Listing):
         return None
     return _Page(parsed, query, listing)
 

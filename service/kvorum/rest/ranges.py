@@ -14,10 +14,12 @@ from msgspec import UNSET
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range
-from kvorum.node.api import KeyRead, KvService, RangeQuery, Waiter
+from kvorum.node.api import RANGE_KEYS_MAX, KeyRead, KvService, RangeQuery, Waiter
+from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_value, staleness_fields
 from kvorum.rest.schemas import PAGE_LIMIT, KeysResponse, KeyValue, common_fields
 from kvorum.rest.types import Cursor, LevelCursor, Listing, ListQuery
+from kvorum.rest.urls import Query, select
 
 PREVIEW_MAX: Final = 1000
 SLICE_ITEMS: Final = 1000
@@ -77,6 +79,26 @@ def _is_one_character(text: bytes) -> bool:
 
 
 # --- Requests --------------------------------------------------------------------------
+
+
+def parse_list_query(raw: Query, key_bytes_max: int) -> ListQuery:
+    """Read the parameters of ``GET /keys``. Any others are left in ``raw.unread``."""
+    key, prefix, start, end = [raw.take(name) for name in ("key", "prefix", "start", "end")]
+    return ListQuery(
+        selection=select(key, prefix, start, end, key_bytes_max),
+        limit=raw.integer("limit", 1, RANGE_KEYS_MAX) or PAGE_LIMIT,
+        cursor=raw.take("cursor") or b"",
+        reverse=raw.flag("reverse"),
+        keys_only=raw.flag("keysOnly"),
+        count_only=raw.flag("countOnly"),
+        offset=raw.integer("offset", 0, REVISION_MAX),
+        delimiter=raw.take("delimiter") or b"",
+        contains=raw.take("contains") or b"",
+        ignore_case=raw.flag("ignoreCase"),
+        preview=raw.integer("preview", 1, PREVIEW_MAX) or 0,
+        revision=raw.integer("revision", 1, REVISION_MAX) or 0,
+        stale=raw.is_stale(),
+    )
 
 
 def plan_listing(query: ListQuery) -> Listing | LevelCursor:

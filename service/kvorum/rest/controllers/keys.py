@@ -521,6 +521,7 @@ DeleteLimit = Annotated[
 class RangeController(Controller):
     tags = ("keys",)
 
+    # ruff: disable[ARG002]  # Options are only declared here, and read by `parse_list_query`.
     @get(
         "/keys",
         operation_id="listKeys",
@@ -554,25 +555,12 @@ class RangeController(Controller):
         Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys. Follow
         `cursor` to get the next page. All pages of a listing show the same revision, on any node.
         """
-        query = ListQuery(
-            selection=request.selection(key, prefix, start, end),
-            limit=limit,
-            cursor=(cursor or "").encode(),
-            reverse=reverse,
-            keys_only=keys_only,
-            count_only=count_only,
-            offset=offset,
-            delimiter=(delimiter or "").encode(),
-            contains=(contains or "").encode(),
-            ignore_case=ignore_case,
-            preview=preview or 0,
-            revision=revision or 0,
-            stale=consistency == "stale",
-        )
+        raw = Query(request.scope["query_string"])
+        query = ranges.parse_list_query(raw, request.options.key_bytes_max)
         listing = ranges.plan_listing(query)
         if isinstance(listing, LevelCursor):
             return await _list_level(kv, request_id, query, listing)
-        if count_only:
+        if query.count_only:
             counted = await kv.count(
                 request_id, listing.rest, revision=listing.revision, stale=query.stale
             )
@@ -587,6 +575,8 @@ class RangeController(Controller):
         read = await reading
         request.context.keys = listing.whole, len(read.page.items)
         return ranges.page_response(kv, read, listing, await _items(read.page.items, query))
+
+    # ruff: enable[ARG002]
 
     @delete("/keys", operation_id="deleteKeys", **changeset_route(CONFLICT, TOO_LARGE))
     async def delete_keys(
