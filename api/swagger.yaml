@@ -5638,9 +5638,9 @@ paths:
       tags:
       - operations
       summary: Compact the history
-      description: Revisions before `revision` can no longer be read or watched, except in the history
-        of a retained prefix, which `POST /retention/forget` erases. Compacting is optional, because the
-        `HISTORY_*` settings limit the history automatically.
+      description: Revisions before `revision` can no longer be read or watched, and leave the histories
+        of folders too. They stay in the history of a retained prefix, which `POST /retention/forget`
+        erases. Compacting is optional, because the `HISTORY_*` settings limit the history.
       operationId: compact
       parameters:
       - name: Idempotency-Key
@@ -10713,11 +10713,20 @@ components:
           type: integer
           format: int64
         historyBytes:
-          description: Size of the history.
+          description: Size of the shared history.
           examples:
           - 8192
           type: integer
           format: int64
+        folderHistories:
+          $ref: '#/components/schemas/StoreItemFolderHistories'
+          description: Number of folders with their own history.
+        folderHistoriesMax:
+          $ref: '#/components/schemas/StoreItemFolderHistoriesMax'
+          description: Their limit. Further folders have only the shared history.
+        folderHistoryBytes:
+          $ref: '#/components/schemas/StoreItemFolderHistoryBytes'
+          description: Size of their changes that the shared history no longer has.
         leases:
           description: Number of leases.
           examples:
@@ -10756,6 +10765,27 @@ components:
       - watchers
       - formatLevel
       - formatLevelMax
+    StoreItemFolderHistories:
+      description: Number of folders with their own history.
+      examples:
+      - 4
+      type: integer
+      default: 0
+      format: int64
+    StoreItemFolderHistoriesMax:
+      description: Their limit. Further folders have only the shared history.
+      examples:
+      - 256
+      type: integer
+      default: 0
+      format: int64
+    StoreItemFolderHistoryBytes:
+      description: Size of their changes that the shared history no longer has.
+      examples:
+      - 4096
+      type: integer
+      default: 0
+      format: int64
     StoreItemReservedBytes:
       description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
       examples:

@@ -17,7 +17,17 @@ from kvorum.mvcc.hashing import PRIME, combine, event_factor, record_digest
 from kvorum.mvcc.store import ALL, Store
 from kvorum.mvcc.types import Change, Event, KeyRange, Record
 from kvorum.mvcc.usage import charge_of
-from tests.support.mvcc.store_steps import Compact, Evict, Rebase, Step, Tick, Write, run, steps
+from tests.support.mvcc.store_steps import (
+    Compact,
+    Evict,
+    Rebase,
+    Step,
+    Tick,
+    Write,
+    evict,
+    run,
+    steps,
+)
 
 KEYS = [b"", b"a", b"a\0", b"b", b"ba", b"\xfe", b"\xff", b"\xff\xff"]
 STEPS = steps(KEYS)
@@ -266,7 +276,7 @@ def test_compaction_frees_all_memory(log: list[Step]) -> None:
     store.begin(store.time_ms)
     store.compact(store.revision)
     for _ in log:
-        store.evict(0, 0, 0)
+        evict(store, 0, 0, 0)
     kept = store._history
     assert [segment.entries for segment in kept._segments] == [[]]
     assert len(kept.tombstones) == store.history_bytes == 0

@@ -33,6 +33,7 @@ from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
     CHANGESETS_LEVEL,
     LEASE_QUOTA_LEVEL,
+    TEAMS_LEVEL,
     WHOLE_LEASES_LEVEL,
     decode_level,
 )
@@ -62,6 +63,9 @@ class _Kept(Struct, frozen=True):
     index: int
 
 
+type _Folders = tuple[int, dict[bytes, tuple[int, int]]]
+
+
 class Oracle:
     def __init__(self, log: Iterable[Entry], thresholds: Thresholds = THRESHOLDS) -> None:
         """Build the expected state by replaying the committed ``log`` on a reference model.
@@ -76,6 +80,8 @@ class Oracle:
         """The time and author of each revision."""
         self.changesets = PlainChangesets(self.store, self.attributions)
         self._tables: list[tuple[int, list[PlainTable]]] = [(0, [])]  # after each log index
+        self._folders: dict[int, _Folders] = {}  # after each batch
+        self._has_folders = False
         self.results: dict[str, Result] = {}
         self._kept: deque[_Kept] = deque()
         self._kept_ids: set[str] = set()
@@ -95,6 +101,7 @@ class Oracle:
                 self.users.add_roles_of(level)
                 self._records_times |= level >= ATTRIBUTION_LEVEL
                 self._has_changesets |= level >= CHANGESETS_LEVEL
+                self._has_folders |= level >= TEAMS_LEVEL
 
     @property
     def revision(self) -> int:
@@ -109,11 +116,17 @@ class Oracle:
         """Return the declared prefixes after a log entry, in order."""
         return self._tables[bisect_right(self._tables, index, key=itemgetter(0)) - 1][1]
 
+    def folders_at(self, index: int) -> _Folders | None:
+        """Return the floor after a batch, and the start and size of each folder's history."""
+        return self._folders.get(index)
+
     # --- Commands ---
 
     def _apply(self, entry: Entry) -> None:
         stamp, commands = decode_batch(entry.data)
         self.store.index = entry.index
+        if self._has_folders:
+            self.store.begin_folders()
         self.store.begin(stamp)
         self.users.now_ms = self.store.now_ms
         if not self.users.is_outdated(entry.data):
@@ -124,6 +137,9 @@ class Oracle:
         self.store.end()
         self._attribute(stamp, EXPIRY)
         self._tables.append((entry.index, self.store.retention.in_order()))
+        if (folders := self.store.folders) is not None:
+            tables = {name: (at, folders.size_bytes(name)) for name, at in folders.starts.items()}
+            self._folders[entry.index] = folders.floor, tables
         self.users.expire_tokens(entry.index)
         self.made_by += [entry.index] * (self.revision + 1 - len(self.made_by))
         self._forget(stamp)
@@ -172,6 +188,7 @@ class Oracle:
         status = self._execute(write.command, index)
         if self.revision > before:
             self.changesets.labels[self.revision] = label
+            self.store.add_message(label.message)
         return status
 
     def _execute(self, command: PlainCommand, index: int) -> Status:

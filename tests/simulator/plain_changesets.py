@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.types import Attribution, Author
+from tests.simulator.plain_folders import folder_of
 from tests.simulator.plain_store import PlainStore
 
 
@@ -29,8 +30,10 @@ class PlainChangesets:
         if number > begun_at:
             return None
         revisions = self.revisions_of(number)
-        is_known = self._is_retained(number) or any(
-            self._store.compacted < revision <= begun_at for revision in revisions
+        is_known = (
+            self._is_retained(number)
+            or self._starts_in_a_folder(number)
+            or any(self._store.compacted < revision <= begun_at for revision in revisions)
         )
         attribution = self._attributions[number]
         if not is_known or attribution is None:
@@ -38,6 +41,12 @@ class PlainChangesets:
         if attribution.author != author or self.label_of(number).changeset:
             return None
         return Label(number, self.label_of(number).message)
+
+    def _starts_in_a_folder(self, number: int) -> bool:
+        folders, first = self._store.folders, next(iter(self._store.events[number - 1]), None)
+        if folders is None or first is None or self.label_of(number).changeset:
+            return False
+        return folders.starts.get(folder_of(first), number) < number
 
     def _is_retained(self, revision: int) -> bool:
         return any(

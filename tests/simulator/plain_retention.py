@@ -21,13 +21,15 @@ class PlainTable(Struct, frozen=True):
 
 
 class Revision(Struct, frozen=True):
-    """A revision's log time, and what each of its changes costs in a history."""
+    """A revision's log time, and what its message and each of its changes cost in a history."""
 
     time_ms: int
     sizes_bytes: dict[bytes, int]
+    message_bytes: int = 0
 
     def size_in(self, prefix: bytes) -> int:
-        return sum(size for key, size in self.sizes_bytes.items() if key.startswith(prefix))
+        size_bytes = sum(size for key, size in self.sizes_bytes.items() if key.startswith(prefix))
+        return size_bytes and size_bytes + self.message_bytes
 
 
 class PlainRetention:

@@ -10,12 +10,14 @@ from operator import eq, gt, lt, ne
 from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.mvcc.commands import (
     UNSTAMPED,
     Begin,
     Command,
     Compact,
+    CompactShared,
     Compare,
     CompareAndSet,
     Delete,
@@ -46,6 +48,7 @@ from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import KeyRange, Status
 from kvorum.schemas.lease_ids import lease_number
+from tests.simulator.plain_folders import PlainFolders
 from tests.simulator.plain_json import is_equal, is_less
 from tests.simulator.plain_retention import PlainRetention, Revision
 
@@ -96,6 +99,7 @@ class PlainStore:
         self.replaced: list[dict[bytes, Kept]] = []
         """The records that each revision overwrote or deleted."""
         self.retention = PlainRetention()
+        self.folders: PlainFolders | None = None  # from format level 12 on
         self.leases: dict[str, _Lease] = {}
         self.last_leases: dict[str, _Lease] = {}
         """The last state of every lease that a key has had."""
@@ -157,6 +161,19 @@ class PlainStore:
 
     # --- Batches ---
 
+    def begin_folders(self) -> None:
+        """Give the folders their own histories, unless they have them."""
+        if self.folders is None:
+            count_max = self._thresholds.folder_histories_max
+            self.folders = PlainFolders(self._revisions, self.compacted, count_max)
+
+    def add_message(self, message: str) -> None:
+        """Charge the histories for the message of the newest revision."""
+        if message and self.folders is not None:
+            size_bytes = 128 + len(message) * (1 if message.isascii() else 4)
+            self._revisions[-1] = replace(self._revisions[-1], message_bytes=size_bytes)
+            self._made_bytes[-1] += size_bytes
+
     def begin(self, stamp: Stamp) -> None:
         """Start applying a batch of commands, with the log time and quota limits in ``stamp``."""
         self._stamp = stamp
@@ -175,6 +192,32 @@ class PlainStore:
         self._recheck_quota()
         if self._stamp != UNSTAMPED:
             self._compact_history()
+        self._keep_in_folders(self.revision)
+        if self.folders is not None and self._stamp != UNSTAMPED:
+            oldest_ms = self.now_ms - self._stamp.history_age_s_max * 1000
+            self.folders.enforce_limits(self._stamp.history_bytes_max, oldest_ms)
+
+    def _keep_in_folders(self, newest: int) -> None:
+        """Let the folders keep what was just compacted, judged by the writes up to ``newest``."""
+        if self.folders is not None:
+            bytes_max = 1 << 62 if self._stamp == UNSTAMPED else self._stamp.history_bytes_max
+            self.folders.see(newest)
+            self.folders.compact(self.compacted, bytes_max // 16)
+
+    def _compact(self, command: Compact) -> None:
+        revision, folders = command.revision, self.folders
+        _require(revision <= self.revision, Status.FUTURE_REVISION)
+        until = min(revision, self._begun_at)
+        if folders is None or isinstance(command, CompactShared):
+            _require(revision >= self.compacted, Status.COMPACTED)
+            self.compacted = max(self.compacted, until)
+            self._keep_in_folders(self._begun_at)
+            return
+        folders.see(self._begun_at)
+        oldest = min(self.compacted, folders.floor, *folders.starts.values())
+        _require(revision >= oldest, Status.COMPACTED)
+        self.compacted = max(self.compacted, until)
+        folders.erase(until)
 
     def _expire_leases(self) -> None:
         """Expire leases in deadline order, up to the per-batch limit on deleted keys."""
@@ -239,13 +282,14 @@ class PlainStore:
 
     def _administer(self, command: Command) -> None:
         match command:
-            case Compact(revision=revision):
-                _require(revision <= self.revision, Status.FUTURE_REVISION)
-                _require(revision >= self.compacted, Status.COMPACTED)
-                self.compacted = max(self.compacted, min(revision, self._begun_at))
+            case Compact():
+                self._compact(command)
             case ForgetKey(key=key):
                 self.retention.forget(key, self._revisions[: self._begun_at])
                 self.compacted = self._begun_at
+                self._keep_in_folders(self._begun_at)
+                if self.folders is not None:
+                    self.folders.forget(key)
             case SetAlarm(member=member, is_on=is_on):
                 self.alarms = self.alarms | {member} if is_on else self.alarms - {member}
             case Begin():  # Creates an empty first revision.

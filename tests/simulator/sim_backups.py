@@ -15,6 +15,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.node.service import KvService
 from kvorum.restore.load import load_backup
 from tests.simulator.history import WrongAnswer
+from tests.simulator.history_checks import check_restored
 from tests.simulator.memory_fs import MemoryFileSystem
 from tests.simulator.oracle import Oracle
 from tests.simulator.sim_clients import Actor, Line, Machine
@@ -81,13 +82,16 @@ def check_saved(oracle: Oracle, saved: Sequence[Saved]) -> None:
         expected = {key: (record.value, record.mod_revision) for key, record in kept.items()}
         if found != expected:
             raise WrongAnswer(f"a backup at {revision} has {found}, but the log says {expected}")
-        check_declarations(oracle, machine, machine.applied_index)
-        if RETENTION_LEVEL <= machine.level < TEAMS_LEVEL:
+        if machine.level >= TEAMS_LEVEL:
+            check_restored(oracle, machine, revision, machine.applied_index)
+        elif machine.level >= RETENTION_LEVEL:
             raise WrongAnswer(f"a backup has format level {machine.level}, which 0.10 cannot read")
+        else:
+            check_declarations(oracle, machine, machine.applied_index)
 
 
 def check_declarations(oracle: Oracle, machine: StateMachine, index: int) -> None:
-    """Check that a backup or a restore has the declarations of a log entry, and no history."""
+    """Check that a backup below format level 12 has the declarations of a log entry, no more."""
     expected = [table.declaration for table in oracle.tables_at(index)]
     if machine.declarations != expected:
         raise WrongAnswer(f"a backup declares {machine.declarations}, but the log says {expected}")

@@ -52,6 +52,7 @@ async def keep_trimmed(node: Node) -> None:
 
     def excess_bytes() -> int:
         data_bytes = member.machine.data_bytes + member.machine.history_bytes
+        data_bytes += member.machine.folder_histories.size_bytes
         return (resident_bytes() or 0) - data_bytes - member.raft.log.memory_bytes
 
     await node.has_been_ready.wait()

@@ -56,6 +56,7 @@ from kvorum.mvcc.changes import (
     lasting_users,
 )
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.snapshot import decode_block
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.users import UsersBlock
@@ -152,7 +153,8 @@ class Archive:
         last = EntryId(base.head.last.term, Index(machine.applied_index))
         digest = hashlib.sha256(f"{base.digest} {machine.state_hash}".encode()).hexdigest()
         backup = replace(base, head=replace(base.head, last=last), machine=machine, digest=digest)
-        backup = replace(backup, full_revision=full.revision, users_at=users_at, users_doubt=doubt)
+        full_revision = full.revision if machine.level < TEAMS_LEVEL else None
+        backup = replace(backup, full_revision=full_revision, users_at=users_at, users_doubt=doubt)
         clusters = {file.cluster_id for file in self.files if file.prefix == full.prefix}
         backup = replace(backup, history=backup.history | clusters)  # also those of later restores
         return Point(backup, full, replay.earliest_ms, replay.time_ms, replay.guessed_leases)

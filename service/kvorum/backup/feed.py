@@ -17,7 +17,14 @@ from kvorum.backup.files import File, Start, TimelineOrigin, series_name, time_t
 from kvorum.backup.ports import MARKS, Clock, FollowedCluster, Log, read_marks
 from kvorum.backup.timelines import Timeline, identify, origin_of
 from kvorum.client.errors import ClientError, Compacted, FutureRevision
-from kvorum.mvcc.changes import BatchHead, Frame, Received, decode_frame, encode_frame
+from kvorum.mvcc.changes import (
+    BatchHead,
+    Frame,
+    Received,
+    declarations_frame,
+    decode_frame,
+    encode_frame,
+)
 from kvorum.util.reporting import ToolError
 
 _UNINTERRUPTED_MS = 1000
@@ -73,6 +80,7 @@ class Feed:
         self._clock, self._reporter, self._new_token = clock, reporter, new_token
         self._users_index: int | None = None
         self._users: Frame | None = None
+        self._declarations = b""
 
     def poll(self) -> tuple[File, bytes]:
         """Return the next batch, which is empty if nothing has changed, and its description.
@@ -228,7 +236,8 @@ class Feed:
             has_users=bool(users_frame),
         )
         self.position = Position(file, gap_index, fetched.offset_ms)
-        if not (is_new or users_frame):
+        former, self._declarations = self._declarations, declarations_frame(rest)
+        if not (is_new or users_frame or self._declarations != former):
             return file, b""
         received = encode_frame(Received(last.time_ms, fetched.arrived_ms))
         return file, b"".join((received, encode_frame(head), users_frame, rest))

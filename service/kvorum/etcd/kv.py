@@ -443,7 +443,8 @@ class KeyValues:
             return pb.HeaderResponse(header=self._headers.now())
         if request.revision == state.compacted_revision:
             raise EtcdError.COMPACTED.error()
-        outcome = await self._node.compact(self._node.new_request_id(), request.revision - 1)
+        # Kubernetes compacts every five minutes, which must not end anyone's undo.
+        outcome = await self._node.compact_shared(self._node.new_request_id(), request.revision - 1)
         return pb.HeaderResponse(header=self._headers.at(check(outcome).revision))
 
 

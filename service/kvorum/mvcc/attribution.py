@@ -26,6 +26,9 @@ type Run = tuple[int, int, Author]
 """A run's first revision, its Unix time in milliseconds (0 if unstamped) and its author."""
 
 _USER_MARK: Final = "@"
+MESSAGE_BYTES: Final = 128
+"""The approximate memory of a revision's label, excluding the text of its message."""
+NO_REVISION: Final = 1 << 62
 
 
 def prefix_of(user: int) -> str:
@@ -62,7 +65,8 @@ class Attributions:
 
     Only the runs from the one with the compacted revision on are replicated state. That revision's
     time says how far back the history reaches. Revisions from before format level 10 precede the
-    first run. ``labels`` has the changesets of the same history.
+    first run. ``labels`` has the changesets of the same history. Their messages count toward the
+    size of a history after the revision ``charged_after``, at which format level 12 began.
     """
 
     __slots__ = (
@@ -74,6 +78,7 @@ class Attributions:
         "_revisions",
         "_times_ms",
         "_unix_ms",
+        "charged_after",
         "labels",
     )
 
@@ -84,6 +89,7 @@ class Attributions:
         self._digests = array("Q")  # the total of all earlier runs
         self._digest = 0
         self.labels = Labels()
+        self.charged_after = NO_REVISION
         # These describe the last run.
         self._unix_ms = -1
         self._author = ANONYMOUS
@@ -101,6 +107,14 @@ class Attributions:
         if number < 0 or not self._times_ms[number]:
             return None
         return Attribution(self._times_ms[number], self._authors[number])
+
+    def message_bytes(self, revision: int) -> int:
+        """Return what the message of a readable revision costs in each history that has it."""
+        message = self.labels.find(revision).message if revision > self.charged_after else ""
+        if not message:
+            return 0
+        # One emoji makes Python store each character of a string in four bytes.
+        return MESSAGE_BYTES + len(message) * (1 if message.isascii() else 4)
 
     def add(self, first_revision: int, unix_ms: int, author: Author) -> None:
         """Attribute the revisions from ``first_revision`` on, which follow all earlier ones."""

@@ -22,6 +22,7 @@ from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.retained_changes import Declared, RetainedFrame, RetainedReplay
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.tables.catalog import TABLES
@@ -31,9 +32,10 @@ from kvorum.mvcc.tables.interface import BLOCK_BYTES, BLOCK_ITEMS
 from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.members import MEMBERS
 from kvorum.mvcc.tables.outcomes import OUTCOMES
+from kvorum.mvcc.tables.retention import RETENTION
 from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.tables.users import USERS, UsersBlock
-from kvorum.mvcc.types import Event, Record, Row, is_implicit
+from kvorum.mvcc.types import Event, Record, Row, Start, StartReason, is_implicit
 
 _LENGTH: Final = Layout("<I")
 END: Final = _LENGTH.pack(0)
@@ -73,10 +75,11 @@ class Received(Row, frozen=True, tag=18):
     time_ms: int  # when this batch arrived
 
 
-type Frame = BatchHead | UsersBlock | Events | Received
+type Frame = BatchHead | UsersBlock | Events | Received | RetainedFrame
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)
+_DECLARED_START: Final = _encode(Declared((), 0))[:2]  # the array's length and the tag
 
 
 def encode_frame(frame: Frame) -> bytes:
@@ -94,6 +97,13 @@ def decode_frame(data: memoryview) -> tuple[Frame | None, memoryview]:
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ValueError(f"a frame is invalid: {error}") from error
     return frame, data[end:]
+
+
+def declarations_frame(data: memoryview) -> bytes:
+    """Return the first frame if it has the declarations, without decoding another one, or b""."""
+    if data[_LENGTH.size : _LENGTH.size + len(_DECLARED_START)] != _DECLARED_START:
+        return b""
+    return bytes(data[: _LENGTH.size + _LENGTH.unpack_from(data)[0]])
 
 
 def frames_of(data: memoryview) -> Iterator[Frame | None]:
@@ -129,7 +139,8 @@ def encode_batch(
         now_ms,
     )
     users_frame = () if users_index == head.users_index else _users_frame(users.view())
-    return chain((encode_frame(head),), users_frame, _event_frames(events, machine))
+    retained = map(encode_frame, machine.retained_frames_after(after))
+    return chain((encode_frame(head),), users_frame, retained, _event_frames(events, machine))
 
 
 def lasting_users(table: UsersTable) -> UsersBlock:
@@ -230,6 +241,7 @@ class Replay:
         self._until_revision, self._until_ms = until_revision, until_ms
         self._level = base.level
         self._inherited = {each: base.table(each) for each in TABLES if each not in _NOT_INHERITED}
+        self._retained = RetainedReplay(base.retention.tables if base.level >= TEAMS_LEVEL else ())
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
         self._leases = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in leases}
@@ -256,14 +268,19 @@ class Replay:
 
     def _add_batch(self, head: BatchHead, received: Received, frames: Iterator[Frame]) -> None:
         newest = self.revision
+        begin = Start(newest, self._log_ms, 0, StartReason.RESTORE)
+        is_whole = self._includes(head.revision, received.time_ms)
         for frame in frames:
             if head.index <= self._index:
                 continue
             if isinstance(frame, Events):
                 newest = self._add_events(frame, head, received, newest)
-            elif isinstance(frame, UsersBlock) and self._includes(head.revision, received.time_ms):
+            elif isinstance(frame, UsersBlock) and is_whole:
                 self.use_users(head.index, frame)
+            elif isinstance(frame, RetainedFrame):
+                self._retained.add_frame(frame)
         if head.index > self._index:
+            self._retained.end_batch(begin, self.revision, is_whole=is_whole and not self.is_done)
             self._index, self._checked = head.index, (head.revision, head.digest)
 
     def _includes(self, revision: int, time_ms: int) -> bool:
@@ -287,6 +304,8 @@ class Replay:
                 self._reach(revision, log_ms, earliest_ms, time_ms)
             if self.is_done:
                 self._undo.setdefault(key, records.get(key))
+            elif self._retained.needs_events:
+                self._retained.add_event(Event(revision, key, record, records.get(key)), log_ms)
             if record is None:
                 records.pop(key, None)
             else:
@@ -317,8 +336,8 @@ class Replay:
         """Return the state at ``revision``. This object is unusable afterwards.
 
         Only leases with keys are kept. Renewals are not recorded, so they restart with their full
-        TTL. A key's own TTL keeps its deadline. Batches have no declarations, so those of the base
-        are kept.
+        TTL. A key's own TTL keeps its deadline. Below format level 12, batches have no
+        declarations, so those of the base are kept.
         """
         records = self._records
         for key, record in self._undo.items():
@@ -339,6 +358,10 @@ class Replay:
         users.load(self.users.users, self.users.roles, self.users.tokens)
         store.time_ms = self._log_ms
         outcomes = OutcomeTable(now_ms=self._log_ms)
+        if self._retained.has_declared:
+            self._level = max(self._level, TEAMS_LEVEL)
+        if self._level >= TEAMS_LEVEL:
+            self._inherited[RETENTION] = self._retained.retention
         return StateMachine(
             {**self._inherited, STORE: store, LEASES: leases, USERS: users, OUTCOMES: outcomes},
             applied_index=self._users_index,

@@ -88,6 +88,10 @@ class Labels:
         is_found = number < len(self._labels) and self._revisions[number] == revision
         return self._labels[number] if is_found else UNLABELLED
 
+    def has_any(self, oldest: int, newest: int) -> bool:
+        """Return whether a revision in (``oldest``, ``newest``] of the history has a label."""
+        return bisect_right(self._revisions, oldest) < bisect_right(self._revisions, newest)
+
     def revisions_of(self, changeset: int, oldest: int, newest: int) -> Iterator[int]:
         """Yield the revisions of a changeset in (``oldest``, ``newest``], newest first."""
         start, end = (changeset, oldest + 1), (changeset, max(oldest, newest) + 1)

@@ -448,12 +448,17 @@ class Compact(Row, frozen=True, tag=9):
     """Discard the history before ``revision``, which itself stays readable.
 
     Compaction stops at the revision at which the current log entry started, so that no event is
-    discarded before watchers could see it.
+    discarded before watchers could see it. From format level 12 on, it also discards the histories
+    of folders before ``revision``, even if the shared history is compacted further already.
     """
 
     request_id: str
     revision: int
     after_index: int = FIRST_ATTEMPT
+
+
+class CompactShared(Compact, frozen=True, tag=46):
+    """A :class:`Compact` that leaves the histories of folders alone (format level 12)."""
 
 
 class ChangeUsers(Row, frozen=True, tag=10):
@@ -536,8 +541,9 @@ class RemoveRetention(Row, frozen=True, tag=41):
 class ForgetKey(Row, frozen=True, tag=42):
     """Erase the values of ``key`` that were replaced before the current log entry.
 
-    A history has no holes, so this moves the start of the key's retained history to the key's last
-    change, and compacts the store's history as far as :class:`Compact` can. It ends all pins.
+    A history has no holes, so this moves the start of the key's retained history, and of its
+    folder's, to the key's last change. It also compacts the shared history as far as it can, and
+    ends all pins.
     """
 
     request_id: str
@@ -657,6 +663,7 @@ type PlainCommand = (
     | LeaseKeepAlives
     | LeaseRevoke
     | Compact
+    | CompactShared
     | ChangeUsers
     | Begin
     | SetAlarm

@@ -13,8 +13,8 @@ the event loop never stalls.
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, MutableSequence, Sequence
-from itertools import chain, islice, repeat
-from operator import attrgetter, itemgetter, methodcaller, mul
+from itertools import accumulate, chain, islice, repeat
+from operator import add, attrgetter, itemgetter, methodcaller, mul
 from typing import Final, cast
 
 from kvorum.mvcc.hashing import PRIME, event_factor, event_factors, revision_factors
@@ -204,6 +204,11 @@ _STRIDE: Final = 64
 """The number of backward steps that ``record_at`` takes before it searches forward for a while."""
 
 
+def event_bytes(key: bytes, previous: Record | None) -> int:
+    """Return what a change of ``key`` that replaced ``previous`` costs in a history."""
+    return EVENT_BYTES + len(key) + (0 if previous is None else len(previous.value))
+
+
 class EventHistory:
     """The events of the revisions after ``compacted_revision``, up to ``newest``.
 
@@ -243,7 +248,7 @@ class EventHistory:
 
     @property
     def size_bytes(self) -> int:
-        """The size of all retained events: keys, replaced values, and EVENT_BYTES each."""
+        """The size of all retained events (:func:`event_bytes`), and of their messages."""
         return self._size - self._first_size
 
     @property
@@ -360,6 +365,25 @@ class EventHistory:
         self._size += sum(map(len, map(_value_of, records)))
         self.tombstones.add_all(keys, revision)
 
+    def charge(self, size_bytes: int) -> None:
+        """Add the size of its message to the size of the newest revision."""
+        self._size += size_bytes
+
+    def charge_loaded(self, charges: list[tuple[int, int]]) -> None:
+        """Add their messages to the sizes of loaded revisions, as (revision, size) in order."""
+        added = number = 0
+        for segment in self._segments if charges else []:
+            sizes = segment.sizes
+            steps = [added] + [0] * len(sizes)  # what each revision adds to the totals after it
+            while number < len(charges) and charges[number][0] < segment.start + len(sizes):
+                revision, size_bytes = charges[number]
+                steps[revision - segment.start + 1] = size_bytes
+                added += size_bytes
+                number += 1
+            segment.sizes = array("Q", map(add, sizes, accumulate(steps), strict=False))
+        self._size += added
+        self._full_size += added
+
     # --- Reading --------------------------------------------------------------------------
 
     def record_at(
@@ -416,6 +440,29 @@ class EventHistory:
                 if len(events) >= limit:
                     break
         return events
+
+    def piece(self, after: int, until: int, bytes_max: int) -> tuple[list[Entry], list[int]]:
+        """Return the first revisions in (``after``, ``until``] that fit ``bytes_max``, or one.
+
+        The second list has the running totals of their sizes, before and after each of them.
+        """
+        segment = self._segment_of(after + 1)
+        sizes, first = segment.sizes, after + 1 - segment.start
+        end = min(until + 1 - segment.start, len(sizes))
+        most, last = sizes[first] + bytes_max, self._size_after(segment, end - 1)
+        if last > most and end > first + 1:
+            end = max(first + 1, bisect_right(sizes, most, first, end) - 1)
+            last = sizes[end]
+        return list(segment.entries[first:end]), [*sizes[first:end], last]
+
+    def _size_after(self, segment: Segment, position: int) -> int:
+        """Return the running total of sizes after the revision at a position in a segment."""
+        revision = segment.start + position
+        if revision == self.newest:
+            return self._size
+        if position + 1 < len(segment.sizes):
+            return segment.sizes[position + 1]
+        return self._segment_of(revision + 1).sizes[0]
 
     def may_have_key_in(self, bounds: list[bytes], after: int) -> bool:
         """Return False only if no event after a recent revision has a key in any of some ranges.

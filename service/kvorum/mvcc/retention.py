@@ -11,13 +11,13 @@ Backups contain the declarations (:mod:`kvorum.mvcc.members`) but no rows.
 """
 
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.commands import SetRetention
 from kvorum.mvcc.hashing import combine
-from kvorum.mvcc.retention_table import RetentionTable, TableView
+from kvorum.mvcc.retention_table import RetentionTable, Sweeper, TableView
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import (
     PREFIX_OVERLAPS_MESSAGE,
@@ -32,6 +32,7 @@ from kvorum.mvcc.types import (
 from kvorum.schemas.conventions import DECLARATIONS_MAX
 
 _NEVER: Final = 1 << 62
+_REPLAY_STEP: Final = 1024
 
 
 class Retention:
@@ -41,13 +42,13 @@ class Retention:
     actual size instead would keep deletes from freeing space.
     """
 
-    __slots__ = ("_bounds", "_expiry_ms", "_is_settled", "_sweeping", "reserved_bytes", "tables")
+    __slots__ = ("_bounds", "_expiry_ms", "_is_settled", "_sweeper", "reserved_bytes", "tables")
 
     def __init__(self, tables: Iterable[RetentionTable] = ()) -> None:
         self.tables: list[RetentionTable] = []
         self.reserved_bytes = 0
         self._bounds: list[bytes] = []  # the start and the end of each prefix
-        self._sweeping: list[RetentionTable] = []  # including removed ones
+        self._sweeper = Sweeper()
         # These two only decide when the limits are checked, so replicas may differ in them.
         self._expiry_ms = _NEVER  # No row is too old until this log time.
         # False makes the next entry check all tables: one has changed, or its start has no time.
@@ -75,7 +76,7 @@ class Retention:
     @property
     def needs_sweep(self) -> bool:
         """Whether dropped rows are still in memory, to be freed by the next batch."""
-        return bool(self._sweeping)
+        return self._sweeper.has_work
 
     def views(self) -> list[TableView]:
         return [table.view() for table in self.tables]
@@ -152,7 +153,7 @@ class Retention:
 
     def remove(self, table: RetentionTable) -> None:
         table.drop_all()
-        self._note_dropped(table)
+        self._sweeper.note(table)
         self._use([other for other in self.tables if other is not table])
 
     def forget(self, key: bytes) -> None:
@@ -160,8 +161,13 @@ class Retention:
         table = self.table_of(key)
         if table is not None:
             table.drop(table.until_last_change_of(key), StartReason.FORGET)
-            self._note_dropped(table)
+            self._sweeper.note(table)
             self._is_settled = False
+
+    def move_start(self, table: RetentionTable, start: Start) -> None:
+        """Give a table the start that it had on a node, which is not before its present one."""
+        table.move_start(start)
+        self._sweeper.note(table)
 
     def start_changesets(self, revision: int) -> None:
         """Note that the tables record their partial changesets only after ``revision``."""
@@ -183,7 +189,7 @@ class Retention:
 
     def has_work(self, store: Store) -> bool:
         """Return whether the entry that ``store`` is applying needs :meth:`record`."""
-        if self._sweeping or not self._is_settled:
+        if self._sweeper.has_work or not self._is_settled:
             return True
         if not self._bounds:
             return False
@@ -198,37 +204,59 @@ class Retention:
         """
         step_keys = store.thresholds.step_keys
         touched: list[RetentionTable] = []
-        revision = ordinal = examined = changeset = 0
-        previous: RetentionTable | None = None  # the table of the preceding event
         if self.tables:
-            for event, time_ms in store.timed_events(store.compactable_revision):
-                ordinal = ordinal + 1 if event.revision == revision else 0
-                revision = event.revision
-                table = self.table_of(event.key)
-                if with_changesets and not ordinal:
-                    changeset = attributions.labels.find(revision).changeset or revision
-                    if changeset != revision:
-                        self._note_continuation(changeset, table)
-                elif with_changesets and table is not previous:
-                    _mark_partial(changeset, table, previous)
-                previous = table
-                # A single revision that exceeds the budget has become the start.
-                if table is not None and revision > table.start.revision:
-                    _copy(table, event, ordinal, time_ms, attributions)
-                    if table not in touched:
-                        touched.append(table)
-                examined += 1
-                if examined % step_keys == 0:
-                    self._enforce_budgets(touched)
-                    yield
-                    self._sweep(step_keys)
-                    yield
+            events = store.timed_events(store.compactable_revision)
+            yield from self._copy_events(
+                events, attributions, touched, step_keys, with_changesets=with_changesets
+            )
         is_due = not self._is_settled or store.time_ms > self._expiry_ms
         if is_due:
             self._expiry_ms = _NEVER
             self._is_settled = True
         self._enforce_limits(self.tables if is_due else touched, store.time_ms, unix_ms)
-        self._sweep(step_keys)
+        self._sweeper.sweep(step_keys)
+
+    def replay(self, events: Sequence[tuple[Event, int]], attributions: Attributions) -> None:
+        """Copy the events of whole revisions from a backup, and enforce the budgets."""
+        steps = self._copy_events(events, attributions, [], _REPLAY_STEP, with_changesets=True)
+        for _ in steps:
+            pass
+        self._enforce_budgets(self.tables)
+        self._sweeper.sweep(_NEVER)
+
+    def _copy_events(
+        self,
+        events: Iterable[tuple[Event, int]],
+        attributions: Attributions,
+        touched: list[RetentionTable],
+        step_keys: int,
+        *,
+        with_changesets: bool,
+    ) -> Iterator[None]:
+        """Add events with their log times to their tables, and list those in ``touched``."""
+        revision = ordinal = changeset = 0
+        previous: RetentionTable | None = None  # the table of the preceding event
+        for examined, (event, time_ms) in enumerate(events, 1):
+            ordinal = ordinal + 1 if event.revision == revision else 0
+            revision = event.revision
+            table = self.table_of(event.key)
+            if with_changesets and not ordinal:
+                changeset = attributions.labels.find(revision).changeset or revision
+                if changeset != revision:
+                    self._note_continuation(changeset, table)
+            elif with_changesets and table is not previous:
+                _mark_partial(changeset, table, previous)
+            previous = table
+            # A single revision that exceeds the budget has become the start.
+            if table is not None and revision > table.start.revision:
+                table.add_event(event, ordinal, time_ms, attributions)
+                if table not in touched:
+                    touched.append(table)
+            if examined % step_keys == 0:
+                self._enforce_budgets(touched)
+                yield
+                self._sweeper.sweep(step_keys)  # This is at least as many as one step can add.
+                yield
 
     def _note_continuation(self, changeset: int, written: RetentionTable | None) -> None:
         """Mark a changeset as partial in the other tables that have its start."""
@@ -239,7 +267,7 @@ class Retention:
     def _enforce_budgets(self, tables: list[RetentionTable]) -> None:
         for table in tables:
             table.drop(table.beyond_budget(table.declaration.bytes_max), StartReason.BUDGET)
-            self._note_dropped(table)
+            self._sweeper.note(table)
 
     def _enforce_limits(self, tables: list[RetentionTable], now_ms: int, unix_ms: int) -> None:
         self._enforce_budgets(tables)
@@ -247,43 +275,21 @@ class Retention:
             expiry_ms = table.expiry_ms
             if expiry_ms is not None and now_ms > expiry_ms:
                 table.drop(table.beyond_age(table.declaration.age_s_max, now_ms), StartReason.AGE)
-                self._note_dropped(table)
+                self._sweeper.note(table)
             table.fill_in_start_time(unix_ms)
             if not table.start.unix_ms:
                 self._is_settled = False
         self._expiry_ms = min(self._expiry_ms, _first_expiry_ms(tables))
 
-    def _note_dropped(self, table: RetentionTable) -> None:
-        if table.needs_sweep and table not in self._sweeping:
-            self._sweeping.append(table)
-
-    def _sweep(self, count: int) -> None:
-        """Free about ``count`` dropped rows, which is at least as many as one step can add."""
-        sweeping = self._sweeping
-        while count > 0 and sweeping:
-            count -= sweeping[-1].sweep()
-            if not sweeping[-1].needs_sweep:
-                sweeping.pop()
-
     def drain(self) -> Iterator[None]:
         """Discard all tables in small steps, yielding to avoid a long pause."""
         for table in self.tables:
             self.remove(table)
-        while self._sweeping:
-            self._sweep(1)
-            yield
+        yield from self._sweeper.drain()
 
 
 def _prefix_of(table: RetentionTable) -> bytes:
     return table.declaration.prefix
-
-
-def _copy(
-    table: RetentionTable, event: Event, ordinal: int, time_ms: int, attributions: Attributions
-) -> None:
-    attribution = attributions.find(event.revision)
-    table.labels.add(event.revision, attributions.labels.find(event.revision))
-    table.add(event.key, event.previous, (event.revision, ordinal), time_ms, attribution)
 
 
 def _mark_partial(changeset: int, *tables: RetentionTable | None) -> None:

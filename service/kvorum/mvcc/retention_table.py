@@ -25,11 +25,12 @@ from zlib import crc32
 from msgspec import Struct, msgpack
 from msgspec.structs import replace
 
+from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.changesets import Labels, LabelsView, PartialChangesets, PartialView
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.event_history import event_bytes
 from kvorum.mvcc.hashing import PRIME, combine, retained_digest
 from kvorum.mvcc.keys import OrderedKeys
-from kvorum.mvcc.types import Attribution, Declaration, KeyRange, Record, Start, StartReason
+from kvorum.mvcc.types import Attribution, Declaration, Event, KeyRange, Record, Start, StartReason
 
 CHUNK_ROWS: Final = 256
 
@@ -43,7 +44,8 @@ class RetainedChange(Struct, frozen=True, gc=False, order=True):
     """A row of a table. Its first three fields are unique, and order the index.
 
     ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
-    time. With the default ``ordinal``, it sorts before the rows of its key and revision.
+    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A table's
+    first row of a revision is charged the ``message_bytes`` of that revision's message.
     """
 
     key: bytes
@@ -52,6 +54,7 @@ class RetainedChange(Struct, frozen=True, gc=False, order=True):
     previous: Record | None = None
     time_ms: int = 0
     attribution: Attribution | None = None
+    message_bytes: int = 0
     size_before: int = 0
     digest_before: int = 0
 
@@ -123,6 +126,16 @@ def _head_digest(declaration: Declaration, start: Start) -> int:
     return crc32(msgpack.encode((declaration, start)))
 
 
+def start_digest(start: Start) -> int:
+    return crc32(msgpack.encode(start))
+
+
+def is_within(inner: KeyRange, outer: KeyRange) -> bool:
+    """Return whether ``outer`` contains all keys of ``inner``."""
+    ends_within = outer.end is None or (inner.end is not None and inner.end <= outer.end)
+    return outer.start <= inner.start and ends_within
+
+
 class RetentionTable:
     """The changes of one prefix after ``start``, in order, with an index by key and revision.
 
@@ -134,6 +147,7 @@ class RetentionTable:
         "_dropped",
         "_head_digest",
         "_index",
+        "_newest",
         "_rows",
         "_size",
         "declaration",
@@ -148,6 +162,7 @@ class RetentionTable:
         self._dropped: deque[list[RetainedChange]] = deque()
         self._size = 0  # running totals, including dropped rows
         self._digest = 0
+        self._newest = 0  # the revision of the last row that was added
         self.labels = Labels()
         self.partial = PartialChangesets()
         self._set_head(declaration, start)
@@ -178,6 +193,11 @@ class RetentionTable:
         return self._rows[0].time_ms + age_s_max * 1000 if age_s_max and self._rows else None
 
     @property
+    def oldest_ms(self) -> int | None:
+        """The log time of the oldest row, if there is one."""
+        return self._rows[0].time_ms if self._rows else None
+
+    @property
     def needs_sweep(self) -> bool:
         return bool(self._dropped)
 
@@ -190,6 +210,26 @@ class RetentionTable:
             self.labels.view(self.start.revision),
             self.partial.view(),
         )
+
+    def copy(self) -> RetentionTable:
+        """Return an equal table that shares only the records with this one."""
+        view, other = self.view(), RetentionTable(self.declaration, self.start)
+        for row in view.rows:
+            position = row.revision, row.ordinal
+            other.add(
+                row.key,
+                row.previous,
+                position,
+                row.time_ms,
+                row.attribution,
+                message_bytes=row.message_bytes,
+            )
+        for revision, label in view.labels.rows:
+            other.labels.add(revision, label)
+        for changeset in view.partial.numbers:
+            other.partial.add(changeset)
+        other.partial.until = view.partial.until
+        return other
 
     def _rows_digest(self) -> int:
         return (self._digest - self._rows[0].digest_before) % PRIME if self._rows else 0
@@ -287,16 +327,35 @@ class RetentionTable:
         position: tuple[int, int],
         time_ms: int,
         attribution: Attribution | None,
-    ) -> None:
-        """Append a change that replaced ``previous``. ``position`` is its revision and ordinal."""
-        revision, ordinal = position
-        row = RetainedChange(
-            key, revision, ordinal, previous, time_ms, attribution, self._size, self._digest
-        )
+        *,
+        message_bytes: int = 0,
+    ) -> int:
+        """Append a change that replaced ``previous``, and return its size.
+
+        ``position`` is its revision and ordinal.
+        """
+        totals = self._size, self._digest
+        row = RetainedChange(key, *position, previous, time_ms, attribution, message_bytes, *totals)
+        self._newest = row.revision
         self._rows.append(row)
         self._index.add(row)
-        self._size += EVENT_BYTES + len(key) + (0 if previous is None else len(previous.value))
+        size_bytes = event_bytes(key, previous) + message_bytes
+        self._size += size_bytes
         self._digest = (self._digest + digest_of(row)) % PRIME
+        return size_bytes
+
+    def add_event(
+        self, event: Event, ordinal: int, time_ms: int, attributions: Attributions
+    ) -> int:
+        """Append an event with its revision's author and label, and return its size."""
+        revision, message_bytes = event.revision, 0
+        if revision != self._newest:
+            self.labels.add(revision, attributions.labels.find(revision))
+            message_bytes = attributions.message_bytes(revision)
+        position, attribution = (revision, ordinal), attributions.find(revision)
+        return self.add(
+            event.key, event.previous, position, time_ms, attribution, message_bytes=message_bytes
+        )
 
     def mark_partial(self, changeset: int) -> None:
         """Record that a changeset has also written outside of the prefix."""
@@ -316,10 +375,19 @@ class RetentionTable:
         """Move the start past ``discards``, if there are any."""
         last = discards.last
         if last is not None:
-            self._dropped.extend(self._rows.take_first(discards.changes))
             unix_ms = 0 if last.attribution is None else last.attribution.unix_ms
-            self._set_head(self.declaration, Start(last.revision, last.time_ms, unix_ms, reason))
-            self.partial.drop(last.revision)
+            self.move_start(Start(last.revision, last.time_ms, unix_ms, reason))
+
+    def move_start(self, start: Start) -> int:
+        """Move the start to a later one, and return the size of the rows that this drops."""
+        size_bytes = 0
+        if self._rows:
+            discards = self.until(start.revision)
+            self._dropped.extend(self._rows.take_first(discards.changes))
+            size_bytes = discards.size_bytes
+        self._set_head(self.declaration, start)
+        self.partial.drop(start.revision)
+        return size_bytes
 
     def drop_all(self) -> None:
         """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""
@@ -341,6 +409,37 @@ class RetentionTable:
 
 def digest_of(row: RetainedChange) -> int:
     """Return a row's contribution to the hash of its table."""
-    return retained_digest(
-        row.key, row.previous, (row.revision, row.ordinal, row.time_ms), row.attribution
-    )
+    position = row.revision, row.ordinal, row.time_ms
+    digest = retained_digest(row.key, row.previous, position, row.attribution)
+    return digest + row.message_bytes * row.revision
+
+
+class Sweeper:
+    """Frees the rows that tables have dropped, a few at a time. This changes no result."""
+
+    __slots__ = ("_tables",)
+
+    def __init__(self) -> None:
+        self._tables: dict[RetentionTable, None] = {}  # including removed ones
+
+    @property
+    def has_work(self) -> bool:
+        return bool(self._tables)
+
+    def note(self, table: RetentionTable) -> None:
+        """Remember a table if it has dropped rows."""
+        if table.needs_sweep:
+            self._tables[table] = None
+
+    def sweep(self, count: int) -> None:
+        """Free about ``count`` dropped rows."""
+        while count > 0 and self._tables:
+            table = self._tables.popitem()[0]
+            count -= table.sweep()
+            self.note(table)
+
+    def drain(self) -> Iterator[None]:
+        """Free all dropped rows, yielding after each chunk."""
+        while self._tables:
+            self.sweep(1)
+            yield

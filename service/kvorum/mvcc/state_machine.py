@@ -18,7 +18,10 @@ from kvorum.mvcc.commands import (
     REPEATABLE,
     UNSTAMPED,
     Command,
+    Compact,
+    CompactShared,
     EtcdTxn,
+    ForgetKey,
     InChangeset,
     LeaseRevoke,
     Mode,
@@ -31,6 +34,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.ended_leases import SWEPT_ROWS, EndedLeases
 from kvorum.mvcc.fingerprints import fingerprint_of
+from kvorum.mvcc.folder_histories import FolderHistories
 from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
     CHANGESETS_LEVEL,
@@ -40,13 +44,19 @@ from kvorum.mvcc.format_level import (
     TEAMS_LEVEL,
     WHOLE_LEASES_LEVEL,
 )
-from kvorum.mvcc.history_sources import HistorySource, choose_source, source_of_changeset
+from kvorum.mvcc.history_sources import (
+    HistorySource,
+    WindowSource,
+    choose_source,
+    source_of_changeset,
+)
 from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.members import ClusterRecords, Introductions, MemberProgress
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.pins import Pins
 from kvorum.mvcc.quota import Quota
 from kvorum.mvcc.results import in_form_of
+from kvorum.mvcc.retained_changes import RetainedFrame, retained_frames
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.snapshot import FrozenState, backup_of, hash_of
 from kvorum.mvcc.store import Store, StoreReads
@@ -54,6 +64,7 @@ from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
 from kvorum.mvcc.tables.catalog import TABLES, contents_with
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
 from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
+from kvorum.mvcc.tables.folder_histories import FOLDER_HISTORIES
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
 from kvorum.mvcc.tables.interface import Contents, State, Table
 from kvorum.mvcc.tables.leases import LEASES
@@ -67,6 +78,7 @@ from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     ANONYMOUS,
     CHANGESET_REFUSED_MESSAGE,
+    EVERYTHING,
     EXPIRED_MESSAGE,
     NOT_PINNED_MESSAGE,
     SUCCESS_MESSAGE,
@@ -81,6 +93,7 @@ from kvorum.mvcc.types import (
     Outcome,
     Repeated,
     Status,
+    prefix_range,
     single_key,
 )
 
@@ -105,6 +118,7 @@ class StateReads:
         "_store",
         "_visible",
         "ended_leases",
+        "folder_histories",
         "pins",
         "retention",
         "users",
@@ -124,6 +138,8 @@ class StateReads:
     ended_leases: EndedLeases
     pins: Pins
     """These two are for reading only. Installing a snapshot replaces them."""
+    folder_histories: FolderHistories
+    """The folders' own histories, for reading only. Installing a snapshot replaces this object."""
     retention: Retention
     """The retained histories, for reading only. Installing a snapshot replaces this object."""
     users: UsersTable
@@ -151,6 +167,12 @@ class StateReads:
     def compacted_revision(self) -> int:
         """The oldest revision that can be read."""
         return self._store.compacted_revision
+
+    @property
+    def oldest_revision(self) -> int:
+        """The earliest start of the shared history and those of folders."""
+        oldest = self.folder_histories.oldest_revision
+        return self.compacted_revision if oldest is None else min(oldest, self.compacted_revision)
 
     @property
     def history_revisions(self) -> int:
@@ -292,6 +314,10 @@ _TRIM_ENTRIES: Final = 64
 """Compacted times and authors are freed once in this many entries."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
 _NEVER: Final = 1 << 62
+_IN_STEPS: Final = frozenset(
+    (EtcdTxn, LeaseRevoke, InChangeset, PinChangeset, Compact, CompactShared, ForgetKey)
+)
+"""The commands that can take long."""
 _TABLE_OF: Final = {command: table for table in TABLES for command in table.commands}
 
 
@@ -348,14 +374,34 @@ class StateMachine(StateReads):
 
     def history_of(self, keys: KeyRange) -> HistorySource:
         """Return the longest history that covers all of ``keys``, as of ``complete_revision``."""
-        revision = self.complete_revision
-        return choose_source(keys, self._visible, revision, self._attributions, self.retention)
+        return choose_source(self._window(keys), self.retention, self.folder_histories)
 
     def history_of_changeset(self, changeset: int) -> HistorySource:
         """Return the history from which to read a changeset, as of ``complete_revision``."""
-        return source_of_changeset(
-            changeset, self._visible, self.complete_revision, self._attributions, self.retention
-        )
+        window = self._window(EVERYTHING)
+        return source_of_changeset(changeset, window, self.retention, self.folder_histories)
+
+    def folder_reach(self, folder: bytes) -> tuple[int, int]:
+        """Return the revision after which the history has every change of a whole folder.
+
+        The second number is the Unix time of that revision in milliseconds, or 0 if it is unknown.
+        """
+        start, window = self.folder_histories.start_of(folder), self._window(EVERYTHING)
+        starts = [(window.oldest_revision, window.oldest_unix_ms)]
+        if start is not None:
+            starts.append((start.revision, start.unix_ms))
+        if (table := self.retention.containing(prefix_range(folder))) is not None:
+            starts.append((table.start.revision, table.start.unix_ms))
+        return min(starts)
+
+    def _window(self, keys: KeyRange) -> WindowSource:
+        return WindowSource(self._visible, self.complete_revision, keys, self._attributions)
+
+    def retained_frames_after(self, revision: int) -> Iterator[RetainedFrame]:
+        """Return what a continuous backup needs to continue the retained histories."""
+        if self._level < TEAMS_LEVEL:
+            return iter(())
+        return retained_frames(self.retention, self._attributions, revision)
 
     def applying_request_ids(self) -> set[str]:
         """Return the request IDs in the partly applied entry, if there is one."""
@@ -423,6 +469,9 @@ class StateMachine(StateReads):
         stamp, commands = decode_batch(data)
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
+        if self.folder_histories.floor is None and self._level >= TEAMS_LEVEL:
+            self.folder_histories.begin(self._store, self._attributions)
+            self._attributions.charged_after = self._store.revision
         self._quota.begin(stamp, len(data))
         authors: list[Author] = []
         if self.users.counters.mode is not _OFF:
@@ -432,23 +481,19 @@ class StateMachine(StateReads):
             authors = authors_of(commands, self.users)
         results: list[Outcome] = []
         for kind, run in groupby(commands, type):
-            if (
-                kind is EtcdTxn
-                or kind is LeaseRevoke
-                or kind is InChangeset
-                or kind is PinChangeset
-            ):
+            if kind in _IN_STEPS:
                 break
             results += self._execute(kind, list(run), index)
-        else:  # Most entries cannot take long, and need no generator.
+        else:  # Most entries have nothing more to do before their end.
             deadline_ms = self._leases.first_deadline_ms
             has_expiries = deadline_ms is not None and deadline_ms <= time_ms
             if not (
                 has_expiries or self.ended_leases.cut_short or self.retention.has_work(self._store)
             ):
                 self._attribute(stamp, authors, results)
-                return self._finish(index, stamp, results)
-        self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
+                self._steps = self._finish(index, stamp, results)
+        if self._steps is None:
+            self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
         self._sliced = commands
         return self.resume()
 
@@ -484,11 +529,11 @@ class StateMachine(StateReads):
                     results.append(outcome)
             elif kind is PinChangeset:
                 yield from self._pin(cast("list[PinChangeset]", list(run)), stamp, results)
-            elif kind is EtcdTxn or (kind is LeaseRevoke and whole):
-                for command in cast("list[EtcdTxn | LeaseRevoke]", list(run)):
+            elif kind in _IN_STEPS and (whole or kind is not LeaseRevoke):
+                for command in cast("list[EtcdTxn | LeaseRevoke | Compact | ForgetKey]", list(run)):
                     outcome = self._earlier_outcome(command)
                     if outcome is None:
-                        outcome = yield from self._execution.execute_in_steps(command, time_ms)
+                        outcome = yield from self._execute_in_steps(command, stamp)
                         outcome = self._record(command, outcome, index)
                     results.append(outcome)
             else:
@@ -504,8 +549,35 @@ class StateMachine(StateReads):
             stamp.unix_ms,
             with_changesets=self._level >= CHANGESETS_LEVEL,
         )
-        self._attributions.labels.trim(self.compacted_revision)
-        return self._finish(index, stamp, results)
+        self._attributions.labels.trim(self._store.held_revision)
+        return (yield from self._finish(index, stamp, results))
+
+    def _execute_in_steps(
+        self, command: EtcdTxn | LeaseRevoke | Compact | ForgetKey, stamp: Stamp
+    ) -> Generator[None, None, Outcome]:
+        if isinstance(command, (Compact, ForgetKey)):
+            return self._execute_compaction(command, stamp)
+        return self._execution.execute_in_steps(command, self._outcomes.now_ms)
+
+    def _execute_compaction(
+        self, command: Compact | ForgetKey, stamp: Stamp
+    ) -> Generator[None, None, Outcome]:
+        """Execute a command that compacts the shared history, after the folders have their turn."""
+        store, runs, folders = self._store, self._attributions, self.folder_histories
+        if folders.floor is None:
+            return self._execute_new(command)
+        if isinstance(command, ForgetKey):
+            yield from folders.keep(store, runs, store.compactable_revision, stamp)
+            folders.forget(command.key)
+        elif command.revision <= store.revision:
+            until = min(command.revision, store.compactable_revision)
+            if isinstance(command, CompactShared):
+                yield from folders.keep(store, runs, until, stamp)
+            elif command.revision >= self.oldest_revision:
+                yield from folders.erase(store, runs, until)
+                store.compact(until)
+                return self._execution.succeeded(command, store.time_ms, 0)
+        return self._execute_new(command)
 
     def _pin(
         self, commands: list[PinChangeset], stamp: Stamp, results: list[Outcome]
@@ -541,6 +613,7 @@ class StateMachine(StateReads):
         if not outcome.changed:
             return outcome
         self._attributions.labels.add(outcome.revision, label)
+        store.charge_message(self._attributions.message_bytes(outcome.revision))
         return replace(outcome, changeset=label.changeset or outcome.revision)
 
     def _label_for(self, asked: Label, author: Author) -> Label | None:
@@ -563,6 +636,8 @@ class StateMachine(StateReads):
         if changeset > store.compacted_revision:
             return runs.find(changeset), runs.labels.find(changeset)
         table = self.retention.holding(changeset)
+        if table is None:
+            table = self.folder_histories.home_of(changeset)
         row = None if table is None else table.first_of(changeset)
         if table is not None and row is not None:
             return row.attribution, table.labels.find(changeset)
@@ -582,16 +657,21 @@ class StateMachine(StateReads):
         else:
             self._attributions.add_entry(after, until, stamp.unix_ms, authors, results)
 
-    def _finish(self, index: int, stamp: Stamp, results: list[Outcome]) -> list[Outcome]:
-        time_ms = self._outcomes.now_ms
+    def _finish(
+        self, index: int, stamp: Stamp, results: list[Outcome]
+    ) -> Generator[None, None, list[Outcome]]:
+        store, time_ms = self._store, self._outcomes.now_ms
+        until = self._compaction_target(stamp)
+        if self.folder_histories.floor is not None:
+            yield from self.folder_histories.end_entry(store, self._attributions, until, stamp)
         if self._tables_due_ms <= time_ms:
             self._run_due_tables()
         self._quota.settle()
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
-            self._compact_history(stamp, time_ms)
+            store.compact(until)
         if not index % _TRIM_ENTRIES:
-            self._attributions.trim(self.compacted_revision)
+            self._attributions.trim(store.held_revision)
             self.ended_leases.sweep(SWEPT_ROWS, self._can_revert)
         self.applied_index = index
         return results
@@ -604,14 +684,18 @@ class StateMachine(StateReads):
                 table.run_due(state)
         self._after_table_change(state)
 
-    def _compact_history(self, stamp: Stamp, time_ms: int) -> None:
-        """Enforce the history's limits, but spare recent revisions up to their own size limit."""
-        store, spared = self._store, None
+    def _compaction_target(self, stamp: Stamp) -> int:
+        """Return the revision to compact to, which spares recent ones up to their own limit."""
+        store = self._store
+        if stamp == UNSTAMPED:  # whose zeros are not limits
+            return 0
+        oldest_ms = store.time_ms - stamp.history_age_s_max * 1000
+        until = store.surplus(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max)
         if stamp.history_age_s_min and _exceeds_limits(store, stamp):
-            recent_ms = time_ms - stamp.history_age_s_min * 1000
-            spared = store.surplus(store.revision, recent_ms, stamp.history_recent_bytes_max)
-        oldest_ms = time_ms - stamp.history_age_s_max * 1000
-        store.evict(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max, spared)
+            recent_ms = store.time_ms - stamp.history_age_s_min * 1000
+            recent_bytes_max = stamp.history_recent_bytes_max
+            until = min(until, store.surplus(store.revision, recent_ms, recent_bytes_max))
+        return min(until, store.compactable_revision)
 
     def due_ms(self, stamp: Stamp) -> int | None:
         """Return the log time at which a lease next expires, or a table or history has work.
@@ -622,7 +706,9 @@ class StateMachine(StateReads):
         store = self._store
         is_excessive = _exceeds_limits(store, stamp)
         may_wait = stamp.history_age_s_min and store.history_bytes <= stamp.history_recent_bytes_max
-        if store.needs_sweep or self.retention.needs_sweep or (is_excessive and not may_wait):
+        folders = self.folder_histories
+        needs_sweep = store.needs_sweep or self.retention.needs_sweep or folders.needs_sweep
+        if needs_sweep or (is_excessive and not may_wait):
             return self.time_ms
         oldest_ms = store.oldest_event_ms
         if oldest_ms is not None and is_excessive:
@@ -632,8 +718,11 @@ class StateMachine(StateReads):
         retained_ms = self.retention.expiry_ms
         if retained_ms is not None:
             retained_ms += HISTORY_STEP_MS
+        folders_ms = folders.oldest_ms
+        if folders_ms is not None:
+            folders_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
         tables_ms = None if self._tables_due_ms == _NEVER else self._tables_due_ms
-        due = (self._leases.first_deadline_ms, tables_ms, oldest_ms, retained_ms)
+        due = (self._leases.first_deadline_ms, tables_ms, oldest_ms, retained_ms, folders_ms)
         return min((due_ms for due_ms in due if due_ms is not None), default=None)
 
     def hold_history(self, revision: int) -> None:
@@ -764,6 +853,7 @@ class StateMachine(StateReads):
         self._outcomes = state[OUTCOMES]
         self.ended_leases = state[ENDED_LEASES]
         self.pins = state[PINS]
+        self.folder_histories = state[FOLDER_HISTORIES]
         self.retention = state[RETENTION]
         self.users = state[USERS]
         self._steps, self._sliced = None, ()

@@ -17,7 +17,7 @@ from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Put, PutOp
-from kvorum.mvcc.event_history import EventHistory
+from kvorum.mvcc.event_history import Entry, EventHistory
 from kvorum.mvcc.hashing import (
     PRIME,
     combine,
@@ -581,6 +581,16 @@ class Store(StoreReads):
         """
         return self._history.may_have_key_in(bounds, self.compactable_revision)
 
+    def history_piece(
+        self, after: int, until: int, bytes_max: int
+    ) -> tuple[list[Entry], list[int]]:
+        """Return some revisions and their sizes; see :meth:`EventHistory.piece`."""
+        return self._history.piece(after, until, bytes_max)
+
+    def charge_message(self, size_bytes: int) -> None:
+        """Count the message of the newest revision toward the size of the history."""
+        self._history.charge(size_bytes)
+
     def add_empty_first_revision(self) -> None:
         """Create an empty revision 1. The history must be empty."""
         self.revision = max(self.revision, 1)
@@ -743,24 +753,16 @@ class Store(StoreReads):
     def compact(self, revision: int) -> None:
         """Discard the history before ``revision``, but nothing from the current batch.
 
-        This takes effect at once. The memory is freed incrementally, here and in :meth:`evict`.
+        This takes effect at once. The memory is freed incrementally, by this and later calls.
         """
         assert revision <= self.revision, "cannot compact a future revision"
         self._history.forget(min(revision, self.compactable_revision))
         self._history.sweep()
 
-    def evict(
-        self, revisions_max: int, oldest_allowed_ms: int, bytes_max: int, spared: int | None = None
-    ) -> None:
-        """Compact the history to meet the retention limits on count, age and size.
-
-        Revisions after ``spared`` are kept, and so are those of the current batch.
-        """
-        limit = self.surplus(revisions_max, oldest_allowed_ms, bytes_max)
-        if spared is not None:
-            limit = min(limit, spared)
-        self._history.forget(min(limit, self.compactable_revision))
-        self._history.sweep()
+    @property
+    def held_revision(self) -> int:
+        """The revision after which events are compacted, if at all, but still in memory."""
+        return min(self._history.compacted_revision, self._history.held)
 
     def hold(self, revision: int) -> None:
         """Keep the events after ``revision`` for :meth:`timed_events`, replacing any other hold."""
@@ -798,6 +800,10 @@ class Store(StoreReads):
         else:
             change = overwrite_digest(crc, previous, record)
         self._history.add(event, time_ms, change)
+
+    def charge_loaded(self, charges: list[tuple[int, int]]) -> None:
+        """Count the messages of loaded revisions, given as (revision, size) in order."""
+        self._history.charge_loaded(charges)
 
     def freeze(self, *, with_past: bool = True) -> StoreView:
         """Return a point-in-time view of the store for a snapshot. Only one may be open."""

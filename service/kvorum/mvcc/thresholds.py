@@ -19,6 +19,8 @@ class Thresholds(Struct, frozen=True, kw_only=True):
     """A batch expires no more leases after deleting this many keys. An empty lease counts as 1."""
     leases_max: int = 1_000_000
     """The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
+    folder_histories_max: int = 256
+    """The most folders that have a history of their own."""
 
     # These decide only how the work is done.
     step_keys: int = 1024

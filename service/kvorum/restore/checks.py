@@ -5,6 +5,7 @@ from pathlib import Path
 
 from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import Declaration
 from kvorum.restore.load import Backup, Restored, RestoreId
 from kvorum.schemas.retention import set_command
@@ -185,7 +186,9 @@ def describe_declarations(backup: Backup) -> Iterator[str]:
     """Say which declarations a restore keeps, and whether they may be older than its keys."""
     if declarations := backup.machine.declarations:
         names = ", ".join(map(_with_limits, declarations))
-        yield f"These prefixes retain their history, which starts empty: {names}."
+        has_rows = backup.machine.level >= TEAMS_LEVEL
+        state = "is restored with the keys" if has_rows else "starts empty"
+        yield f"These prefixes retain their history, which {state}: {names}."
     if backup.full_revision is not None:
         state = "Retention is" if declarations else "No prefix retains its history,"
         yield (

@@ -171,7 +171,7 @@ class Backup(Struct, frozen=True):
     cluster_uid: str = ""
     history: frozenset[str] = frozenset()  # see kvorum.restore.in_place.lineage
     log_end: LogEnd | None = None  # set for a data directory
-    full_revision: int | None = None  # in a continuous backup, that of the state it was replayed on
+    full_revision: int | None = None  # of the full backup, if its segments have no declarations
     users_at: tuple[int, int] = (0, 0)  # the revision and index at the end of a continuous backup
     users_doubt: str = ""  # why its users must not be restored by default
 
@@ -575,8 +575,8 @@ def restore_backup(
 ) -> Restored:
     """Write a loaded backup into ``data_dir``, for the member at ``address`` of a new cluster.
 
-    All ``members`` start as voters. History and request outcomes are discarded, but declared
-    prefixes start a new history. No revision that a client may have seen is reused.
+    All ``members`` start as voters. Request outcomes are discarded, and so is the history
+    outside of declared prefixes. No revision that a client may have seen is reused.
     Users, roles and service tokens are those of ``backup.machine``. Without ``with_users``,
     authentication is disabled. All members must be restored with the same options.
 

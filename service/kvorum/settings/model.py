@@ -279,7 +279,8 @@ class Settings(BaseSettings):
     history_age_s_max: int = Field(366 * 86_400, ge=1, le=366 * 86_400)
     """Maximum age of past revisions, in seconds. The default is a year."""
     history_bytes_max: int = Field(64 * MIB, ge=MIB, le=1 << 40)
-    """Maximum size of past revisions, including an overhead for each change."""
+    """Maximum size of past revisions, including an overhead for each change. Beyond that, each
+    folder keeps a sixteenth of this size, and all folders together keep at most this size."""
     history_age_s_min: int = Field(30, ge=0, le=86_400)
     """Seconds for which revisions are kept beyond HISTORY_REVISIONS_MAX and HISTORY_BYTES_MAX, so
     that a burst of writes does not break lists and watches. The default is 0 if one of those is

@@ -40,6 +40,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Imports of env files that use their own names as `$NAME`"),
     Break("Applications files with `locks: yes` or `on`"),
     Break("Scrapers of a cluster with authentication"),
+    Break("Operators who erase old values with etcd's Compact"),
     Break("Releases without peer TLS", surface=("values.tls.peers had the default",)),
     Break("Releases with a NodePort, LoadBalancer, Ingress or HTTPRoute without TLS"),
     Break("Releases whose generated certificate lacks one of"),

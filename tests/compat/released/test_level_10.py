@@ -63,7 +63,7 @@ def new_node(directory: Path) -> NodeProcess:
     return node
 
 
-def test_a_restore_keeps_the_declarations_of_a_continuous_backup(tmp_path: Path) -> None:
+def test_a_restore_keeps_the_retained_history_of_a_continuous_backup(tmp_path: Path) -> None:
     target = tmp_path / "target"
     target.mkdir()
     with closing(new_node(tmp_path / "source")) as source:
@@ -78,18 +78,22 @@ def test_a_restore_keeps_the_declarations_of_a_continuous_backup(tmp_path: Path)
 
     with closing(new_node(tmp_path / "restored")) as node:
         assert (
-            "retain their history, which starts empty: s/ (1 min, 4.0 KiB)."
+            "retain their history, which is restored with the keys: s/ (1 min, 4.0 KiB)."
             in offline(*restore_words(target, node)).out
         )
         node.start()
         [item] = ask(node, "/retention")["items"]
-        assert item == item | declaration | {"prefix": "s/", "changes": 0, "startReason": "restore"}
+        assert item == item | declaration | {"prefix": "s/", "changes": 2}
         assert all_keys(node)["s/a"]["value"] == 2
         assert level(node) >= RETENTION_LEVEL
-        assert ask(node, "/history/changes?prefix=s/")["items"] == []
+        changes = ask(node, "/history/changes?prefix=s/")["items"]
+        assert [(each["new"]["value"], each["author"]) for each in changes] == [
+            (2, "anonymous"),
+            (1, "anonymous"),
+        ]
 
 
-def test_a_restore_reports_the_declarations_that_its_full_backup_lacks(tmp_path: Path) -> None:
+def test_a_restore_reports_the_declarations_that_its_backup_lacks(tmp_path: Path) -> None:
     target = tmp_path / "target"
     target.mkdir()
     with closing(new_node(tmp_path / "node")) as node:
@@ -97,14 +101,16 @@ def test_a_restore_reports_the_declarations_that_its_full_backup_lacks(tmp_path:
         first = node.put("s/a", 1).json()["revision"]
         with following(tmp_path / "log", node.url, target) as follower:
             await_revision(target, first)
-            assert node.request("PUT", "/retention?prefix=s/", json={"bytesMax": 4096}).is_success
-            await_revision(target, node.put("s/a", 2).json()["revision"])
+            assert node.request("PUT", "/retention?prefix=a/", json={"bytesMax": 4096}).is_success
+            await_revision(target, node.put("a/a", 2).json()["revision"])
             follower.stop()
+        assert node.request("PUT", "/retention?prefix=s/", json={"bytesMax": 4096}).is_success
         node.stop()
         ran = offline(*restore_words(target, node), "--replace")
-        assert "No prefix retains its history, as in the full backup at revision" in ran.out
+        assert "restored with the keys: a/ (any age, 4.0 KiB)." in ran.out
         [advice] = re.findall(r"declare it again: kvorum (.*)", ran.err)
         node.start()
         CommandLine(node.url)(*shlex.split(advice))
-        [item] = ask(node, "/retention")["items"]
+        replayed, item = ask(node, "/retention")["items"]
+        assert (replayed["prefix"], replayed["changes"]) == ("a/", 1)
         assert (item["prefix"], item["bytesMax"], item["ageSecondsMax"]) == ("s/", 4096, None)

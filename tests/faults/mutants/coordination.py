@@ -79,7 +79,7 @@ STATES = (
         "recent-history-unbounded",
         "recent revisions are retained regardless of their size",
         ("twin",),
-        (Edit(StateMachine, "_compact_history", "stamp.history_recent_bytes_max", "1 << 60"),),
+        (Edit(StateMachine, "_compaction_target", "stamp.history_recent_bytes_max", "1 << 60"),),
     ),
     Mutant(
         "extra-revision-compacted",

@@ -1,6 +1,7 @@
 """Mutants of times, authors and retained histories, each with the check that must detect it."""
 
 from kvorum.mvcc.attribution import Attributions
+from kvorum.mvcc.folder_histories import FolderHistories
 from kvorum.mvcc.history_sources import TableSource
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.retention_table import RetentionTable
@@ -60,15 +61,31 @@ RETENTION_VERDICTS = (
         _mutant(
             "past-state-ignores-the-table",
             "a past state is read from the stored keys alone",
-            Edit(TableSource, "_items_at", "merge(retained, stored)", "merge(stored)"),
+            Edit(TableSource, "_items_at", "[self._table]", "[]"),
         ),
         "the state of",
     ),
     (
         _mutant(
-            "backup-without-declarations",
-            "a backup lacks the declarations",
-            Edit(type(retention.RETENTION), "for_backup", "state[self].declarations", "()"),
+            "busy-folder-keeps-stale-rows",
+            "a folder that skips changes keeps its start, which leaves a hole in its history",
+            Edit(FolderHistories, "_copy", "self._move_start(table, start)", "pass"),
+        ),
+        "the folders after|the history of|the state of",
+    ),
+    (
+        _mutant(
+            "forget-spares-the-folder",
+            "erasing a key leaves its values in its folder's history",
+            Edit(StateMachine, "_execute_compaction", "folders.forget(command.key)", "pass"),
+        ),
+        "the folders after|was not forgotten",
+    ),
+    (
+        _mutant(
+            "backup-without-histories",
+            "a backup has the declarations, but not their rows",
+            Edit(type(retention.RETENTION), "for_backup", "state.level >= TEAMS_LEVEL", "False"),
         ),
         "a backup declares",
     ),
@@ -80,7 +97,7 @@ RETENTION = (
     _mutant(
         "large-revision-retained-in-part",
         "the rest of a revision that has become the start is still copied",
-        Edit(Retention, "record", "revision > table.start", "revision >= table.start"),
+        Edit(Retention, "_copy_events", "revision > table.start", "revision >= table.start"),
     ),
     _mutant(
         "age-enforced-only-on-writes",

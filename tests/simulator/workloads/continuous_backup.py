@@ -12,11 +12,13 @@ from msgspec import Struct
 
 from kvorum.errors import Compacted, OutcomeUnknown, Rejected, SnapshotDamaged
 from kvorum.mvcc.changes import BatchHead, Received, Replay, decode_frame, encode_frame
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.service import KvService
 from kvorum.restore.load import load_backup
 from tests.simulator.history import WrongAnswer
+from tests.simulator.history_checks import check_restored
 from tests.simulator.log_clock import CLOCK_FAULTS
 from tests.simulator.memory_fs import MemoryFileSystem
 from tests.simulator.oracle import Oracle
@@ -116,7 +118,10 @@ def _restore(oracle: Oracle, chain: _Chain, until_revision: int, until_ms: int) 
         for block in frozen.blocks():
             restore.add(block)
     restored = restore.finish()
-    check_declarations(oracle, restored, chain.base.applied_index)
+    if machine.level >= TEAMS_LEVEL:
+        check_restored(oracle, restored, replay.revision, None)
+    else:
+        check_declarations(oracle, restored, chain.base.applied_index)
     found = {
         key: Kept(r.value, r.create_revision, r.mod_revision, r.version, r.lease, r.content_type)
         for key, r in restored.store

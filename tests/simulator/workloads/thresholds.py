@@ -21,6 +21,7 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         compared_keys_max=draw(THRESHOLDS.compared_keys_max, 12, 30),
         expire_keys_max=draw(THRESHOLDS.expire_keys_max, 1, 5),
         leases_max=draw(THRESHOLDS.leases_max, 100, 12),
+        folder_histories_max=draw(THRESHOLDS.folder_histories_max, 3, 8),
         step_keys=draw(THRESHOLDS.step_keys, 2, 3, 7),
         puts_min=draw(THRESHOLDS.puts_min, 2, 3),
     )

@@ -78,7 +78,7 @@ def run(store: Store, step: Step) -> None:
         case Compact(part):
             store.compact(int(store.revision * part))
         case Evict(revisions_max, age_ms, bytes_max):
-            store.evict(revisions_max, store.time_ms - age_ms, bytes_max)
+            evict(store, revisions_max, store.time_ms - age_ms, bytes_max)
         case Rebase(bump):
             store.rebase(bump)
 
@@ -111,3 +111,8 @@ def _delete_at(store: Store, revision: int, keys: list[bytes]) -> None:
     for key in keys:
         old = store.get(key)
         assert store.delete_at(revision, key) is old
+
+
+def evict(store: Store, revisions_max: int, oldest_allowed_ms: int, bytes_max: int) -> None:
+    """Compact a store to meet the history's limits, as the end of a batch does."""
+    store.compact(store.surplus(revisions_max, oldest_allowed_ms, bytes_max))

@@ -130,7 +130,7 @@ def test_the_steps_of_a_delete_do_not_depend_on_the_keys_that_remain() -> None:
     while machine.resume() is None:
         steps += 1
     assert machine.count(EVERYTHING) == 4900
-    assert steps <= 4
+    assert steps <= 4 + 2  # Two of them measure the deleted keys for their folder's history.
 
 
 @pytest.mark.parametrize("seed", range(10))

@@ -17,6 +17,7 @@ from kvorum.mvcc.event_history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, 
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Folder, KeyRange, Level, Record, implicit_lease_id, prefix_range
 from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES
+from tests.support.mvcc.store_steps import evict
 
 # --- the present ------------------------------------------------------------------------
 
@@ -222,7 +223,7 @@ def test_evicting_keeps_what_each_limit_allows() -> None:
         for step in range(1, 7):
             store.time_ms = 100 * step
             rewind(store, step)
-        forgetting(store).evict(*limits)
+        evict(forgetting(store), *limits)
         assert store.compacted_revision == oldest, limits
 
 
@@ -248,16 +249,16 @@ def test_a_batch_never_evicts_its_own_events(store: Store) -> None:
     for number in range(6):
         store.put(b"%d" % number, b"1")
     store.compact(6)
-    store.evict(0, 1000, 0)
+    evict(store, 0, 1000, 0)
     assert store.compacted_revision == 0
     store.begin(5)
     store.put(b"a", b"7")
     store.compact(7)
     assert store.compacted_revision == 6
-    store.evict(0, 1000, 0)
+    evict(store, 0, 1000, 0)
     assert (store.compacted_revision, len(store.events(6, 9))) == (6, 1)
     store.begin(5)
-    store.evict(1, 1000, 0)
+    evict(store, 1, 1000, 0)
     assert store.compacted_revision == 7, "each limit counts"
 
 
@@ -305,7 +306,7 @@ def test_memory_of_the_past_is_given_back_in_bounded_steps() -> None:
     store, segments = Store(), 12
     for number in range(segments * SEGMENT_EVENTS):
         store.put(b"%d" % (number % 5), b"22")
-    forgetting(store).evict(store.revision, 0, 1 << 40)  # as after every batch
+    evict(forgetting(store), store.revision, 0, 1 << 40)  # as after every batch
     kept = store._history._segments
     assert len(kept) == segments
     forgetting(store).compact(store.revision)
@@ -313,7 +314,7 @@ def test_memory_of_the_past_is_given_back_in_bounded_steps() -> None:
     left = []
     while len(kept) > 1:
         left.append(len(kept))
-        forgetting(store).evict(0, 0, 0)
+        evict(forgetting(store), 0, 0, 0)
     step = SWEEP_EVENTS // SEGMENT_EVENTS + 1
     assert left == list(range(segments + 1 - step, 1, -step))
 
@@ -323,7 +324,7 @@ def test_memory_is_given_back_as_fast_as_writes_come() -> None:
     for _ in range(4):
         for number in range(batch):
             store.put(b"%d" % (number % 5), b"1")
-        forgetting(store).evict(10, 0, 1 << 40)
+        evict(forgetting(store), 10, 0, 1 << 40)
     assert len(store._history._segments) <= 2
 
 
@@ -331,10 +332,10 @@ def test_few_large_values_are_not_kept_for_long() -> None:
     store, value = Store(), b"x" * (SEGMENT_BYTES // 2)
     for _ in range(20):
         store.put(b"k", value)
-        forgetting(store).evict(2, 0, 1 << 40)
+        evict(forgetting(store), 2, 0, 1 << 40)
     assert len(store._history._segments) <= 3
     forgetting(store).compact(store.revision)
-    forgetting(store).evict(0, 0, 0)
+    evict(forgetting(store), 0, 0, 0)
     assert [segment.entries for segment in store._history._segments] == [[]]
 
 
@@ -368,7 +369,7 @@ def test_tombstones_are_dropped_with_their_events(store: Store) -> None:
     assert len(store._history.tombstones) == 99
     assert values(store, 15) == {b"7": b"1"}
     forgetting(store).compact(store.revision)
-    forgetting(store).evict(0, 0, 0)
+    evict(forgetting(store), 0, 0, 0)
     assert len(store._history.tombstones) == 0
 
 
@@ -384,7 +385,7 @@ def test_deleting_everything_gives_all_memory_back() -> None:
         for number in range(5_000):
             store.delete(b"%d" % number)
         for _ in range(20):
-            forgetting(store).evict(0, 0, 0)
+            evict(forgetting(store), 0, 0, 0)
         after, _peak = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

@@ -220,12 +220,15 @@ def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> 
     name = printable(key)
     preview = client.retention.forget(key, dry_run=True)
     exists = client.txn(when=txn.key(key).exists).succeeded
-    if not (exists or arguments.force):
+    last = next(client.history(key, limit=1, keys_only=True), None)
+    if not (exists or last or arguments.force):
         _check_is_known(client, key)
     losses = _discarded(preview)
     if preview.discarded_revisions:
         revisions = counted(preview.discarded_revisions, "revision")
-        losses.append(f"the store's history of all keys, apart from retained prefixes: {revisions}")
+        losses.append(f"the shared history, which watches and reads at a revision use: {revisions}")
+    if last is not None:
+        losses.append(f"the history of the key's top-level folder up to revision {last.revision}")
     _confirm(losses, arguments, console)
     # The copies are read first, so that a failure cannot hide them after the history is erased.
     copies = {
@@ -252,11 +255,11 @@ def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> 
 
 
 def _check_is_known(client: Client, key: str) -> None:
-    """Fail unless the history or a mirror's copy has a key that does not exist.
+    """Fail unless a mirror's copy has a key that neither the store nor its history has.
 
     With a misspelt name, the command would compact the store, and leave the retained secret.
     """
-    if any(client.history(key, limit=1, keys_only=True)) or copies_of(client, key):
+    if copies_of(client, key):
         return
     advice = "Give one key, not a prefix." if key.endswith(("/", "*")) else "Check its name."
     raise CommandFailed(

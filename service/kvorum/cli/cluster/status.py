@@ -238,7 +238,18 @@ class Overview(Struct, frozen=True):
         return max(0, min(spare, self.view.margin))
 
 
+def _folder_history_notes(view: ClusterStatus) -> Iterator[str]:
+    count, count_max = view.store.get("folderHistories", 0), view.store.get("folderHistoriesMax", 0)
+    if count_max and count >= count_max:
+        yield (
+            f"{count} folders have their own history, which is the limit. Further folders have "
+            "only the shared history, so other writers can end their undo. Group keys under fewer "
+            "top-level folders, or use `kvorum retention set`"
+        )
+
+
 def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
+    yield from _folder_history_notes(view)
     if not view.members or any(row.state is Health.UNKNOWN for row in rows):
         yield f"{view.node_id} does not know the state of all members; list them in --endpoint"
     if view.is_joint:
@@ -312,7 +323,7 @@ def store_line(overview: Overview) -> str:
     if quota and view.reserved_bytes:
         of_quota = f",{of_quota}"
     oldest = store.get("compactedRevision", 0)
-    history = f"history from revision {oldest}" if oldest else "all history kept"
+    history = f"shared history from revision {oldest}" if oldest else "all history kept"
     return (
         f"store: {counted(store.get('keys', 0), 'key')}, {size}{of_quota}; "
         f"revision {store.get('revision', 0)}, {history}; "

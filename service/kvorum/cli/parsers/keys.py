@@ -145,6 +145,7 @@ Delete the history before REVISION. Reads at earlier revisions then fail, as do 
 at or before REVISION. Current data is not affected. Nodes also compact automatically, by the
 number, age and size of revisions.
 
+Unlike automatic compaction, this also deletes the history that each folder keeps for `revert`.
 Prefixes that retain their history (`kvorum retention list`) keep their past values. To erase those
 of a key, use `kvorum retention forget`.
 

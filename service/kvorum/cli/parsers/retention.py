@@ -19,7 +19,7 @@ _BYTES_MAX = 1 << 40
 RETENTION = """\
 Manage the prefixes that keep their own history. `kvorum history` and `kvorum rollback` then reach
 back to its start, regardless of other writes and of compaction. Changes require the role root.
-A wider selection, such as shop/ for shop/settings/, gets only the history that all keys share.
+A wider selection, such as shop/ for shop/settings/, gets only its top-level folder's history.
 
 examples:
   kvorum retention set shop/settings/ --age 365d --bytes 16MiB
@@ -59,9 +59,9 @@ examples:
 FORGET = """\
 Erase the past values of KEY from the history, after you have replaced or deleted a leaked secret.
 
-This also erases the history of other keys, and cannot be undone. It compacts the whole store to the
-present, and discards the retained changes of KEY's prefix up to KEY's last change. The command
-shows what will be lost, and asks. It then lists the copies that it cannot reach.
+This also erases the history of other keys, and cannot be undone. It compacts the shared history to
+the present, and discards the changes of KEY's folder and retained prefix up to KEY's last change.
+The command shows what will be lost, and asks. It then lists the copies that it cannot reach.
 If neither the keys, the history nor a copy has KEY, nothing is changed, and the exit code is 3.
 
 examples:

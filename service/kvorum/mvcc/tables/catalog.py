@@ -6,6 +6,7 @@ from typing import Any, Final
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
 from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
+from kvorum.mvcc.tables.folder_histories import FOLDER_HISTORIES
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
 from kvorum.mvcc.tables.interface import Contents, Table
 from kvorum.mvcc.tables.leases import LEASES
@@ -29,6 +30,7 @@ TABLES: Final[tuple[Table[Any], ...]] = (
     CLUSTER_RECORDS,
     PINS,
     ENDED_LEASES,
+    FOLDER_HISTORIES,
 )
 """In the order of their blocks in a snapshot. Append new tables; the order is a stored format."""
 

@@ -9,12 +9,11 @@ from typing import Final
 
 from kvorum.mvcc.changesets import PartialView, partial_digest
 from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
-from kvorum.mvcc.format_level import CHANGESETS_LEVEL, RETENTION_LEVEL
-from kvorum.mvcc.hashing import PRIME
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL, RETENTION_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.members import declarations_in
 from kvorum.mvcc.retention import Retention, restored_retention
-from kvorum.mvcc.retention_table import RetainedChange, RetentionTable, TableView, digest_of
-from kvorum.mvcc.tables.attributions import LabelBlock, LabelsLoader, label_blocks
+from kvorum.mvcc.retention_table import RetentionTable, TableView
+from kvorum.mvcc.tables.attributions import LabelBlock
 from kvorum.mvcc.tables.interface import (
     BLOCK_ITEMS,
     AdmitBudget,
@@ -24,38 +23,27 @@ from kvorum.mvcc.tables.interface import (
     Loader,
     State,
     Table,
-    packed,
     require_intact,
 )
 from kvorum.mvcc.tables.pins import PINS
+from kvorum.mvcc.tables.retained_rows import ChargedBlock, RetainedBlock, RowsLoader, row_blocks
 from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.types import (
     NO_ROOM_FOR_BUDGET_MESSAGE,
     PREFIX_MISSING_MESSAGE,
-    Attribution,
     Author,
     CommandRejected,
     Declaration,
-    Record,
     Row,
     Start,
     Status,
     prefix_range,
 )
 
-RetainedRow = tuple[Count, Count, Count, Attribution | None, bytes, Record | None]
-"""A retained change: revision, ordinal, time_ms, attribution, key and previous record."""
-
 
 class TableBlock(Row, frozen=True, tag=11):
     declaration: Declaration
     start: Start
-
-
-class RetainedBlock(Row, frozen=True, tag=12):
-    """Rows of the preceding history, oldest first."""
-
-    rows: Sequence[RetainedRow]
 
 
 class PartialBlock(Row, frozen=True, tag=15):
@@ -72,6 +60,7 @@ class _Retention(Table[Retention]):
         {
             TableBlock: RETENTION_LEVEL,
             RetainedBlock: RETENTION_LEVEL,
+            ChargedBlock: TEAMS_LEVEL,
             LabelBlock: CHANGESETS_LEVEL,
             PartialBlock: CHANGESETS_LEVEL,
         }
@@ -101,8 +90,10 @@ class _Retention(Table[Retention]):
         return loader
 
     def for_backup(self, state: State) -> Retention:
-        """Return the declarations, each with an empty history."""
+        """Return the histories, or below format level 12 only their declarations."""
         verify_declarations(state[self])
+        if state.level >= TEAMS_LEVEL:
+            return state[self]
         return restored_retention(state[self].declarations, state[STORE].revision, state.time_ms)
 
     def for_new_cluster(self, state: State) -> Retention:
@@ -144,8 +135,7 @@ RETENTION: Final = _Retention()
 def _blocks(views: Sequence[TableView]) -> Iterator[Row]:
     for view in views:
         yield TableBlock(view.declaration, view.start)
-        yield from map(RetainedBlock, packed(_sized_rows(view)))
-        yield from label_blocks(view.labels)
+        yield from row_blocks(view)
         yield from _partial_blocks(view.partial)
 
 
@@ -156,26 +146,9 @@ def _partial_blocks(view: PartialView) -> Iterator[PartialBlock]:
             yield PartialBlock(view.until, list(view.numbers[first : first + BLOCK_ITEMS]))
 
 
-def _sized_rows(table: TableView) -> Iterator[tuple[RetainedRow, int]]:
-    """Yield each retained change as a snapshot row, with its size in bytes."""
-    for row in verified_rows(table):
-        key, previous = row.key, row.previous
-        size_bytes = len(key) + (0 if previous is None else len(previous.value))
-        yield (row.revision, row.ordinal, row.time_ms, row.attribution, key, previous), size_bytes
-
-
 def verify_partial(view: PartialView) -> None:
     """Raise ``StateDamaged`` unless a retained history's partial changesets have their hash."""
     require_intact(partial_digest(view.until, sum(view.numbers)) == view.digest, "changesets")
-
-
-def verified_rows(table: TableView) -> Iterator[RetainedChange]:
-    """Yield the rows of a retained history, which must have the hash that the view has."""
-    found = 0
-    for row in table.rows:
-        found += digest_of(row)
-        yield row
-    require_intact(found % PRIME == table.rows_digest, "retained changes")
 
 
 def verify_declarations(retention: Retention) -> None:
@@ -190,20 +163,19 @@ class _RetentionLoader:
         self._revision = revision
         self.tables: list[RetentionTable] = []
         self._authors: dict[Author, Author] = {}  # Equal ones are shared.
-        self._newest_row = (0, 0)  # its revision and ordinal, in the last table
-        self._labels: LabelsLoader | None = None  # of the last table
+        self._rows: RowsLoader | None = None  # of the last table
 
-    def add(self, block: TableBlock | RetainedBlock | LabelBlock | PartialBlock) -> None:
+    def add(
+        self, block: TableBlock | RetainedBlock | ChargedBlock | LabelBlock | PartialBlock
+    ) -> None:
         if isinstance(block, TableBlock):
             self._add_table(block)
-        elif self._labels is None:
+        elif self._rows is None:
             raise ValueError("retained changes come before their declaration")
-        elif isinstance(block, RetainedBlock):
-            self._add_rows(self.tables[-1], block.rows)
-        elif isinstance(block, LabelBlock):
-            self._labels.add(block)
-        else:
+        elif isinstance(block, PartialBlock):
             self._add_partial(self.tables[-1], block)
+        else:
+            self._rows.add(block)
 
     def finish(self) -> None:
         self._state[RETENTION] = Retention(self.tables)
@@ -223,21 +195,4 @@ class _RetentionLoader:
         if block.start.revision > self._revision:
             raise ValueError("a retained history starts at a future revision")
         self.tables.append(RetentionTable(block.declaration, block.start))
-        self._newest_row = (block.start.revision + 1, -1)
-        self._labels = LabelsLoader(self.tables[-1].labels, block.start.revision, self._revision)
-
-    def _add_rows(self, table: RetentionTable, rows: Sequence[RetainedRow]) -> None:
-        for revision, ordinal, time_ms, stored, key, previous in rows:
-            position = (revision, ordinal)
-            if position <= self._newest_row or revision > self._revision:
-                raise ValueError("retained changes are not in order")
-            if not key.startswith(table.declaration.prefix):
-                raise ValueError("a retained change is outside of its prefix")
-            self._newest_row = position
-            table.add(key, previous, position, time_ms, self._shared(stored))
-
-    def _shared(self, attribution: Attribution | None) -> Attribution | None:
-        if attribution is None:
-            return None
-        author = self._authors.setdefault(attribution.author, attribution.author)
-        return Attribution(attribution.unix_ms, author)
+        self._rows = RowsLoader(self.tables[-1], self._revision, self._authors)

@@ -185,6 +185,7 @@ class SnapshotTaker(_Component):
         covered, size_bytes = (newest.last.index, newest.size_bytes) if newest else (0, 0)
         entries = machine.applied_index - covered
         state_bytes = machine.size_bytes + machine.history_bytes
+        state_bytes += machine.folder_histories.size_bytes
         state_bytes += OUTCOME_BYTES * machine.outcome_count
         bytes_max = max(self._options.snapshot_bytes, self._share * min(size_bytes, state_bytes))
         if early:

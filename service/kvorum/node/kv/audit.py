@@ -43,6 +43,7 @@ _OPERATIONS: Final = {
     commands.LeaseKeepAlive: "renewLease",
     commands.LeaseKeepAlives: "renewLease",
     commands.Compact: "compact",
+    commands.CompactShared: "compact",
     commands.SetAlarm: "setAlarm",
 }
 

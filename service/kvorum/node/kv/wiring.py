@@ -77,6 +77,8 @@ def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> Stor
         compacted_revision=machine.compacted_revision,
         history_revisions=machine.history_revisions,
         history_bytes=machine.history_bytes,
+        folder_histories=len(machine.folder_histories.tables),
+        folder_history_bytes=machine.folder_histories.size_bytes,
         format_level=machine.level,
         retention=describe_tables(machine, unix_ms),
         backup=backup_record(machine, b"_backups/last", BackupSample),

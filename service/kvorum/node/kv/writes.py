@@ -36,6 +36,7 @@ from kvorum.mvcc.commands import (
     ChangesetWrite,
     ChangeUsers,
     Compact,
+    CompactShared,
     Compare,
     CompareAndSet,
     Delete,
@@ -61,7 +62,7 @@ from kvorum.mvcc.commands import (
     parts_of,
 )
 from kvorum.mvcc.fingerprints import fingerprint_of, outline_of
-from kvorum.mvcc.format_level import CHANGESETS_LEVEL
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
 from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
 from kvorum.node.bootstrap.format_level import FormatWait
@@ -505,8 +506,13 @@ class ReadWriteService(ReadService):
     def compact(
         self, request_id: str, revision: int, *, is_derived: bool = False
     ) -> Future[Outcome]:
-        """Discard the history before ``revision``."""
+        """Discard the shared history and those of folders before ``revision``."""
         return self.propose(Compact(request_id, revision), None, is_derived)
+
+    def compact_shared(self, request_id: str, revision: int) -> Future[Outcome]:
+        """Discard only the shared history before ``revision``."""
+        kind = CompactShared if self._machine.level >= TEAMS_LEVEL else Compact
+        return self.propose(kind(request_id, revision))
 
     async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
         """Raise or clear a member's NOSPACE alarm."""

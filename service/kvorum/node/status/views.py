@@ -68,6 +68,10 @@ class StoreInfo(Struct, frozen=True):
     format_level_max: int  # the highest level that this release supports
     alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
     reserved_bytes: int = 0  # the part of size_bytes that retention budgets reserve
+    oldest_revision: int = 0  # the earliest start of the shared history and those of folders
+    folder_histories: int = 0  # the folders that have a history of their own
+    folder_histories_max: int = 0
+    folder_history_bytes: int = 0
 
 
 def cluster_info(
@@ -105,6 +109,10 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
         compacted_revision=machine.compacted_revision,
         history_revisions=machine.history_revisions,
         history_bytes=machine.history_bytes,
+        oldest_revision=machine.oldest_revision,
+        folder_histories=len(machine.folder_histories.tables),
+        folder_histories_max=machine.store.thresholds.folder_histories_max,
+        folder_history_bytes=machine.folder_histories.size_bytes,
         leases=machine.lease_count,
         watchers=watchers,
         format_level=machine.level,

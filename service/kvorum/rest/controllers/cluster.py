@@ -92,7 +92,14 @@ class StoreItem(Model, frozen=True, kw_only=True):
     revision: Revision
     compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 12)]
     history_revisions: Annotated[int, doc("Number of revisions in the history.", 30)]
-    history_bytes: Annotated[int, doc("Size of the history.", 8192)]
+    history_bytes: Annotated[int, doc("Size of the shared history.", 8192)]
+    folder_histories: Annotated[int, doc("Number of folders with their own history.", 4)] = 0
+    folder_histories_max: Annotated[
+        int, doc("Their limit. Further folders have only the shared history.", 256)
+    ] = 0
+    folder_history_bytes: Annotated[
+        int, doc("Size of their changes that the shared history no longer has.", 4096)
+    ] = 0
     leases: Annotated[int, doc("Number of leases.", 3)]
     watchers: Annotated[int, doc("Number of watches open on this node.", 5)]
     format_level: Annotated[

@@ -165,9 +165,9 @@ class MaintenanceController(Controller):
     ) -> Response[CompactResponse]:
         """Compact the history.
 
-        Revisions before `revision` can no longer be read or watched, except in the history of a
-        retained prefix, which `POST /retention/forget` erases. Compacting is optional, because the
-        `HISTORY_*` settings limit the history automatically.
+        Revisions before `revision` can no longer be read or watched, and leave the histories of
+        folders too. They stay in the history of a retained prefix, which `POST /retention/forget`
+        erases. Compacting is optional, because the `HISTORY_*` settings limit the history.
         """
         if data.revision is not UNSET and data.keep_revisions is UNSET:
             revision, is_explicit = _in_range(data.revision, "revision", 1), True
@@ -178,10 +178,10 @@ class MaintenanceController(Controller):
         else:
             raise InvalidRequest("give either revision, the oldest to keep, or keepRevisions")
         headers: Headers = ()
-        if is_explicit or revision > kv.store_info().compacted_revision:
+        if is_explicit or revision > kv.store_info().oldest_revision:
             outcome = await kv.compact(request_id, revision, is_derived=not is_explicit)
             if outcome.status is Status.COMPACTED and is_explicit:
-                oldest = kv.store_info().compacted_revision
+                oldest = kv.store_info().oldest_revision
                 raise Compacted(
                     f"revision {revision} is compacted already; the oldest one is {oldest}",
                     oldest_revision=oldest,

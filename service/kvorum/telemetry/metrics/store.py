@@ -42,6 +42,8 @@ class StoreSample(Struct, frozen=True, kw_only=True):
     history_revisions: int
     history_bytes: int
     format_level: int
+    folder_histories: int = 0
+    folder_history_bytes: int = 0
     retention: Sequence[RetentionItem] = ()
     backup: BackupSample | None = None
     restorable: RestorableSample | None = None
@@ -58,7 +60,11 @@ _STORE_GAUGES: dict[str, str] = {
     "leases": "Number of active leases, including those of keys with a TTL.",
     "compacted_revision": "Oldest revision that can be read.",
     "history_revisions": "Number of past revisions that can be read and watched.",
-    "history_bytes": "Size of the history: its keys and values, and an overhead for each change.",
+    "history_bytes": "Size of the shared history: its keys, values and messages, and an overhead "
+    "for each change.",
+    "folder_histories": "Number of folders that have their own history. At 256, further folders "
+    "have only the shared one.",
+    "folder_history_bytes": "Size of the folders' changes that the shared history no longer has.",
     "format_level": "Format level of the stored data.",
 }
 _RETENTION_GAUGES: dict[str, tuple[str, Callable[[RetentionItem], float | None]]] = {
