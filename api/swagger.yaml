@@ -7615,21 +7615,6 @@ components:
       - id
       - ttlSeconds
       - remainingSeconds
-    KeptChange:
-      title: KeptChange
-      description: A change since the valid revision that a remedy does not undo.
-      type: object
-      properties:
-        key:
-          type: string
-        change:
-          enum:
-          - added
-          - changed
-          - deleted
-      required:
-      - key
-      - change
     KeyChange:
       title: KeyChange
       description: One write or deletion. `old` is null if the key was created, and `new` if it was deleted.
@@ -8371,6 +8356,40 @@ components:
       - $ref: '#/components/schemas/KeysAnswer'
       - $ref: '#/components/schemas/LevelAnswer'
       - $ref: '#/components/schemas/CountAnswer'
+    ListedChangeset:
+      title: ListedChangeset
+      description: A changeset that has written keys below a verdict's prefix.
+      type: object
+      properties:
+        number:
+          description: What to pass to a revert.
+          type: integer
+          format: int64
+        keys:
+          description: The first of those keys.
+          type: array
+          items:
+            type: string
+        keyCount:
+          description: How many of them there are.
+          type: integer
+          format: int64
+        message:
+          $ref: '#/components/schemas/ListedChangesetMessage'
+        user:
+          $ref: '#/components/schemas/ListedChangesetUser'
+          description: Its author, if that is a user.
+      required:
+      - number
+      - keys
+      - keyCount
+    ListedChangesetMessage:
+      type: string
+      default: ''
+    ListedChangesetUser:
+      description: Its author, if that is a user.
+      type: string
+      default: ''
     LoadItem:
       title: LoadItem
       description: 'The load of a client, prefix or key.
@@ -10064,46 +10083,6 @@ components:
       required:
       - key
       - text
-    Remedy:
-      title: Remedy
-      description: 'What to roll back to `validRevision`: a prefix, some keys, or nothing if no fix is
-        safe.'
-      type: object
-      properties:
-        prefix:
-          $ref: '#/components/schemas/RemedyPrefix'
-          description: The prefix to roll back, or empty.
-        keys:
-          $ref: '#/components/schemas/RemedyKeys'
-          description: Otherwise, the keys to roll back.
-        keyCount:
-          $ref: '#/components/schemas/RemedyKeyCount'
-          description: How many keys the rollback changes.
-        kept:
-          $ref: '#/components/schemas/RemedyKept'
-          description: The other changes, which the workers then take.
-      required: []
-    RemedyKept:
-      description: The other changes, which the workers then take.
-      type: array
-      items:
-        $ref: '#/components/schemas/KeptChange'
-      default: []
-    RemedyKeyCount:
-      description: How many keys the rollback changes.
-      type: integer
-      default: 0
-      format: int64
-    RemedyKeys:
-      description: Otherwise, the keys to roll back.
-      type: array
-      items:
-        type: string
-      default: []
-    RemedyPrefix:
-      description: The prefix to roll back, or empty.
-      type: string
-      default: ''
     RestoreOrigin:
       title: RestoreOrigin
       description: The restore that created a cluster.
@@ -11323,9 +11302,12 @@ components:
         omittedWarnings:
           $ref: '#/components/schemas/VerdictOmittedWarnings'
           description: How many more warnings there are.
-        remedy:
-          $ref: '#/components/schemas/VerdictRemedy'
-          description: How to end a rejection.
+        changesets:
+          $ref: '#/components/schemas/VerdictChangesets'
+          description: 'If rejected: those after `validRevision`, up to `revision`. Newest first.'
+        hasAllChangesets:
+          $ref: '#/components/schemas/VerdictHasAllChangesets'
+          description: Whether the settings are rejected, and `changesets` omits none.
       required:
       - prefix
       - application
@@ -11336,6 +11318,16 @@ components:
       - isCurrent
       - problems
       - warnings
+    VerdictChangesets:
+      description: 'If rejected: those after `validRevision`, up to `revision`. Newest first.'
+      type: array
+      items:
+        $ref: '#/components/schemas/ListedChangeset'
+      default: []
+    VerdictHasAllChangesets:
+      description: Whether the settings are rejected, and `changesets` omits none.
+      type: boolean
+      default: false
     VerdictOmittedProblems:
       description: How many more problems there are.
       type: integer
@@ -11346,14 +11338,6 @@ components:
       type: integer
       default: 0
       format: int64
-    VerdictRemedy:
-      description: How to end a rejection.
-      $ref: '#/components/schemas/Remedy'
-      default:
-        prefix: ''
-        keys: []
-        keyCount: 0
-        kept: []
     VerdictType:
       description: The type's module and name. Empty if the record has none.
       type: string

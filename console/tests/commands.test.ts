@@ -15,11 +15,9 @@ test("an undo names its changeset, its endpoint and its cluster", () => {
 });
 
 test("a rollback selects exactly its keys, or there is no command", () => {
-  const line = (prefix: string, ...keys: string[]): string => commandLine("rollback", rollbackWords(prefix, 7, keys), "e", "");
+  const line = (prefix: string): string => commandLine("rollback", rollbackWords(prefix, 7), "e", "");
   equal(line(""), "kvorum rollback --all --to 7 --endpoint e");
   equal(line("-a/"), "kvorum rollback '--prefix=-a/' --to 7 --endpoint e");
   equal(line("app"), "kvorum rollback --start app --end apq --to 7 --endpoint e");
-  equal(line("", "a", "b"), "kvorum rollback a b --to 7 --endpoint e");
-  equal(line("", "a", "-b"), "kvorum rollback --to 7 --endpoint e -- a -b");
-  equal(line("", "a\0b") + line("", "a\n"), "");
+  equal(line("a\0b/"), "");
 });

@@ -1,13 +1,14 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 
+import { isCausedBy } from "../src/keys/take_back.ts";
 import { notesOf, type Verdict, type Written } from "../src/keys/verdicts.ts";
 
 const WRITE = { prefix: "shop/rate", keys: ["shop/rate"], revision: 8 };
 
 function verdictOf(fields: Partial<Verdict>): Verdict {
   const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web" };
-  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, remedy: { prefix: "", keys: [], kept: [] } };
+  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, changesets: [], hasAllChangesets: false };
   return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, ...fields };
 }
 
@@ -55,12 +56,13 @@ test("a long verdict is shortened", () => {
   deepEqual(note!.remarks.slice(20), ["… 105 more"]);
 });
 
-function offered(fields: Partial<Verdict>) {
-  return notesOf([verdictOf({ isCurrent: true, isAccepted: false, revision: 8, ...fields })], "shop/", WRITE, 0)[0]!.remedy;
+function isTakenBack(numbers: number[], hasAllChangesets: boolean): boolean {
+  const changesets = numbers.map((number) => ({ number, keys: [], keyCount: 1, message: "", user: "" }));
+  const [note] = notesOf([verdictOf({ isAccepted: false, revision: 9, changesets, hasAllChangesets })], "shop/", WRITE, 0);
+  return isCausedBy(note!, 8);
 }
 
-test("a rollback is offered only if the node has a remedy", () => {
-  const remedy = { prefix: "", keys: ["shop/mode"], kept: [{ key: "shop/rate", change: "deleted" }] };
-  deepEqual(offered({ remedy }), remedy);
-  deepEqual(offered({ remedy: { prefix: "", keys: [], kept: [] } }), null);
+test("only the one write since the valid settings is taken back", () => {
+  deepEqual(isTakenBack([8], true), true);
+  deepEqual([isTakenBack([8], false), isTakenBack([9], true), isTakenBack([9, 8], true), isTakenBack([8, 7], true)], [false, false, false, false]);
 });

@@ -17,6 +17,7 @@ import { useOnce } from "./once.ts";
 import { type Preview, type Previewer, type Result, usePreview } from "./preview.ts";
 import { Recording } from "./recording.ts";
 import { revertPreviewer } from "./revert.ts";
+import { takeBack, takeBackIfRejected } from "./take_back.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
@@ -67,6 +68,8 @@ interface Properties {
   /** The preview is made again when this function changes. */
   previewer: Previewer;
   isDanger?: boolean;
+  /** Whether it stays even if an application rejects it. */
+  isUndo?: boolean;
   /** The message that the node records if the user gives none. */
   defaultMessage?: string;
   onClose: () => void;
@@ -74,7 +77,7 @@ interface Properties {
   children?: ComponentChildren;
 }
 
-export function BulkChange({ title, previewer, isDanger = false, defaultMessage, onClose, children }: Properties) {
+export function BulkChange({ title, previewer, isDanger = false, isUndo = false, defaultMessage, onClose, children }: Properties) {
   const attempt = useSignal(0);
   const { preview, problem, keysRead } = usePreview(previewer, attempt.value);
   const phase = useSignal<"asking" | "started" | Result>("asking");
@@ -91,7 +94,11 @@ export function BulkChange({ title, previewer, isDanger = false, defaultMessage,
     if (phase.value !== "asking") return;
     phase.value = "started";
     once.isStopped.value = false;
-    phase.value = await preview!.apply(recording);
+    takeBack.value = null;
+    const result = await preview!.apply(recording);
+    phase.value = result;
+    const [changeset, ...others] = recording.changesets.value;
+    if (changeset && !(others.length || isUndo || result.conflict)) await takeBackIfRejected(changeset);
   };
   const previewAgain = (): void => {
     attempt.value += 1;
@@ -153,7 +160,7 @@ export function BulkChange({ title, previewer, isDanger = false, defaultMessage,
 
 export function Revert({ changeset, onClose }: { changeset: number; onClose: () => void }) {
   const previewer = useMemo(() => revertPreviewer(changeset), [changeset]);
-  return <BulkChange title={`Revert changeset ${count(changeset)}`} previewer={previewer} defaultMessage={`revert ${changeset}`} onClose={onClose} />;
+  return <BulkChange title={`Revert changeset ${count(changeset)}`} previewer={previewer} isUndo defaultMessage={`revert ${changeset}`} onClose={onClose} />;
 }
 
 export function RevertButton({ onClick }: { onClick: () => void }) {

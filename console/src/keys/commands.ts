@@ -34,9 +34,8 @@ export function commandLine(name: string, words: string[], endpoint: string, uid
 const option = (name: string, value: string): string[] => (value.startsWith("-") ? [`${name}=${value}`] : [name, value]);
 
 /** Return the arguments of `kvorum rollback` for some keys, or else for a prefix. */
-export function rollbackWords(prefix: string, revision: number, keys: string[] = []): string[] {
+export function rollbackWords(prefix: string, revision: number): string[] {
   const to = ["--to", String(revision)];
-  if (keys.length) return keys.some((key) => key.startsWith("-")) ? [...to, "--", ...keys] : [...keys, ...to];
   if (!prefix) return ["--all", ...to];
   if (prefix.endsWith("/") && !prefix.includes("*")) return [...option("--prefix", prefix), ...to];
   return [...option("--start", prefix), ...option("--end", below(prefix).end!), ...to];

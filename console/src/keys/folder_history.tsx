@@ -1,7 +1,6 @@
 /** The changesets of a folder and its subfolders, newest first. Each can be reverted. */
 
 import { signal, useSignal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 
 import { text as ask } from "../api.ts";
@@ -93,11 +92,9 @@ class Changesets {
 interface Properties {
   prefix: string;
   onClose: () => void;
-  /** A note above the list. */
-  children?: ComponentChildren;
 }
 
-export function FolderHistory({ prefix, onClose, children }: Properties) {
+export function FolderHistory({ prefix, onClose }: Properties) {
   const changesets = useSignal(new Changesets(prefix)).value;
   const reverted = useSignal(0);
   /** The changeset below which the rollback command is shown. */
@@ -112,7 +109,6 @@ export function FolderHistory({ prefix, onClose, children }: Properties) {
   const isEmpty = !changesets.found.value.size && !changesets.cursor.value;
   return (
     <Dialog title={`History of ${folderName(prefix)}`} isWide onClose={onClose}>
-      {children}
       {reach && <ReachNote folder={prefix} reach={reach} more={isEmpty ? "It has no changes to this folder." : ""} />}
       {[...changesets.found.value].map(([number, { origin, message, changes }]) => (
         <div key={number} class="changeset">

@@ -3,6 +3,7 @@
 import { messageHeader, newId, HttpError, text as ask, NetworkError } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
+import { takeBack, takeBackIfRejected } from "./take_back.ts";
 import { recordWrite } from "./verdicts.ts";
 
 /** A key with its value, from the store or from a file. */
@@ -167,7 +168,9 @@ export async function write(change: Write): Promise<Outcome> {
   const succeeded = child(response, "succeeded");
   if (succeeded?.kind === "scalar" && succeeded.raw === "true") {
     const revision = fieldOf<number>(response, "revision")!;
+    takeBack.value = null;
     recordWrite([change.key], revision);
+    void takeBackIfRejected(revision);
     return { isDone: true, revision };
   }
   const results = child(response, "results");

@@ -11,6 +11,7 @@ import { route, to } from "../route.ts";
 import { below, may, mayWriteBelow } from "../session.ts";
 import { isLeaderless, isLive, disabledReason } from "../status.ts";
 import { follow } from "../stream.ts";
+import { Revert } from "./bulk.tsx";
 import { CreateKey } from "./create.tsx";
 import { DeleteBelow } from "./delete.tsx";
 import { Detail } from "./detail.tsx";
@@ -21,7 +22,7 @@ import { Opened } from "./opened.ts";
 import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
-import { RemedyNote, VerdictNotes } from "./verdict_notes.tsx";
+import { VerdictNotes } from "./verdict_notes.tsx";
 import { followVerdicts, lastWrite, type Note, overlap } from "./verdicts.ts";
 
 const PREVIEW = 160;
@@ -117,18 +118,16 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
 
 function Verdicts({ prefix }: { prefix: string }) {
   const rejection = useSignal<Note | null>(null);
+  const reverted = useSignal(0);
   useEffect(() => {
     if (lastWrite.value && !overlap(lastWrite.value.prefix, prefix)) lastWrite.value = null;
   }, [prefix]);
   useEffect(() => followVerdicts(prefix, lastWrite.value), [prefix, lastWrite.value, isLive.value]);
   return (
     <>
-      <VerdictNotes onFind={(note) => (rejection.value = note)} />
-      {rejection.value && (
-        <FolderHistory prefix={rejection.value.verdict.prefix} onClose={() => (rejection.value = null)}>
-          <RemedyNote note={rejection.value} />
-        </FolderHistory>
-      )}
+      <VerdictNotes folder={prefix} onFind={(note) => (rejection.value = note)} onRevert={(changeset) => (reverted.value = changeset)} />
+      {rejection.value && <FolderHistory prefix={rejection.value.verdict.prefix} onClose={() => (rejection.value = null)} />}
+      {reverted.value > 0 && <Revert changeset={reverted.value} onClose={() => (reverted.value = 0)} />}
     </>
   );
 }

@@ -12,7 +12,7 @@ import { failure } from "../texts.ts";
 
 /** After this time without a verdict, the application is reported as silent. */
 const WAIT_MS = 2000;
-const WAITING_POLL_MS = 150;
+export const WAITING_POLL_MS = 150;
 const POLL_MS = 3000;
 /** The most problems, and the most warnings, that a note lists. */
 const LISTED_MAX = 20;
@@ -22,12 +22,14 @@ export interface Remark {
   text: string;
 }
 
-/** What to roll back to the valid revision: a prefix, some keys, or nothing if no fix is safe. */
-export interface Remedy {
-  prefix: string;
+/** A changeset that has written keys below a verdict's prefix. */
+export interface ListedChangeset {
+  number: number;
+  /** The first of those keys. */
   keys: string[];
-  /** The other changes, which the workers then take. */
-  kept: { key: string; change: string }[];
+  keyCount: number;
+  message: string;
+  user: string;
 }
 
 export interface Verdict {
@@ -46,7 +48,9 @@ export interface Verdict {
   warnings: Remark[];
   omittedProblems: number;
   omittedWarnings: number;
-  remedy: Remedy;
+  /** If the keys are rejected, the changesets since `validRevision`, newest first. */
+  changesets: ListedChangeset[];
+  hasAllChangesets: boolean;
 }
 
 /** A write at `revision` to `keys`, which start with `prefix`, or else to the whole prefix. */
@@ -62,8 +66,6 @@ export interface Note {
   /** The application and release, and the type if the release has several. */
   name: string;
   remarks: string[];
-  /** The rollback to offer, if any. */
-  remedy: Remedy | null;
 }
 
 interface Report {
@@ -110,8 +112,6 @@ function remarksOf(verdict: Verdict, release: Verdict[]): string[] {
   return [...shortened(verdict.problems, verdict.omittedProblems), ...shortened(warnings, omitted)];
 }
 
-const offered = (remedy: Remedy): Remedy | null => (remedy.prefix || remedy.keys.length ? remedy : null);
-
 /** Select the verdicts to show. They must have been read after `written` was acknowledged. */
 export function notesOf(verdicts: Verdict[], folder: string, written: Written | null, waitedMs: number): Note[] {
   return verdicts.flatMap((verdict): Note[] => {
@@ -121,7 +121,7 @@ export function notesOf(verdicts: Verdict[], folder: string, written: Written | 
     const type = release.length > 1 && verdict.type ? ` (${verdict.type})` : "";
     const name = `${verdict.application} ${verdict.release}${type}`;
     const remarks = state === "accepted" || state === "rejected" ? remarksOf(verdict, release) : [];
-    return [{ state, verdict, name, remarks, remedy: state === "rejected" ? offered(verdict.remedy) : null }];
+    return [{ state, verdict, name, remarks }];
   });
 }
 

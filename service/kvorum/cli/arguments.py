@@ -179,7 +179,7 @@ def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, _SubPa
         title="commands", metavar="COMMAND", dest="command", prog=parser.prog
     )
     add_connection_options(parser, None)
-    parser.set_defaults(needs_cluster=False, request_id=None, message="")
+    parser.set_defaults(needs_cluster=False, request_id=None, message="", keep_rejected=False)
     return parser, subparsers
 
 

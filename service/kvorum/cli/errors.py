@@ -37,6 +37,7 @@ _EXIT_KINDS: dict[int, str] = {
     Exit.CONFLICT: "conflict",
     Exit.UNAVAILABLE: "unavailable",
     Exit.UNKNOWN: "unknown",
+    Exit.REJECTED: "rejected",
     Exit.INTERRUPTED: "interrupted",
 }
 """The JSON ``kind`` of an error that does not come from the client, by exit code."""
@@ -52,6 +53,10 @@ class CommandFailed(ToolError):
         super().__init__(text, hint=hint)
         self.code = code
         self.fields = fields
+
+
+class SettingsRejected(CommandFailed):
+    """An application rejects the result of a command that has made all of its writes."""
 
 
 def as_failure(error: ClientError | ToolError) -> CommandFailed:

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from kvorum.bulk.writing.journal import Journal, StepRejected
-from kvorum.cli.errors import CommandFailed, as_failure, report_failure
+from kvorum.cli.errors import CommandFailed, SettingsRejected, as_failure, report_failure
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.signals import graceful_termination
@@ -134,7 +134,9 @@ class MultiWrite:
                 raise
 
     def _needs_report(self, error: ClientError | ToolError) -> bool:
-        """Return False if the error says it all, because it precedes every write."""
+        """Return False if the error says it all, because it precedes or follows every write."""
+        if isinstance(error, SettingsRejected):
+            return False
         journal = self.journal
         if journal.may_have_changed or journal.is_announced:
             return True

@@ -29,6 +29,8 @@ class Exit(IntEnum):
     """Nothing was changed, and the command can be retried."""
     UNKNOWN = 6
     """The write may or may not have been applied."""
+    REJECTED = 7
+    """The write was applied and stays, but an application rejects the resulting settings."""
     INTERRUPTED = 130
 
 
@@ -37,7 +39,8 @@ exit codes:
   0  success                          4  condition not met, or conflict
   1  failed, in whole or in part      5  cluster unavailable; nothing was changed
   2  invalid usage                    6  outcome unknown; the write may have been applied
-  3  key, lease or name not found   130  interrupted by Ctrl-C
+  3  key, lease or name not found     7  applied, but an application rejects its settings
+                                    130  interrupted by Ctrl-C
 """
 
 

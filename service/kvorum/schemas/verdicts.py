@@ -11,7 +11,7 @@ them. A stored record without ``@TYPE/`` belongs to all types of its release.
 """
 
 import re
-from typing import Annotated, Literal, NamedTuple
+from typing import Annotated, NamedTuple
 from urllib.parse import unquote
 
 from msgspec import Meta, Struct
@@ -48,9 +48,6 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     The settings are unchanged since ``revision`` if none is newer and there are ``key_count``.
     ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
     newest copy that was complete after this write.
-
-    ``rejected_revisions`` are the first revisions after ``valid_revision`` that a worker has
-    rejected, in order, except those that wrote only valid values. Any other may have been valid.
     """
 
     revision: int
@@ -60,29 +57,19 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     warnings: list[Remark]
     omitted_problems: int = 0
     omitted_warnings: int = 0
-    rollback_keys: list[str] = []
     digest: int = 0
     copy_revision: int = 0
     copy_digest: int = 0
-    rejected_revisions: list[int] = []
 
 
-class KeptChange(Struct, frozen=True):
-    """A change since the valid revision that a remedy does not undo."""
+class ListedChangeset(Struct, frozen=True, rename="camel"):
+    """A changeset that has written keys below a verdict's prefix."""
 
-    key: str
-    change: Literal["added", "changed", "deleted"]
-
-
-class Remedy(Struct, frozen=True, rename="camel"):
-    """What to roll back to `validRevision`: a prefix, some keys, or nothing if no fix is safe."""
-
-    prefix: Annotated[str, Meta(description="The prefix to roll back, or empty.")] = ""
-    keys: Annotated[list[str], Meta(description="Otherwise, the keys to roll back.")] = []
-    key_count: Annotated[int, Meta(description="How many keys the rollback changes.")] = 0
-    kept: Annotated[
-        list[KeptChange], Meta(description="The other changes, which the workers then take.")
-    ] = []
+    number: Annotated[int, Meta(description="What to pass to a revert.")]
+    keys: Annotated[list[str], Meta(description="The first of those keys.")]
+    key_count: Annotated[int, Meta(description="How many of them there are.")]
+    message: str = ""
+    user: Annotated[str, Meta(description="Its author, if that is a user.")] = ""
 
 
 class Verdict(Struct, frozen=True, rename="camel"):
@@ -102,7 +89,19 @@ class Verdict(Struct, frozen=True, rename="camel"):
     ] = ""
     omitted_problems: Annotated[int, Meta(description="How many more problems there are.")] = 0
     omitted_warnings: Annotated[int, Meta(description="How many more warnings there are.")] = 0
-    remedy: Annotated[Remedy, Meta(description="How to end a rejection.")] = Remedy()
+    changesets: Annotated[
+        list[ListedChangeset],
+        Meta(
+            description="If rejected: those after `validRevision`, up to `revision`. Newest first."
+        ),
+    ] = []
+    has_all_changesets: Annotated[
+        bool, Meta(description="Whether the settings are rejected, and `changesets` omits none.")
+    ] = False
+
+    def is_caused_by(self, changeset: int) -> bool:
+        """Return whether a changeset is the only write between valid and rejected settings."""
+        return self.has_all_changesets and [each.number for each in self.changesets] == [changeset]
 
 
 class RecordName(NamedTuple):

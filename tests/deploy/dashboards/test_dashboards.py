@@ -140,6 +140,7 @@ UNUSED = {
     "kvorum_memory_used_bytes",
     "kvorum_last_repair_timestamp_seconds",  # An alert watches it.
     "kvorum_certificate_lifetime_seconds",  # Used by the certificate expiry alert.
+    "kvorum_settings_rejections",  # An alert watches it.
     "kvorum_placement_info",  # An alert watches it.
     "kvorum_retention_is_short",  # The panels show the budget and the length of the history.
     "kvorum_retention_start_revision",

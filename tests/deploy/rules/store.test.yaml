@@ -24,6 +24,28 @@ tests:
               description: "kv returns 507 for writes that need space. Deletes still work. Writes resume when 10% of the quota is free and no etcd NOSPACE alarm is active. Retention budgets count in full, and deleting keys does not free them: kvorum status shows the reserved bytes."
               runbook_url: "docs/runbooks/store-quota.md"
 
+  - name: "KvorumSettingsRejected: one alert for the application that rejects"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_settings_rejections{job="kv", instance="n1", prefix="pay/", application="pay"}'
+        values: 1x10
+      - series: 'kvorum_settings_rejections{job="kv", instance="n2", prefix="pay/", application="pay"}'
+        values: 1x10
+      - series: 'kvorum_settings_rejections{job="kv", instance="n1", prefix="pay/", application="web"}'
+        values: 0x10
+    alert_rule_test:
+      - alertname: KvorumSettingsRejected
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: KvorumSettingsRejected
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: kv, prefix: pay/, application: pay, severity: warning}
+            exp_annotations:
+              summary: "kv: pay rejects the settings below pay/"
+              description: "pay keeps its last valid settings, and ignores every change below pay/ until they are fixed. kvorum status lists the changes to revert."
+              runbook_url: "docs/runbooks/rejected-settings.md"
+
   - name: "KvorumStoreQuotaLow: 91 % used; no alert without a quota"
     interval: 1m
     input_series:

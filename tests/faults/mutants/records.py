@@ -1,6 +1,6 @@
 """Mutants of the recorder, which keeps a mirror's verdict and the copy of its settings."""
 
-from kvorum.client.mirrors import mirror_record, mirror_report, recorder_plan
+from kvorum.client.mirrors import mirror_record, recorder_plan
 from kvorum.client.mirrors.mirror_record import MirrorRecord
 from tests.faults.mutants.mutant import Edit, Mutant
 
@@ -45,10 +45,5 @@ RECORDS = (
         "record-not-renewed",
         "the verdict of a running release expires",
         Edit(recorder_plan, "_renewals", "if renewal.leases", "if False"),
-    ),
-    _mutant(
-        "advice-undoes-valid-changes",
-        "the advice rolls back every key that has changed since the last valid settings",
-        Edit(mirror_report, "_fix", "if len(changed) == 1", "if True"),
     ),
 )

@@ -4,13 +4,11 @@ import re
 import shlex
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack
 from dataclasses import make_dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
-from prometheus_client import REGISTRY
 
 from kvorum.client import Client, PermissionDenied, TypeMismatch
 from tests.support.cli.command_line import CommandLine
@@ -99,25 +97,24 @@ def test_the_guide(
     Path("shop/config.py").write_text(reader.blocks.pop(0), "utf-8")
     shop: dict[str, Any] = {}
     exec(reader.blocks.pop(0), shop)
-    with shop["client"] as client, ExitStack() as stack:
+    with shop["client"] as client:
         with client.lock("shop/cart"):  # The permissions of the first guide remain.
             client.put("shop/greeting", "hello")
         old = shop["Settings"]
         shop["settings"].catch_up()
-        valid = str(int(reader.follow(ops).rpartition("kvorum revert ")[2].split()[0]) - 1)
+        reader.follow(ops)
+        assert client.value(f"{PREFIX}rate_limit") == 50
+        valid = str(client.get(f"{PREFIX}rate_limit").mod_revision)
+        ops("put", f"{PREFIX}rate_limit", "5O", "--keep-rejected")
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as worker:
             assert (worker.current, worker.is_stale) == (old(50), True)
         assert "shop v42 rejects" in ops("status", "--once").out
         check_other_users(reader, old, caplog)
 
-        exec(reader.blocks.pop(0), shop)
-        stack.callback(REGISTRY.unregister, shop["invalid"])
-        assert REGISTRY.get_sample_value("shop_settings_invalid") == 1
         with reader.client("ops") as reading:
             assert [item.prefix for item in reading.retention.list()] == [PREFIX]
-        assert fits(f"…ops    ~ {PREFIX}rate_limit…", ops("history", "--prefix", PREFIX).out)
+        assert fits(f"…ops …~ {PREFIX}rate_limit…", ops("history", "--prefix", PREFIX).out)
         assert "shop v42 accepts" in ops("rollback", "--prefix", PREFIX, "--to", valid).err
-        assert REGISTRY.get_sample_value("shop_settings_invalid") == 0
         assert "rejects" not in ops("status", "--once").out
 
         reader.follow(ops)
@@ -144,24 +141,24 @@ def test_the_guide(
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as rolled_back:
             assert rolled_back.current == old(50, maintenance=False)
             assert f"changed since: {PREFIX}maintenance, {PREFIX}rate_limit" in caplog.messages[-1]
-            roll_back_as_advised(ops)
+            revert_as_listed(ops)
             assert rolled_back.current == old(50, maintenance=True)
     assert not reader.blocks
 
 
 def delete_the_new_field(ops: CommandLine) -> str:
     """Check that each release gives its own verdict, and return the advised command."""
-    verdicts = ops("del", f"{PREFIX}currency").err
+    verdicts = ops("del", f"{PREFIX}currency", "--keep-rejected").err
     assert "shop v42 accepts this change" in verdicts
     assert "shop v43 rejects this change: currency is missing" in verdicts
-    return verdicts.partition("To undo it: kvorum ")[2]
+    return verdicts.partition("currency by ops: kvorum ")[2]
 
 
-def roll_back_as_advised(ops: CommandLine) -> None:
-    """Run the rollback that the status gives, which keeps the valid change."""
+def revert_as_listed(ops: CommandLine) -> None:
+    """Run one of the reverts that the status lists, and keep the valid change."""
     status, _ = ops.shown("status", "--once")
-    assert f"shop v42 also takes these changes: {PREFIX}maintenance (added)" in status
-    ops(*shlex.split(status.partition("rejected key: kvorum ")[2]))
+    assert f"To undo the change of {PREFIX}maintenance by ops" in status
+    ops(*shlex.split(status.partition("rate_limit by ops: kvorum ")[2].splitlines()[0]))
 
 
 def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixture) -> None:
@@ -170,7 +167,7 @@ def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixtu
     reader.root("role", "grant", "pager", "both", f"{PREFIX}maintenance")
     reader.root("user", "add", "pager", "--role", "pager", "--no-password")
     pager = reader.log_in("pager")
-    warning = pager("put", f"{PREFIX}maintenance", "true").err
+    warning = pager("put", f"{PREFIX}maintenance", "true", code=7).err
     assert "rejects the settings below shop/settings/: the reason concerns keys that" in warning
     assert "rejects" not in pager("status", "--once").out
     with reader.client("ops") as ops:

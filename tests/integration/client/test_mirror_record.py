@@ -198,12 +198,12 @@ async def test_each_type_has_its_own_verdict_and_copy(
 ) -> None:
     other.put(f"{prefix}batch", 5)
     with worker(other, prefix), worker(other, prefix, type=Job):
-        said = CommandLine(url)("put", f"{prefix}rate", "5O").err.splitlines()
+        said = CommandLine(url)("put", f"{prefix}rate", "5O", "--keep-rejected").err.splitlines()
         assert said[0] == f"shop v1 ({__name__}.Job) accepts this change"
         assert said[1].startswith(f"warning: shop v1 ({__name__}.Settings) rejects this change")
-        said = CommandLine(url)("put", f"{prefix}bach", "6").err.splitlines()
+        said = CommandLine(url)("put", f"{prefix}bach", "6", "--keep-rejected").err.splitlines()
         assert said[0] == "warning: shop v1: bach matches no field (did you mean batch?)"
-        CommandLine(url)("put", f"{prefix}batch", "5O")
+        CommandLine(url)("put", f"{prefix}batch", "5O", "--keep-rejected")
     for kind, expected in ((Settings, Settings(1)), (Job, Job(5))):
         async with entered(worker(client, prefix, type=kind)) as mirror:
             assert mirror.current == expected
@@ -402,15 +402,20 @@ def test_each_writing_command_shows_the_verdict(other: Client, url: str, prefix:
     worker(other, prefix).start(wait_s=60)
     accepted = "shop v1 accepts this change\n"
     assert cli("increment", key).err == accepted
-    assert "rejects this change: rate is not a valid integer" in cli("cas", key, "2", "x").err
-    later = cli("put", f"{prefix}note", "a", "-o", "json").err
+    assert (
+        "rejects this change: rate is not a valid integer"
+        in cli("cas", key, "2", "x", "--keep-rejected").err
+    )
+    later = cli("put", f"{prefix}note", "a", "-o", "json", code=7).err
     assert f"rejects the settings below {prefix}: rate" in later
-    assert "To roll back only the rejected key: kvorum rollback" in later
+    assert f"To undo the change of {key}: kvorum revert" in later
     body = json.dumps({"then": [{"put": {"key": key, "value": 1}}]}).encode()
     assert cli("txn", "-", stdin=body).err == accepted
     assert (
         "rate is missing"
-        in cli("del", "--start", prefix[:-2], "--end", prefix_end(prefix[:-2])).err
+        in cli(
+            "del", "--start", prefix[:-2], "--end", prefix_end(prefix[:-2]), "--keep-rejected"
+        ).err
     )
     words = ("import", "-", "--format", "env", "--prefix", prefix, "--type", f"{__name__}:Settings")
     assert "rate is missing" in cli(*words, stdin=b"note=a", code=1).err

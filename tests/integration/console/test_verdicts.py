@@ -14,7 +14,6 @@ from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_changeset, choose_file, put, raw
 from tests.integration.console.signing_in import PASSWORDS, sign_in
 from tests.support.browser import errors, requested
-from tests.support.cli.command_line import CommandLine, pasted
 from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
@@ -99,23 +98,26 @@ def test_a_rejected_edit_is_reverted_and_silence_is_no_acceptance(
     page.open("keys", FOLDER, key=KEY)
     sign_in(page, "ann", PASSWORDS["ann"])
     edit(page, '"5O"')
-    page.sees(f"shop v42 rejects {FOLDER}")
+    page.sees("Your change was taken back, because shop v42 rejected it", "shop v42 accepts")
     assert "rate_limit" in page.find(".verdicts").text
+    assert raw(root, KEY) == "50"
     assert page.violations() == []
+    page.click("Apply it anyway…")
+    page.click("Revert")
+    page.wait("the rejection", lambda: "shop v42 rejects" in page.find("dialog").text)
+    page.click("Close")
+    typo = root.get(f"/key/{KEY}").json()["modRevision"]
     put(root, f"{FOLDER}password", '"rotated"')
-    page.sees("password matches no field")
-    page.click("Find the change…")
-    page.sees("shop v42 also takes these changes", f"{FOLDER}password (added)")
-    page.sees(f"kvorum rollback {KEY} --to", "by ann")
+    page.sees(f"by root changed {FOLDER}password", f"changed {KEY}")
     assert page.violations() == []
-    choose_changeset(page, root.get(f"/key/{KEY}").json()["modRevision"])
+    page.click(f"Revert {typo}…")
     page.sees('"5O" 50')
     page.click("Revert")
     page.wait("the acceptance", lambda: "shop v42 accepts" in page.find("dialog").text)
     assert raw(root, KEY) == "50"
     assert raw(root, f"{FOLDER}password") == '"rotated"'
     page.click("Close")
-    page.sees("version 3")
+    page.sees("version 5")
 
     shop.close()
     edit(page, "60")
@@ -124,7 +126,9 @@ def test_a_rejected_edit_is_reverted_and_silence_is_no_acceptance(
 
 
 @pytest.mark.usefixtures("shop")
-def test_imports_and_deletes_show_the_verdict(page: ConsolePage, tmp_path: Path) -> None:
+def test_imports_and_deletes_show_the_verdict(
+    page: ConsolePage, root: httpx.Client, tmp_path: Path
+) -> None:
     page.open("keys", FOLDER)
     sign_in(page, "ann", PASSWORDS["ann"])
     choose_file(page, tmp_path, {"rate_limt": 5})
@@ -137,26 +141,8 @@ def test_imports_and_deletes_show_the_verdict(page: ConsolePage, tmp_path: Path)
     page.click("Export, import, delete…")
     page.click("Delete this folder…")
     page.click("Delete 2 keys")
-    page.wait("the rejection", lambda: "shop v42 rejects" in page.find("dialog").text)
-
-
-def test_the_rollback_of_a_deleted_folder_keeps_the_workers_settings(
-    page: ConsolePage, root: httpx.Client, shop: ExitStack, tmp_path: Path
-) -> None:
-    put(root, f"{FOLDER}maintenance", "true")
-    client = shop.enter_context(Client(str(root.base_url), user="shop", password=SHOP_PASSWORD))
-    worker = shop.enter_context(client.mirror(FOLDER, type=Settings))
-    root.delete("/keys", params={"prefix": FOLDER}).raise_for_status()
-    page.open("keys", FOLDER)
-    sign_in(page, "ann", PASSWORDS["ann"])
-    page.click("Find the change…")
-    command = pasted(page.find(".command code").text)
-    login = {"user": "ann", "password": PASSWORDS["ann"]}
-    token_file = tmp_path / "token"
-    token_file.write_text(root.post("/auth/login", json=login, auth=None).json()["token"])
-    CommandLine(str(root.base_url))(*command, "--token-file", str(token_file))
-    worker.catch_up()
-    assert (worker.current, worker.error) == (Settings(50, maintenance=True), None)
+    page.wait("the take-back", lambda: "was taken back" in page.find("dialog").text)
+    assert raw(root, KEY) == "50"
 
 
 @pytest.mark.usefixtures("shop")

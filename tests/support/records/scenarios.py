@@ -200,16 +200,10 @@ class Accidents:
         newest = max((key.mod_revision for key in settings), default=0)
         assert newest <= verdict.revision, "a verdict is outdated"
         assert (not verdict.problems) == _is_valid(worker.kind, settings), "a verdict is wrong"
-        if verdict.rollback_keys and verdict.valid_revision >= self._store.compacted:
-            self._check_advice(worker.kind, verdict.rollback_keys, verdict.valid_revision)
-
-    def _check_advice(self, kind: type, keys: list[str], revision: int) -> None:
-        assert f"{PREFIX}password" not in keys, "the advice undoes a valid change"
-        if self._store.has_reused_revisions:
-            return  # The revision may name other keys than the worker saw.
-        kept = [item for item in self._store.settings() if item.key not in keys]
-        restored = [item for item in self._store.settings_at(revision) if item.key in keys]
-        assert _is_valid(kind, kept + restored), "the advice does not fix the settings"
+        is_in_history = verdict.valid_revision >= max(self._store.compacted, 1)
+        if verdict.problems and is_in_history and not self._store.has_reused_revisions:
+            earlier = self._store.settings_at(verdict.valid_revision)
+            assert _is_valid(worker.kind, earlier), "the valid revision is invalid"
 
     def _check_copy(self, worker: Worker) -> None:
         copy = worker.stored_copy()

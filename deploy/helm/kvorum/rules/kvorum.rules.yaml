@@ -690,6 +690,18 @@ groups:
             and deleting keys does not free them: kvorum status shows the reserved bytes.
           runbook_url: docs/runbooks/store-quota.md
 
+      - alert: KvorumSettingsRejected
+        expr: max by (namespace, job, prefix, application) (kvorum_settings_rejections) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.application }} rejects the settings below {{ $labels.prefix }}"
+          description: >-
+            {{ $labels.application }} keeps its last valid settings, and ignores every change below
+            {{ $labels.prefix }} until they are fixed. kvorum status lists the changes to revert.
+          runbook_url: docs/runbooks/rejected-settings.md
+
       - alert: KvorumStoreQuotaLow
         expr: |
           max by (namespace, job) (kvorum_store_bytes / (kvorum_store_quota_bytes > 0)) > 0.9

@@ -17,7 +17,7 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options
@@ -127,7 +127,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             _print_result(file, result, arguments, console)
             _print_undo(run, is_replacement=options.replace)
         if result.written and result.written.keys:
-            _show_verdicts(result.written, arguments, run)
+            _check_verdicts(result.written, arguments, run)
     if result.failed:
         return Exit.FAILED
     return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
@@ -144,9 +144,9 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
             console.warn(line)
 
 
-def _show_verdicts(sent: SentKeys, arguments: ImportArguments, run: MultiWrite) -> None:
+def _check_verdicts(sent: SentKeys, arguments: ImportArguments, run: MultiWrite) -> None:
     with _connect(arguments) as client:
-        show_verdicts(
+        check_verdicts(
             client, arguments, run.console, keys=sent.keys, prefix=sent.rest_prefix, run=run
         )
 

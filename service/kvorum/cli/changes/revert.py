@@ -9,7 +9,7 @@ from kvorum.bulk.key_changes import KINDS, KeyChange, SentKeys
 from kvorum.bulk.writing.batching import OPERATIONS_MAX
 from kvorum.cli.changes.previews import change_fields, confirm, show_preview, shows_values
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, counted, json_block_from_list, printable
 from kvorum.cli.parsers.changes import RevertArguments
@@ -189,5 +189,13 @@ def _revert(
             newly = _bounded(line for line in done.left_alone() if line not in known)
             lines = iter([*newly, done.summary("reverted"), *run.undo_lines()])
         console.say_lines(lines)
-        show_verdicts(client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, run=run)
+        check_verdicts(
+            client,
+            arguments,
+            console,
+            keys=sent.keys,
+            prefix=sent.rest_prefix,
+            run=run,
+            is_undo=True,
+        )
     return done.exit_code

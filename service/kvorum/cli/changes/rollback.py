@@ -27,7 +27,7 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
-from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
 from kvorum.cli.parsers.backups import BackupSelection
@@ -96,7 +96,7 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         rollback.print_result(revision)
         if revision is not None:
             written = [change.key for change in plan.changes]
-            show_verdicts(client, arguments, console, keys=written, run=run)
+            check_verdicts(client, arguments, console, keys=written, run=run, is_undo=True)
 
 
 def _selection_of(arguments: RollbackArguments) -> Selection:

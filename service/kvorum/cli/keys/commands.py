@@ -15,7 +15,7 @@ from kvorum.bulk.caller import AFTER_ALL, end_of_prefix, readable_spans
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
-from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.output import (
     Result,
     as_fields,
@@ -83,7 +83,7 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
-    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+    check_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 @with_client
@@ -111,7 +111,7 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
             hint = "Read its modRevision with `get -o json`, and use `put --if-revision N`."
         raise CommandFailed(Exit.CONFLICT, text, hint=hint, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
-    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+    check_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 class _Counter(Struct):
@@ -128,7 +128,7 @@ def run_increment(client: ToolClient, arguments: IncrementArguments, console: Co
     done, replayed = send(client, with_revision, arguments, console)
     fields = {"key": arguments.key, "value": done.value, "replayed": replayed}
     Result(fields, str(done.value)).print(arguments.output, console.outliving_reader())
-    show_verdicts(client, arguments, console, keys=[arguments.key], revision=done.revision)
+    check_verdicts(client, arguments, console, keys=[arguments.key], revision=done.revision)
 
 
 def show_written(

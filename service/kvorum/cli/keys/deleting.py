@@ -7,7 +7,7 @@ from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import current_revision
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
-from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_from_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
@@ -74,7 +74,7 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
             code = each.delete(client)
             if arguments.output not in ("json", "raw") and console.stdout.isatty():
                 console.say_lines(each.undo_lines())  # Scripts read one line for each key.
-            show_verdicts(client, arguments, console, keys=each.deleted, run=each)
+            check_verdicts(client, arguments, console, keys=each.deleted, run=each)
         return code
     deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
@@ -84,7 +84,7 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         deletion.print_result(arguments.output, replayed=replayed)
         if deletion.journal.changes:
             prefix = selected.prefix or ""
-            show_verdicts(client, arguments, console, prefix=prefix, run=deletion)
+            check_verdicts(client, arguments, console, prefix=prefix, run=deletion)
     return Exit.DONE
 
 
@@ -100,7 +100,7 @@ def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, consol
     except NotFound as error:
         raise key_not_found_error(key, hint=prefix_hint(key)) from error
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
-    show_verdicts(client, arguments, console, keys=[key], revision=written.revision)
+    check_verdicts(client, arguments, console, keys=[key], revision=written.revision)
     return Exit.DONE
 
 

@@ -17,7 +17,7 @@ from kvorum.bulk.formats.json_files import check_document
 from kvorum.cli.declarations import duration_s
 from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin, text_of
-from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.keys import TxnArguments
@@ -340,12 +340,13 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
+    changeset = client.changeset(arguments.message)  # It has no number if no key changes.
     done = client.txn(
         when=when,
         then=then,
         otherwise=otherwise,
         request_id=arguments.request_id,
-        message=arguments.message,
+        changeset=changeset,
     )
     branch = then if done.succeeded else otherwise
     missing = _show(done, branch, arguments, console.outliving_reader())
@@ -353,7 +354,7 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
-    show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=done.revision)
+    check_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=changeset.number)
     if missing:
         raise ToolError(missing)
     return Exit.DONE if done.succeeded else Exit.CONFLICT

@@ -1,22 +1,27 @@
-"""Show the applications' verdicts, after a write and in `kvorum status`."""
+"""Act on the applications' verdicts after a write, and show them in `kvorum status`.
+
+A change is reverted if it is the only write between settings that a release has accepted and
+settings that it rejects. With any other write in between, the cause could be either, so both stay.
+"""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from kvorum.cli.errors import SettingsRejected
 from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.shell_commands import Invocation, option
-from kvorum.cli.stdio import Console
-from kvorum.client.errors import ClientError
+from kvorum.cli.stdio import Console, Exit
+from kvorum.client.errors import ClientError, OutcomeUnknown
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import read_call, reader
-from kvorum.schemas.verdicts import Remark, Remedy, Verdict
+from kvorum.schemas.verdicts import ListedChangeset, Remark, Verdict
 from kvorum.util.text import ELLIPSIS, common_prefix, printable
-lazy from kvorum.bulk.planning.reconciling import CHANGES_MAX
 lazy from kvorum.cli.multi_write import MultiWrite
 
 WAIT_S = 2.0
@@ -31,9 +36,9 @@ class _Verdicts(Struct):
 class _Write(Struct):
     keys: Collection[str]
     prefix: str | None
+    first_revision: int  # or 0 if it has changed nothing
     revision: int
     changeset: int  # whose revert undoes the write, or 0
-    undo: Iterator[str]
 
     @property
     def names(self) -> list[str]:
@@ -54,8 +59,16 @@ class _Write(Struct):
     def is_covered_by(self, verdict: Verdict) -> bool:
         return verdict.is_current or 0 < self.revision <= verdict.revision
 
+    def is_rejected_by(self, verdict: Verdict) -> bool:
+        """Return whether a verdict rejects settings that include this write."""
+        is_included = 0 < self.first_revision <= verdict.revision and self.is_covered_by(verdict)
+        return is_included and not verdict.is_accepted
 
-def show_verdicts(
+    def has_caused(self, verdict: Verdict) -> bool:
+        return self.is_rejected_by(verdict) and verdict.is_caused_by(self.changeset)
+
+
+def check_verdicts(
     client: ToolClient,
     arguments: CommandArguments,
     console: Console,
@@ -64,28 +77,78 @@ def show_verdicts(
     prefix: str | None = None,
     revision: int = 0,
     run: MultiWrite | None = None,
+    is_undo: bool = False,
+    on_taken_back: Callable[[], object] = lambda: None,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
     Give the ``revision`` of a single write, or the ``run`` of a command that can have several.
+    Without --keep-rejected, a rejection raises ``SettingsRejected``. If the write has caused it,
+    that is reverted first, unless it ``is_undo`` itself.
     """
     if not keys and prefix is None:
         return
     with suppress(BrokenPipeError):  # It must not replace the command's exit code.
         console.flush()
-    if run is None:
-        undo = f"To undo it: {_pinned(arguments.invocation, client).revert(revision)}"
-        write = _Write(keys, prefix, revision, revision, iter([undo]))
-    else:
-        write = _Write(keys, prefix, run.journal.last_revision, run.revertible, run.undo_lines())
-    verdicts = _wait(client, write, console)
+    write = _Write(keys, prefix, revision, revision, revision)
+    if run is not None:
+        journal = run.journal
+        write = _Write(keys, prefix, journal.first_revision, journal.last_revision, run.revertible)
+    takes_back = not (arguments.keep_rejected or is_undo)
+    verdicts = _wait(client, write, console, until_caused=takes_back)
     invocation = _pinned(arguments.invocation, client)
+    if takes_back and any(map(write.has_caused, verdicts)):
+        raise _take_back(client, write, verdicts, invocation, console, on_taken_back=on_taken_back)
     for release in _by_release(verdicts):
         for line in _describe_release(release, write, invocation):
             console.warn(printable(line))
+    if not arguments.keep_rejected and any(map(write.is_rejected_by, verdicts)):
+        text = "the change is stored, but an application rejects its settings"
+        raise SettingsRejected(Exit.REJECTED, text)
 
 
-def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
+def _take_back(
+    client: ToolClient,
+    write: _Write,
+    verdicts: list[Verdict],
+    invocation: Invocation,
+    console: Console,
+    *,
+    on_taken_back: Callable[[], object],
+) -> SettingsRejected:
+    """Revert a write that has caused a rejection, and return the error that ends the command."""
+    text = "; ".join(
+        f"{_name(verdict, release)} rejects this change: {_problems(verdict)}"
+        for release in _by_release(verdicts)
+        for verdict in release
+        if write.has_caused(verdict)
+    )
+    try:
+        message = f"take back {write.changeset}, which an application rejects"
+        done = client.revert(write.changeset, message=message)
+    except ClientError as error:
+        is_unknown = isinstance(error, OutcomeUnknown)
+        outcome = "It may not have been" if is_unknown else "It could not be"
+        hint = f"{outcome} taken back: {error}\n  To undo it: {invocation.revert(write.changeset)}"
+        code = Exit.UNKNOWN if is_unknown else Exit.REJECTED
+        return SettingsRejected(code, text, hint=hint)
+    on_taken_back()
+    # A worker that saw the next write together with the revert could not name that as a cause.
+    _wait(client, replace(write, revision=0), console)
+    if done.lease_ended:
+        lost = _listed(list(done.lease_ended[:LISTED_MAX]), len(done.lease_ended))
+        hint = (
+            f"It was taken back only in part, because the leases of these keys have ended: {lost}"
+        )
+        return SettingsRejected(Exit.REJECTED, text, hint=hint)
+    hint = "It was taken back. To keep it for a later release, add --keep-rejected."
+    return SettingsRejected(Exit.FAILED, text, hint=hint, kind="taken-back", revert=done.changeset)
+
+
+def _wait(
+    client: ToolClient, write: _Write, console: Console, *, until_caused: bool = False
+) -> list[Verdict]:
+    """Wait until all verdicts cover the write, or optionally until it has caused a rejection."""
     verdicts: list[Verdict] = []
     deadline_s = client.executor.clock() + WAIT_S - _POLL_S
     while (left_s := deadline_s - client.executor.clock()) > 0:
@@ -96,6 +159,8 @@ def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
                 console.warn(printable(f"warning: cannot read the applications' verdicts: {error}"))
             break
         if all(map(write.is_covered_by, verdicts)):
+            break
+        if until_caused and any(map(write.has_caused, verdicts)):
             break
         client.executor.pause(_POLL_S)
     return verdicts
@@ -121,14 +186,7 @@ def _rejection_notes(verdict: Verdict, name: str, invocation: Invocation) -> lis
         f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
         f"until they are fixed: {_problems(verdict)}"
     )
-    remedy = verdict.remedy
-    command = _command(remedy, verdict.valid_revision, invocation)
-    if command is None:
-        return [". ".join([note, *_history_advice(verdict, invocation)])]
-    advice = f"{_purpose(remedy)}: {command}"
-    if not remedy.kept:
-        return [f"{note}. {advice}"]
-    return [note, _kept_changes(remedy, name), _mistakes_first(verdict), advice]
+    return [note, *_changeset_lines(verdict, invocation)]
 
 
 def _read(
@@ -196,65 +254,35 @@ def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:
 def _describe_rejection(
     verdict: Verdict, name: str, write: _Write, invocation: Invocation
 ) -> Iterator[str]:
-    """Yield the lines of a rejection. The write is blamed only if the keys were valid before it.
-
-    The fix is then its revert. A rollback is advised only for a fault that precedes the write.
-    """
-    valid = verdict.valid_revision
-    is_cause = (write.changeset or write.revision) - 1 <= valid < write.revision
+    """Yield the lines of a rejection. The write is blamed only if it is the one cause."""
+    is_cause = write.has_caused(verdict)
     what = "this change" if is_cause else f"the settings below {verdict.prefix}"
     ignored = "later changes" if is_cause else "all changes"
     yield (
         f"warning: {name} rejects {what}: {_problems(verdict)}. "
         f"It ignores {ignored} until this is fixed."
     )
-    if is_cause and write.changeset:
-        yield from write.undo
-        return
-    remedy = verdict.remedy
-    command = _command(remedy, valid, invocation)
-    if command is None:
-        yield from _history_advice(verdict, invocation)
-        return
-    if remedy.kept:
-        yield f"warning: {_kept_changes(remedy, name)}"
-        yield _mistakes_first(verdict)
-    yield f"{_purpose(remedy)}: {command}"
+    yield from _changeset_lines(verdict, invocation)
 
 
-def _command(remedy: Remedy, revision: int, invocation: Invocation) -> str | None:
-    """Return a remedy as one command, or None if it is empty or a shell cannot name a key."""
-    if remedy.prefix:
-        fits = remedy.key_count <= CHANGES_MAX
-        return invocation.rollback((), {"prefix": remedy.prefix}, revision, fits=fits)
-    return invocation.rollback(remedy.keys, {}, revision, fits=True) if remedy.keys else None
+def _changeset_lines(verdict: Verdict, invocation: Invocation) -> Iterator[str]:
+    """Yield the revert of each changeset since the last valid settings, newest first."""
+    for changeset in verdict.changesets:
+        yield f"To undo {_described(changeset)}: {invocation.revert(changeset.number)}"
+    if not (verdict.has_all_changesets or "\0" in verdict.prefix):
+        command = invocation.command("history", "--changesets", *option("--prefix", verdict.prefix))
+        yield f"To find {'further' if verdict.changesets else 'the'} changes: {command}"
 
 
-def _history_advice(verdict: Verdict, invocation: Invocation) -> list[str]:
-    """Point to the history if it has the last valid settings, but no rollback is safe."""
-    if not (verdict.is_current and verdict.valid_revision) or "\0" in verdict.prefix:
-        return []
-    command = invocation.command("history", *option("--prefix", verdict.prefix))
-    return [f"No rollback is known to be safe. To find the earlier values: {command}"]
+def _described(changeset: ListedChangeset) -> str:
+    by = f" by {changeset.user}" if changeset.user else ""
+    message = f" ({changeset.message})" if changeset.message else ""
+    return f"the change of {_listed(changeset.keys, changeset.key_count)}{by}{message}"
 
 
-def _purpose(remedy: Remedy) -> str:
-    if remedy.prefix:
-        return "To restore the last valid settings"
-    return f"To roll back only the rejected {'key' if len(remedy.keys) == 1 else 'keys'}"
-
-
-def _kept_changes(remedy: Remedy, name: str) -> str:
-    """Name every change that a remedy releases, because it may have been a mistake too."""
-    changes = ", ".join(f"{kept.key} ({kept.change})" for kept in remedy.kept)
-    return f"after the following rollback, {name} also takes these changes: {changes}"
-
-
-def _mistakes_first(verdict: Verdict) -> str:
-    return (
-        "If one of the listed changes was a mistake, first roll that key back to "
-        f"revision {verdict.valid_revision}."
-    )
+def _listed(keys: list[str], count: int) -> str:
+    more = count - len(keys)
+    return ", ".join(keys) + (f" and {more} more" if more else "")
 
 
 def _name(verdict: Verdict, release: list[Verdict]) -> str:

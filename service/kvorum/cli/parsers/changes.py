@@ -16,7 +16,15 @@ from kvorum.cli.declarations import (
 )
 from kvorum.cli.parsers.backups import PointArguments, backup_source
 from kvorum.cli.parsers.common import ClientArguments, Commands
-from kvorum.cli.parsers.keys import COUNT, END, MESSAGE, PREFIX_HELP, REVISION, START_HELP
+from kvorum.cli.parsers.keys import (
+    COUNT,
+    END,
+    KEEP_REJECTED,
+    MESSAGE,
+    PREFIX_HELP,
+    REVISION,
+    START_HELP,
+)
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
@@ -396,6 +404,7 @@ class ImportArguments(MigrationArguments, ValuesArguments):
         "(repeatable)",
         action="append",
     )
+    keep_rejected = KEEP_REJECTED
     again = flag("--again", "start from the beginning instead of resuming")
     yes = flag("--yes", "with --from-etcd --replace: do not ask for confirmation")
     batch = optional(

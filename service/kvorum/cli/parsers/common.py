@@ -42,6 +42,7 @@ class CommandArguments:
     connection: Argument[Connection | None]
     request_id: Argument[str | None]
     message: Argument[str]
+    keep_rejected: Argument[bool]
 
 
 class ClientArguments(CommandArguments):

@@ -177,6 +177,9 @@ MESSAGE = optional(
     type=_message,
     default="",
 )
+KEEP_REJECTED = flag(
+    "--keep-rejected", "keep the change, and succeed, even if a running application rejects it"
+)
 REQUEST_ID = optional(
     "--request-id ID",
     "idempotency key: a write that is retried with the same ID is applied only once",
@@ -210,6 +213,7 @@ class WriteArguments(ClientArguments):
     """The options of a command that writes keys in one request."""
 
     message = MESSAGE
+    keep_rejected = KEEP_REJECTED
     request_id = REQUEST_ID
 
 

@@ -233,9 +233,7 @@ class MirrorState[T]:
             callbacks += self._reject(checked.error)
             self._log_source(keys)
         if self.record is not None:
-            self.report = report_of(
-                self._kind, keys, checked, self._valid, self._valid_revision, previous=self.report
-            )
+            self.report = report_of(self._kind, keys, checked, self._valid, self._valid_revision)
         if not is_first and self._valid is not previous_keys and self.value != previous:
             callbacks += (partial(callback, self.value) for callback in self.on_change)
         return callbacks

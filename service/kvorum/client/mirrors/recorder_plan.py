@@ -37,12 +37,7 @@ from kvorum.client.mirrors.mirror_record import (
     covers,
     decode_verdict,
 )
-from kvorum.client.mirrors.mirror_report import (
-    ValidationReport,
-    bounded,
-    version_of,
-    with_rejections_of,
-)
+from kvorum.client.mirrors.mirror_report import ValidationReport, bounded, version_of
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import StoredVerdict
 
@@ -366,8 +361,6 @@ def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Wr
     verdict = report.verdict
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
         verdict = stored.verdict  # It is written again only to win the right to write the copy.
-    elif stored.verdict is not None:
-        verdict = with_rejections_of(stored.verdict, verdict)  # This worker may have just started.
     # The verdict is in the first transaction, and may name only a copy that is complete by then.
     complete = copy if len(parts) == 1 else stored.copy
     if complete is None:

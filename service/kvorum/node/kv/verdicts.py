@@ -7,7 +7,8 @@ read. It never reads the copies of the settings.
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 import msgspec
@@ -15,13 +16,12 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.node.kv.remedies import Difference, Rejected, choose_remedy, find_differences
+from kvorum.node.kv.recent_changesets import RecentChangesets, find_changesets
 from kvorum.schemas.verdicts import (
     COPY,
     RECORDS,
     RecordName,
     Remark,
-    Remedy,
     StoredVerdict,
     Verdict,
     is_record,
@@ -31,6 +31,10 @@ from kvorum.util.text import printable
 
 _STEP_KEYS = 256
 _STEP_BYTES = 1 << 20
+REJECTIONS_MAX = 256
+"""The most pairs of a prefix and an application that have a gauge."""
+_SAMPLED_STEPS_MAX = 512
+_SAMPLED_VERDICTS_MAX = 2000
 _COPIES = re.compile(f"{RECORDS}[^@]*@[^/]+/{COPY}".encode())
 
 
@@ -50,27 +54,23 @@ async def find_verdicts(
     """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once."""
     found = [stored async for stored in _stored_verdicts(machine, keys, may_read)]
     summaries: dict[str, _Summary] = {}
-    differences: dict[tuple[str, int], list[Difference] | None] = {}
+    recent: dict[tuple[str, int, int], RecentChangesets] = {}
     verdicts = []
     for name, stored in found:
         if name.prefix not in summaries:
             summaries[name.prefix] = await _summarize(machine, name.prefix)
         is_current = summaries[name.prefix].is_as_in(stored)
         history = machine.history_of(prefix_range(name.prefix.encode()))
-        can_roll_back = stored.valid_revision >= history.oldest_revision
-        valid_revision = stored.valid_revision if can_roll_back else 0
+        is_in_history = stored.valid_revision >= history.oldest_revision
+        valid_revision = stored.valid_revision if is_in_history else 0
         verdict = _report(name, stored, valid_revision, may_read, is_current=is_current)
-        remedy = Remedy()
-        if stored.problems and is_current and valid_revision:
-            span = name.prefix, valid_revision
-            if span not in differences:
-                differences[span] = await find_differences(machine, *span, stored.revision)
-            if changed := differences[span]:
-                fix = stored.rollback_keys
-                is_readable = all(may_read(single_key(key.encode())) for key in fix)
-                rejected = Rejected(fix if is_readable else [], stored.rejected_revisions)
-                remedy = choose_remedy(name.prefix, changed, rejected, may_read)
-        verdicts.append(replace(verdict, remedy=remedy))
+        if stored.problems and valid_revision:
+            span = name.prefix, valid_revision, stored.revision
+            if span not in recent:
+                recent[span] = await find_changesets(machine, *span, may_read)
+            listed, is_complete = recent[span]
+            verdict = replace(verdict, changesets=listed, has_all_changesets=is_complete)
+        verdicts.append(verdict)
         if stored.problems or stored.warnings:  # Each of them takes a permission check.
             await asyncio.sleep(0)
     return verdicts
@@ -86,11 +86,32 @@ async def _stored_verdicts(
         overlaps = keys.start in settings or settings.start in keys
         if not (overlaps and (may_read(settings) or may_read(keys))):
             continue
-        try:
-            stored = msgspec.json.decode(record.value, type=StoredVerdict)
-        except ValueError, RecursionError, msgspec.DecodeError:
-            continue  # No mirror wrote this, and a running one will replace it.
-        yield name, stored
+        if (stored := _decoded(record)) is not None:
+            yield name, stored
+
+
+def _decoded(record: Record) -> StoredVerdict | None:
+    try:
+        return msgspec.json.decode(record.value, type=StoredVerdict)
+    except ValueError, RecursionError, msgspec.DecodeError:
+        return None  # No mirror wrote this, and a running one will replace it.
+
+
+def count_rejections(machine: StateMachine) -> list[tuple[tuple[str, str], int]]:
+    """Count the rejecting verdicts of each prefix and application, the highest count first."""
+    counts: dict[tuple[str, str], int] = {}
+    steps = islice(_steps(machine, prefix_range(RECORDS.encode())), _SAMPLED_STEPS_MAX)
+    named = (
+        (name, record)
+        for step in steps
+        for key, record in step
+        if (name := parse_verdict_key(key.decode(errors="replace")))
+    )
+    for name, record in islice(named, _SAMPLED_VERDICTS_MAX):
+        if (stored := _decoded(record)) is not None:
+            labels = printable(name.prefix), printable(name.application)
+            counts[labels] = counts.get(labels, 0) + bool(stored.problems)
+    return sorted(counts.items(), key=lambda item: -item[1])[:REJECTIONS_MAX]
 
 
 def _report(
@@ -137,14 +158,20 @@ async def _summarize(machine: StateMachine, prefix: str) -> _Summary:
 
 
 async def _scan(machine: StateMachine, keys: KeyRange) -> AsyncIterator[tuple[bytes, Record]]:
+    for number, step in enumerate(_steps(machine, keys)):
+        if number:
+            await asyncio.sleep(0)
+        for item in step:
+            yield item
+
+
+def _steps(machine: StateMachine, keys: KeyRange) -> Iterator[Sequence[tuple[bytes, Record]]]:
     """Yield a range in short steps. A step that ends among copies skips the rest of them."""
     while True:
         page = machine.store.range(keys, limit=_STEP_KEYS, bytes_max=_STEP_BYTES)
-        for item in page.items:
-            yield item
+        yield page.items
         if not page.more or page.last is None:
             return
         copies = _COPIES.match(page.last)
         start = max(page.last + b"\0", copies[0] + b"\xff" if copies else b"")
         keys = KeyRange(start, keys.end)
-        await asyncio.sleep(0)

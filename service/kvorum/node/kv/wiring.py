@@ -13,6 +13,7 @@ from kvorum.node.kv.held_changesets import HeldChangesets
 from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_tables
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
+from kvorum.node.kv.verdicts import count_rejections
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.node.ports import Clock
@@ -81,6 +82,7 @@ def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> Stor
         folder_history_bytes=machine.folder_histories.size_bytes,
         format_level=machine.level,
         retention=describe_tables(machine, unix_ms),
+        rejections=count_rejections(machine),
         backup=backup_record(machine, b"_backups/last", BackupSample),
         restorable=backup_record(machine, b"_backups/continuous", RestorableSample),
     )

@@ -45,6 +45,7 @@ class StoreSample(Struct, frozen=True, kw_only=True):
     folder_histories: int = 0
     folder_history_bytes: int = 0
     retention: Sequence[RetentionItem] = ()
+    rejections: Sequence[tuple[tuple[str, str], int]] = ()
     backup: BackupSample | None = None
     restorable: RestorableSample | None = None
 
@@ -108,6 +109,14 @@ class StoreMetrics(SampledTopic[StoreSample]):
         )
         for name, (text, value_of) in _RETENTION_GAUGES.items():
             self._retention_gauge(f"kvorum_retention_{name}", text, value_of)
+        self.add(
+            "gauge",
+            "kvorum_settings_rejections",
+            "Releases and types of an application that reject the settings below a prefix.",
+            lambda: [] if self._sample is None else self._sample.rejections,
+            Label("prefix", "a prefix that an application mirrors"),
+            Label("application", "its name; at most 256 pairs"),
+        )
         self._backup_gauge(
             "kvorum_backup_last_success_timestamp_seconds",
             "Unix time of the last successful backup.",

@@ -39,9 +39,9 @@ def test_verdicts_are_shown_for_the_written_keys(
 
     with pytest.MonkeyPatch.context() as patch:
         for module in (commands, deleting, importing, rollback, txn):
-            patch.setattr(module, "show_verdicts", show)
+            patch.setattr(module, "check_verdicts", show)
         words = line.replace("@", own).replace("FIRST", first).split()
-        kvorum(*words, stdin=stdin.replace("@", own).encode(), code=None)
+        kvorum(*words, redirected=stdin.replace("@", own).encode(), code=None)
     assert asked == written.replace("@", own).split()
 
 
@@ -51,7 +51,7 @@ def test_a_large_import_asks_only_about_its_own_folders(
 ) -> None:
     asked = []
     monkeypatch.setattr("kvorum.bulk.key_changes.NAMED_KEYS_MAX", 3)
-    monkeypatch.setattr(importing, "show_verdicts", lambda *_, **write: asked.append(write))
+    monkeypatch.setattr(importing, "check_verdicts", lambda *_, **write: asked.append(write))
     names = [own + form.format(number) for number in range(20)] + [f"{own}big/last/rate"]
     kvorum("import", "-", "--format", "json", stdin=json.dumps(dict.fromkeys(names, 1)).encode())
     (write,) = asked

@@ -1,4 +1,4 @@
-"""A mirror's verdict: the fix that it advises, its size, and the type that it belongs to."""
+"""A mirror's verdict: its valid revision, its size, and the type that it belongs to."""
 
 import json
 import sys
@@ -11,7 +11,7 @@ import pytest
 
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_record import MirrorRecord, Version, covers, type_name
-from kvorum.client.mirrors.mirror_report import FIX_KEYS_MAX, VERDICT_BYTES_MAX, bounded
+from kvorum.client.mirrors.mirror_report import VERDICT_BYTES_MAX, bounded
 from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import RecordName, StoredVerdict, is_record, parse_verdict_key
@@ -39,9 +39,9 @@ class Settings:
 VALID = {"db/host": "a", "password": "old", "high": 5}
 
 
-def items_of(values: dict[str, Any], lease: str = "") -> list[KeyValue]:
+def items_of(values: dict[str, Any]) -> list[KeyValue]:
     return [
-        KeyValue(f"app/{name}", json.dumps(value).encode(), 1, 1, 1, lease)
+        KeyValue(f"app/{name}", json.dumps(value).encode(), 1, 1, 1)
         for name, value in values.items()
         if value is not None
     ]
@@ -58,54 +58,11 @@ def verdict_after(changes: dict[str, Any]) -> StoredVerdict:
     return state_after(items_of(VALID), items_of(VALID | changes)).report.verdict
 
 
-# --- The fix ---------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize(
-    ("changes", "fix"),
-    [
-        ({"high": "x"}, ["high"]),
-        ({"high": "x", "password": "new"}, ["high"]),
-        ({"high": "x", "low": "y", "password": "new"}, ["high", "low"]),
-        ({"db/host": None, "password": "new"}, ["db/host"]),
-        ({"db/port": "x", "db/host": "b"}, ["db/port"]),
-        ({"low": 7}, ["low"]),
-        ({"low": 7, "password": "new"}, []),  # No single key is to blame.
-        ({"high": "x", "low": 7}, []),  # The old value of high is now too low.
-        ({"limits/a\nb": "x"}, []),
-        ({f"limits/{number}": "x" for number in range(FIX_KEYS_MAX + 1)}, []),
-    ],
-)
-def test_the_fix_has_only_rejected_keys_and_is_certain(
-    changes: dict[str, Any], fix: list[str]
-) -> None:
-    verdict = verdict_after(changes)
-    assert verdict.problems
-    assert verdict.rollback_keys == [f"app/{name}" for name in fix]
-
-
-@pytest.mark.parametrize(
-    ("host", "written_at", "fix"), [("a", 9, ["app/db"]), ("b", 9, []), ("b", 2, ["app/db"])]
-)
-def test_an_object_with_a_valid_change_is_rolled_back_only_to_undo_that_write(
-    host: str, written_at: int, fix: list[str]
-) -> None:
-    state = state_after(items_of({"db": {"host": "a", "port": 1}}))
-    stored = KeyValue("app/db", json.dumps({"host": host, "port": "x"}).encode(), 1, written_at, 2)
-    state.publish(state.load([stored], 9))
-    assert state.report.verdict.rollback_keys == fix
-
-
-def test_a_key_with_a_lease_has_no_fix() -> None:
-    leased = items_of({"low": "x"}, lease="7")
-    assert not state_after(items_of(VALID), items_of(VALID) + leased).report.verdict.rollback_keys
-
-
-def test_a_revision_that_the_cluster_has_lost_is_not_advised() -> None:
+def test_a_revision_that_the_cluster_has_lost_is_not_named() -> None:
     state = state_after()
     state.publish(state.load(items_of(VALID), 90))
     state.publish(state.load(items_of(VALID | {"high": "x"}), 5))
-    assert (state.report.verdict.valid_revision, state.report.verdict.rollback_keys) == (0, [])
+    assert state.report.verdict.valid_revision == 0
     assert state.current().high == 5
 
 

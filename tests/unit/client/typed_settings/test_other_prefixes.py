@@ -151,9 +151,9 @@ def test_a_cache_file_does_not_outlast_a_change_of_the_second_prefix(
     assert started(cluster, kind, tmp_path / "cache").current().db_host == "db-new"
 
 
-@pytest.mark.parametrize(("host", "rate", "fix"), [([], "3", []), ("db", '"many"', ["app/rate"])])
-def test_no_rollback_is_advised_for_an_invalid_second_prefix(
-    cluster: Cluster, host: object, rate: str, fix: list[str]
+@pytest.mark.parametrize(("host", "rate", "valid"), [([], "3", 0), ("db", '"many"', 2)])
+def test_no_write_is_blamed_for_an_invalid_second_prefix(
+    cluster: Cluster, host: object, rate: str, valid: int
 ) -> None:
     kind = settings_class(cluster, "app/", "shared/")
     state = MirrorState[Any]("app/", kind, 5, None, cluster, application=("shop", "v1"))
@@ -162,7 +162,7 @@ def test_no_rollback_is_advised_for_an_invalid_second_prefix(
     state.publish(state.load(stored(rate=rate), 3))
     verdict = state.report.verdict
     assert verdict.problems
-    assert (verdict.rollback_keys, verdict.valid_revision) == (fix, 2 if fix else 0)
+    assert verdict.valid_revision == valid
 
 
 @pytest.mark.parametrize("prefixes", [("app/", "shared/"), ("shared/", "app/")])

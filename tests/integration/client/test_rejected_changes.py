@@ -1,0 +1,168 @@
+"""What the CLI does with a change that a running application rejects."""
+
+import json
+import re
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from uuid import uuid4
+
+import httpx
+import pytest
+
+from kvorum.cli.keys import verdicts
+from kvorum.client import Client, Mirror, PermissionDenied, txn
+from tests.support.cli.command_line import CommandLine
+
+
+@dataclass
+class Settings:
+    host: str
+    rate: int = 100
+    maintenance: bool = False
+    password: str = ""
+
+
+LIVE = {"host": "db-1", "rate": 5, "maintenance": True, "password": "old"}
+BEFORE = Settings(**LIVE)
+
+
+@dataclass
+class Shop:
+    """An application with live settings below ``folder``, and its operator's command line."""
+
+    client: Client
+    cli: CommandLine
+    folder: str
+    mirror: Mirror[Settings]
+
+    def put(self, name: str, value: str, *options: str, code: int = 0) -> str:
+        return self.cli("put", f"{self.folder}{name}", value, *options, code=code).err
+
+    def stored(self) -> dict[str, object]:
+        items = self.client.range(prefix=self.folder)
+        return {item.key.removeprefix(self.folder): item.value for item in items}
+
+    def status(self) -> str:
+        lines = self.cli("status", "--once").out.splitlines()
+        return "\n".join(line for line in lines if self.folder in line)
+
+    def current(self) -> Settings:
+        self.mirror.catch_up()
+        assert self.mirror.error is None
+        return self.mirror.current
+
+
+def reverts_in(text: str) -> list[list[str]]:
+    return [
+        shlex.split(command) for command in re.findall(r"kvorum (revert .*--cluster-uid .*)", text)
+    ]
+
+
+@pytest.fixture
+def prefix() -> str:
+    return f"{uuid4().hex}/"
+
+
+@pytest.fixture
+def shop(url: str, prefix: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Shop]:
+    monkeypatch.setattr(verdicts, "WAIT_S", 60)
+    monkeypatch.setattr(verdicts, "_STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr("kvorum.client.sync.recorder.FLUSH_S", 60)
+    folder = f"{prefix}live settings/"
+    with Client(url) as client:
+        client.batch([txn.put(f"{folder}{name}", value) for name, value in LIVE.items()])
+        with client.mirror(folder, type=Settings, application=("shop", "v1")) as mirror:
+            yield Shop(client, CommandLine(url), folder, mirror)
+        client.delete_range(prefix=f"_mirrors/{folder}")
+
+
+@pytest.mark.parametrize(
+    ("command", "stdin"),
+    [
+        ("put {}rate 5O", ""),
+        ("cas {}rate 5 x", ""),
+        ("increment {}host/port", ""),
+        ("del {}host", ""),
+        ("del {0}rate {0}host", ""),
+        ("del --prefix {}", ""),
+        ("import - --format env --prefix {} --replace", "rate=7"),
+        ("import - --format env --prefix {} --batch 1", "password=new\nrate=x\nhost=b"),
+    ],
+)
+def test_a_rejected_change_is_taken_back(shop: Shop, command: str, stdin: str) -> None:
+    words = shlex.split(command.format(shlex.quote(shop.folder)))
+    said = shop.cli(*words, redirected=stdin.encode(), code=1).err
+    assert "shop v1 rejects this change" in said
+    assert "It was taken back" in said
+    assert (shop.stored(), shop.current()) == (LIVE, BEFORE)
+
+
+def test_a_transaction_is_taken_back_as_a_whole_and_each_time(shop: Shop, prefix: str) -> None:
+    values = {f"{shop.folder}rate": "x", f"{shop.folder}maintenance": False, f"{prefix}other": 1}
+    body = json.dumps({"then": [{"put": {"key": k, "value": v}} for k, v in values.items()]})
+    for _ in range(3):
+        said = shop.cli("txn", "-", "-o", "json", stdin=body.encode(), code=1).err
+        assert json.loads(said)["kind"] == "taken-back"
+    assert (shop.stored(), shop.client.value(f"{prefix}other", None)) == (LIVE, None)
+
+
+def test_a_change_after_another_writers_typo_stays(shop: Shop, url: str) -> None:
+    shop.client.put(f"{shop.folder}rate", "x", message="tune")
+    said = shop.put("maintenance", "false", code=7)
+    assert "rejects the settings below" in said
+    assert shop.stored() == LIVE | {"rate": "x", "maintenance": False}
+    series = f'kvorum_settings_rejections{{application="shop",prefix="{shop.folder}"}}'
+    assert f"{series} 1" in httpx.get(f"{url}/metrics").text
+    status = shop.status()
+    assert f"the change of {shop.folder}rate (tune)" in status
+    assert reverts_in(status) == reverts_in(said)
+    _switch, typo = reverts_in(status)
+    shop.cli(*typo)
+    assert shop.current() == replace(BEFORE, maintenance=False)
+    assert f"{series} 0" in httpx.get(f"{url}/metrics").text
+
+
+def test_a_transaction_that_changes_nothing_reverts_nobody(shop: Shop) -> None:
+    shop.put("rate", "x", "--keep-rejected")
+    body = json.dumps({"then": [{"delete": {"key": f"{shop.folder}missing"}}]})
+    shop.cli("txn", "-", stdin=body.encode())
+    assert shop.stored()["rate"] == "x"
+
+
+def test_settings_are_repaired_in_steps(shop: Shop) -> None:
+    assert "rejects this change" in shop.put("rate", "x", "--keep-rejected")
+    shop.put("maintenance", "x", "--keep-rejected")
+    shop.put("rate", "6", code=7)
+    shop.put("maintenance", "true")
+    assert shop.current() == replace(BEFORE, rate=6)
+
+
+def test_a_revert_and_a_rollback_are_not_taken_back(shop: Shop) -> None:
+    invalid = shop.client.put(f"{shop.folder}rate", "x").revision
+    shop.put("rate", "6")
+    shop.cli("revert", str(shop.client.get(f"{shop.folder}rate").mod_revision), code=7)
+    assert shop.stored()["rate"] == "x"
+    shop.put("rate", "6")
+    shop.cli("rollback", f"{shop.folder}rate", "--to", str(invalid), "--yes", code=7)
+    assert shop.stored()["rate"] == "x"
+
+
+def test_a_failed_take_back_is_reported(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    def deny(*_arguments: object, **_options: object) -> None:
+        raise PermissionDenied("not permitted")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Client, "revert", deny)
+        said = shop.put("rate", "x", code=7)
+    assert "It could not be taken back: not permitted" in said
+    shop.cli(*reverts_in(said)[0])
+    assert shop.current() == BEFORE
+
+
+def test_a_change_without_a_verdict_stays(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    shop.put("rate", "6")
+    shop.mirror.stop()
+    monkeypatch.setattr(verdicts, "WAIT_S", 2)
+    assert "verdict" in shop.put("rate", "x")
+    assert shop.stored()["rate"] == "x"
