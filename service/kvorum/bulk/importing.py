@@ -1,7 +1,7 @@
 """An import: validate a file, write it in batches, and resume it if interrupted."""
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
@@ -9,11 +9,13 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
+from kvorum.bulk.deploys.merging import Deploy, StoreChange
 from kvorum.bulk.formats.entries import Entry, InvalidEntry, Skipped
 from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
+from kvorum.bulk.history.authors import last_changes
 from kvorum.bulk.history.past_states import OtherAuthors
-from kvorum.bulk.key_changes import KeyChange, SentKeys, count_of
+from kvorum.bulk.key_changes import KeyChange, SentKeys, count_of, is_equivalent
 from kvorum.bulk.planning.lookups import first_overlap
 from kvorum.bulk.planning.plain_text import as_stored, plain_types_of_entries
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
@@ -56,6 +58,7 @@ class ImportOptions:
     batch: int
     parallel: int
     replace: bool = False
+    merge: bool = False  # with ``replace``: keep what has changed only in the store
     dry_run: bool = False
     again: bool = False
     must_compare: bool = False  # A dry run fails unless it can read the cluster.
@@ -88,6 +91,9 @@ class ImportResult(NamedTuple):
     revert_limits: RevertLimits | None = None  # of a dry run
     leased: Sequence[str] = ()  # keys that --replace has left alone, because they have a lease
     rewritten: int = 0  # keys that a dry run would write with the value that they have
+    kept: Sequence[StoreChange] | None = None  # of a merge
+    # Call this after taking the import back, so that its file does not count as deployed.
+    restore_base: Callable[[ToolClient], None] = lambda _client: None
 
 
 def _written(entries: Mapping[str, Entry]) -> Mapping[str, Entry]:
@@ -136,7 +142,8 @@ class FileImport:
             source.keep()  # The entries that are written must be those that were validated.
             if options.dry_run and not options.must_compare and (why := self._why_unreadable()):
                 return self._validate_alone(options.settings_types, why)
-            self._validate(options.settings_types)
+            if not options.merge:  # Only its plan shows which keys a merge leaves.
+                self._validate()
         if options.replace:
             return self._replace()
         if options.dry_run:
@@ -163,6 +170,8 @@ class FileImport:
                 "--prefix that ends in a separator, such as app/. If the file's keys have that "
                 "prefix already, use --only app/ instead"
             )
+        if options.merge and not options.replace:
+            raise InvalidOption("--merge requires --replace")
         if options.batch > OPERATIONS_MAX or options.parallel > PARALLEL_MAX:
             raise InvalidOption(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
@@ -170,22 +179,36 @@ class FileImport:
         if options.settings_types and not source.folder:
             raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
 
-    def _validate(self, settings_types: Mapping[str, type]) -> None:
-        """Raise ``ToolError`` unless each type accepts the keys that the import would leave."""
-        folder = self._source.folder
+    def _validate(self) -> None:
         entries, deleted = self._final_entries()
         self._skipped = Skipped()  # The import counts them again.
         with self._connect() as client:
-            stored = client.range(prefix=folder)
-            kept: Iterable[KeyValue]
-            if self._options.replace:
-                kept = [item for item in stored if item.lease]
-                for item in kept:
-                    entries.pop(item.key, None)
-            else:
-                kept = (item for item in stored if not (item.key in entries or item.key in deleted))
-            warnings = validate_each(settings_types, folder, kept, entries.values(), client)
-        for warning in warnings:
+            self._validate_result(client, entries, deleted=deleted)
+
+    def _validate_result(
+        self,
+        client: ToolClient,
+        entries: Mapping[str, Spooled],
+        *,
+        deleted: Container[str] = (),
+        kept: Container[str] = (),
+    ) -> None:
+        """Raise ``ToolError`` unless each type accepts the keys that the import would leave.
+
+        ``kept`` are the keys that a merge leaves as they are, or leaves deleted.
+        """
+        folder = self._source.folder
+        written = {key: entry for key, entry in entries.items() if key not in kept}
+        stored = client.range(prefix=folder)
+        left: Iterable[KeyValue]
+        if self._options.replace:
+            left = [item for item in stored if item.lease or item.key in kept]
+            for item in left:
+                written.pop(item.key, None)
+        else:
+            left = (item for item in stored if not (item.key in written or item.key in deleted))
+        kinds = self._options.settings_types
+        for warning in validate_each(kinds, folder, left, written.values(), client):
             self._reporter.warn(warning)
 
     def _why_unreadable(self) -> str:
@@ -319,60 +342,94 @@ class FileImport:
     def _replace(self) -> ImportResult:
         entries, _ = self._final_entries()
         self._check_not_empty(entries)
-        prefix = self._source.folder
+        options = self._options
         check = partial(self._check_doubling, entries)
         with self._connect() as client:
-            scope = Scope(prefix, is_prefix=True)
-            reconciler = Reconciler(client, scope, entries.values(), self._journal, warn=self._warn)
-            if self._options.dry_run:
-                plan = reconciler.plan()
-                check(plan)
+            scope = Scope(self._source.folder, is_prefix=True)
+            reconciler = Reconciler(
+                client, scope, entries.values(), self._journal, same=is_equivalent, warn=self._warn
+            )
+            deploy = Deploy(client, scope, entries, self._warn)
+            merged = deploy.plan_merge(reconciler, check) if options.merge else None
+            if merged and options.settings_types:
+                self._validate_result(client, entries, kept={each.key for each in deploy.kept})
+            if options.dry_run:
+                plan = merged or reconciler.plan()
+                if not merged:
+                    check(plan)
                 ValueLimits(client).check(plan.changes)
                 if shortage := reconciler.shortage(plan):
                     self._warn(shortage)
-                replaced = Replaced(plan.revision)
-                changes = OtherAuthors(client).of_replaced(
-                    scope, plan.changes, plan.oldest_revision
-                )
+                replaced, changes = Replaced(plan.revision), plan.changes
             else:
-                revision = self._write_replacement(client, reconciler, check)
-                replaced = Replaced(revision, reconciler.revisions)
-                changes = reconciler.changes
+                revision = self._write_replacement(client, reconciler, deploy, merged, check)
+                replaced, changes = Replaced(revision, reconciler.revisions), reconciler.changes
                 for change in changes:
                     self._sent.add(change.key)
-        deleted = count_of("deleted", changes)
+            if not merged:  # A merge overwrites no change of another user.
+                changes = self._with_authors(client, scope, changes, set(replaced.writes))
         return ImportResult(
             len(entries),
             self._skipped,
             replaced=replaced,
             changes=changes,
-            deleted=deleted,
+            deleted=count_of("deleted", changes),
             written=self._sent,
             leased=reconciler.leased,
+            kept=deploy.kept if merged else None,
+            restore_base=deploy.restore_base,
         )
 
+    def _with_authors(
+        self, client: ToolClient, scope: Scope, changes: list[KeyChange], own_revisions: set[int]
+    ) -> list[KeyChange]:
+        """Name the other users whose writes and deletes a replacement undoes."""
+        keys = {change.key for change in changes}
+        authors = OtherAuthors(client)
+        try:
+            last = last_changes(client, scope, keys, skipped_revisions=own_revisions)
+            return [each._replace(author=authors.of_change(last.get(each.key))) for each in changes]
+        except ClientError as error:  # It must not hide that the keys were written.
+            self._warn(f"the authors of the replaced keys cannot be read: {error}")
+            return changes
+
     def _write_replacement(
-        self, client: ToolClient, reconciler: Reconciler, check: Callable[[Plan], None]
+        self,
+        client: ToolClient,
+        reconciler: Reconciler,
+        deploy: Deploy,
+        merged: Plan | None,
+        check: Callable[[Plan], None],
     ) -> int:
-        """Write the differences, in the changeset of an interrupted run of the same import."""
-        source = self._source
-        if source.is_transient:
-            return replace(reconciler, check)
+        """Write the result of a merge, or else all differences. Return the resulting revision."""
 
         def prepare(plan: Plan) -> None:
             check(plan)
-            uid = client.executor.router.cluster.uid  # It is known since the plan's first read.
-            form = f"{source.conversion} --replace"
-            job = job_of(source.path, prefix=source.folder, form=form, cluster_id=uid)
-            if not self._options.again:
-                self._continued = interrupted_replacement(client, self._state_file, job)
-            reconciler.resume(self._continued, partial(self._save_changeset, job))
+            self._resume(client, reconciler)
+            deploy.start_replacement(reconciler, plan)
 
         with self._continuing():
-            revision = replace(reconciler, prepare)
-        if self._state_file.exists():
+            if merged:
+                self._resume(client, reconciler)
+                revision = deploy.write_merge(reconciler, merged)
+            else:
+                revision = replace(reconciler, prepare)
+        deploy.finish()
+        if not self._source.is_transient and self._state_file.exists():
             self._remove_state()
         return revision
+
+    def _resume(self, client: ToolClient, reconciler: Reconciler) -> None:
+        """Continue the changeset of an interrupted run of the same replacement."""
+        source = self._source
+        if source.is_transient:
+            return
+        uid = client.executor.router.cluster.uid  # It is known since the plan's first read.
+        form = f"{source.conversion} --replace"
+        job = job_of(source.path, prefix=source.folder, form=form, cluster_id=uid)
+        if not self._options.again:
+            self._continued = interrupted_replacement(client, self._state_file, job)
+        reconciler.resume(self._continued, partial(self._save_changeset, job))
 
     def _save_changeset(self, job: Job, changeset: Changeset) -> None:
         if changeset.is_recorded and changeset.is_whole:
@@ -444,7 +501,7 @@ class FileImport:
                 return plain_types_of_entries(client, self._source.entries())
         except (ClientError, ToolError) as error:
             options = self._options
-            if options.replace or options.settings_types or not options.dry_run:
+            if options.must_compare or not options.dry_run:
                 raise
             self._lookup_error = error  # Without a cluster, a dry run still checks the file.
             return {}

@@ -1,12 +1,17 @@
 """The difference between two states of keys, which imports, the history and rollbacks share."""
 
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Callable, Iterable, Mapping
 from typing import Literal, NamedTuple, Protocol
 
+import msgspec
+
+from kvorum.client.model import JSON_TYPE
 from kvorum.client.txn import Write, delete, put
 from kvorum.util.text import common_prefix
 
 NAMED_KEYS_MAX = 1000
+_STRING = re.compile(rb'"[^"\\]*+(?:\\.[^"\\]*+)*+"')
 
 type ChangeKind = Literal["added", "changed", "deleted"]
 KINDS: tuple[ChangeKind, ...] = ("added", "changed", "deleted")
@@ -59,10 +64,36 @@ def is_same(old: Value | None, new: Value | None) -> bool:
     return (old.raw, old.content_type) == (new.raw, new.content_type)
 
 
-def changes_between(old: Mapping[str, Value], new: Mapping[str, Value]) -> list[KeyChange]:
+def is_equivalent(old: Value | None, new: Value | None) -> bool:
+    """Return whether two values are the same, or JSON that differs only in its layout."""
+    if old is None or new is None or not old.content_type == new.content_type == JSON_TYPE:
+        return is_same(old, new)
+    old_raw, new_raw = old.raw, new.raw
+    return old_raw == new_raw or without_layout(old_raw) == without_layout(new_raw)
+
+
+def without_layout(raw: bytes) -> bytes:
+    r"""Remove the white space of JSON, and escapes such as ``\u00e9``. Numbers keep their text."""
+    try:
+        compact = msgspec.json.format(raw, indent=-1)
+        return _STRING.sub(_without_escapes, compact) if b"\\" in compact else compact
+    except ValueError, RecursionError:  # A node rejects it, which the import reports.
+        return raw
+
+
+def _without_escapes(string: re.Match[bytes]) -> bytes:
+    return msgspec.json.encode(msgspec.json.decode(string[0]))
+
+
+type Sameness = Callable[[Value | None, Value | None], bool]
+
+
+def changes_between(
+    old: Mapping[str, Value], new: Mapping[str, Value], same: Sameness = is_same
+) -> list[KeyChange]:
     """Return the changes that turn the keys ``old`` into the keys ``new``, in key order."""
     pairs = (KeyChange(key, old.get(key), new.get(key)) for key in sorted({*old, *new}))
-    return [change for change in pairs if not is_same(change.old, change.new)]
+    return [change for change in pairs if not same(change.old, change.new)]
 
 
 def count_of(kind: ChangeKind, changes: Iterable[KeyChange]) -> int:

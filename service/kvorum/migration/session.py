@@ -3,7 +3,7 @@
 import asyncio
 import ssl
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Container, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -17,7 +17,7 @@ from kvorum.client.errors import ClientError
 from kvorum.migration.etcd_store import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.migration.handover import EtcdAuth, Handover, revision_advice, users_left_in
 from kvorum.migration.kvorum_store import KvorumStore
-from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Migrator
+from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Difference, Migrator
 from kvorum.util.reporting import Reporter
 from kvorum.util.text import counted
 
@@ -53,8 +53,12 @@ class Migration:
         """The revision of the source when the migration was cancelled, or 0 if it is unknown."""
         self.to_write = 0
         self.to_delete: list[str] = []
+        self.to_overwrite: list[str] = []
+        self.to_recreate: list[str] = []
         self.revert_limits = RevertLimits()
         """What a dry run has found."""
+        self.changed_keys: Container[str] = ()
+        """The keys in the target's history. A dry run lists a missing one in ``to_recreate``."""
         self._options = options
         self._reporter = reporter
         self._journal = journal
@@ -113,13 +117,8 @@ class Migration:
         self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks, self._journal)
         follows, replaces = not self._options.once, self._options.replace
         if self._options.dry_run:
-            async for entry, replaced in self.migrator.preview(replaces=replaces):
-                if replaced is not None:
-                    self.revert_limits.add(replaced.key, replaced.lease)
-                if entry.value is None:
-                    self.to_delete.append(key_text(entry.key))
-                else:
-                    self.to_write += 1
+            async for difference in self.migrator.preview(replaces=replaces):
+                self._add_to_preview(difference)
             return
         try:
             await self.migrator.run(follows=follows, replaces=replaces)
@@ -130,6 +129,21 @@ class Migration:
                     self.source_revision = await source.revision()
                     await self._compare_revisions(source, target)
             raise
+
+    def _add_to_preview(self, difference: Difference) -> None:
+        entry, replaced = difference
+        key = key_text(entry.key)
+        if replaced is not None:
+            self.revert_limits.add(replaced.key, replaced.lease)
+        if entry.value is None:
+            self.to_delete.append(key)
+            return
+        self.to_write += 1
+        if replaced is None:
+            if key in self.changed_keys:
+                self.to_recreate.append(key)
+        elif replaced.value != entry.value:
+            self.to_overwrite.append(key)
 
     async def _list_users(self, etcd: EtcdAuth) -> None:
         self._left_in_etcd = await users_left_in(etcd)

@@ -21,6 +21,9 @@ OIDC: Final = "oidc:"
 SUBJECT_CHARACTERS_MAX: Final = 255
 """The longest subject (OpenID Connect Core, §2)."""
 
+DEPLOY_BASES: Final = "_deploy_bases/"
+"""The key ``_deploy_bases/PREFIX`` has the last deploy to PREFIX, and that prefix's permissions."""
+
 OLDEST_PEER: Final = "0.15.0"
 """Peers must run this release or a later one. The data of all releases opens."""
 _OLDER: Final = re.compile(r"0\.(\d|1[0-4])\.|0\.15\.0-dev")

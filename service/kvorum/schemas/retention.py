@@ -24,6 +24,7 @@ SHORT_HISTORY_S: Final = 86_400
 OWN_PREFIXES: Final = (
     "_backups/",
     "_check/",
+    "_deploy_bases/",
     "_elections/",
     "_locks/",
     "_mirrors/",

@@ -22,6 +22,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     responses = iter(
         (
             ok(items=[], more=False, revision=1),
+            problem_response(404, "key-not-found", "the prefix has no base"),
             ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
             *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks
             first,

@@ -7,6 +7,7 @@ import msgspec
 from msgspec import Raw, Struct
 
 from kvorum.client.model import JSON_TYPE
+from kvorum.schemas.conventions import DEPLOY_BASES
 from kvorum.schemas.verdicts import RECORDS, is_record
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
@@ -24,8 +25,8 @@ INCOMPLETE_ERROR = (
 
 LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-INTERNAL_PREFIXES = ("_backups/", "_moves/", RECORDS)
-"""Prefixes of backup, migration and mirror records, which are valid only in their own cluster."""
+INTERNAL_PREFIXES = ("_backups/", DEPLOY_BASES, "_moves/", RECORDS)
+"""Prefixes of backup, deploy, migration and mirror records, which suit only their own cluster."""
 
 
 def is_internal(key: str) -> bool:

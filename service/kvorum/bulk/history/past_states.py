@@ -409,7 +409,7 @@ def author_name(author: Author | None, user: str | None) -> str:
 
 
 class OtherAuthors:
-    """Looks up authors. The caller's own changes, and those beyond the history, have none."""
+    """Names the authors of changes, but returns "" for the caller and for an unknown author."""
 
     def __init__(self, client: ToolClient) -> None:
         self._client = client
@@ -438,20 +438,8 @@ class OtherAuthors:
                     authors[past.change.key] = self._other(past.author, past.user)
         return [change._replace(author=authors[change.key]) for change in changes]
 
-    def of_replaced(
-        self, scope: Selection, changes: Sequence[KeyChange], oldest: int
-    ) -> list[KeyChange]:
-        """Add the author of each change's old value. ``oldest`` is the revision of the oldest."""
-        unknown = {change.key for change in changes if change.old is not None}
-        authors = {}
-        for history in histories_of(self._client, scope) if unknown else ():
-            for past in history.read(values=False):
-                if past.change.key in unknown:
-                    unknown.remove(past.change.key)
-                    authors[past.change.key] = self._other(past.author, past.user)
-                if not unknown or past.revision < oldest:
-                    break
-        return [change._replace(author=authors.get(change.key, "")) for change in changes]
+    def of_change(self, past: DatedChange | None) -> str:
+        return "" if past is None else self._other(past.author, past.user)
 
     def _other(self, author: Author | None, user: str | None) -> str:
         is_own = (user or "") == self._user

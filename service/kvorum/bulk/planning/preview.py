@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import OtherAuthors
-from kvorum.bulk.key_changes import KeyChange, Value, changes_between, is_same
+from kvorum.bulk.key_changes import KeyChange, Value, changes_between, is_equivalent
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, batches
 from kvorum.client.tool_client import ToolClient
@@ -61,8 +61,10 @@ class Preview:
             written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
             for item in stored.values():
                 self.revert_limits.add(item.key.encode(), item.lease)
-            self.rewritten += sum(is_same(stored.get(key), new) for key, new in written.items())
-            for change in accepted(list(changes_between(stored, written))):
+            self.rewritten += sum(
+                is_equivalent(stored.get(key), new) for key, new in written.items()
+            )
+            for change in accepted(changes_between(stored, written, is_equivalent)):
                 author = "" if change.old is None else authors.of_value(stored[change.key])
                 row = (change.key, *_columns(change.old), *_columns(change.new), author)
                 self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?, ?)", row)

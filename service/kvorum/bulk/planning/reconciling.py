@@ -18,15 +18,20 @@ Changes that do not fit are written in batches, without comparisons. The keys ar
 afterwards, to detect other writers. The puts come first, so that readers miss no key, unless the
 store has room only for the result.
 
+A merge changes only some of the keys that differ. Each of its transactions compares the revisions
+of just the keys that it writes, because any other write has the same effect as one just after it.
+
 A plan has all keys in memory, but its values are in a :class:`~kvorum.bulk.formats.spool.Spool`.
 """
 
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from functools import cached_property
+from operator import attrgetter
 from typing import NamedTuple
 
 from kvorum.bulk.formats.spool import Spool, Spooled
-from kvorum.bulk.key_changes import KeyChange, is_same
+from kvorum.bulk.key_changes import KeyChange, Sameness, is_same
 from kvorum.bulk.planning.lookups import stored_keys
 from kvorum.bulk.planning.space import Space, growth_bytes
 from kvorum.bulk.selection import Selection
@@ -67,15 +72,19 @@ class DoesNotFit(StepRejected):
 class Plan(NamedTuple):
     """The changes to the keys that were stored at ``revision``.
 
-    The keys ``leased`` differ too, but are left alone.
+    The keys of ``leased_changes`` differ too, but are left alone.
     """
 
     scope: Selection
     revision: int
     changes: list[KeyChange]
-    leased: list[str]
+    leased_changes: list[KeyChange]
     mod_revisions: Mapping[str, int]  # of all stored keys
     first_keys: list[str]  # as many stored keys as can be guarded
+
+    @property
+    def leased(self) -> list[str]:
+        return [change.key for change in self.leased_changes]
 
     @property
     def stored(self) -> int:
@@ -107,11 +116,6 @@ class Plan(NamedTuple):
         """The keys that it changes, with their mod revisions, which are 0 for missing ones."""
         return {change.key: self.mod_revisions.get(change.key, 0) for change in self.changes}
 
-    @property
-    def oldest_revision(self) -> int:
-        """The revision of the oldest value that it replaces."""
-        return min(filter(None, self.changed_revisions.values()), default=self.revision)
-
     def key_changed_since(self, earlier: Plan) -> str | None:
         """Return a key that was written or deleted between an earlier plan and this one."""
         differing = self.mod_revisions.items() ^ earlier.mod_revisions.items()
@@ -121,7 +125,7 @@ class Plan(NamedTuple):
 class Reconciler:
     """Makes the keys of ``scope`` equal to ``wanted``, and records its writes in ``journal``.
 
-    A key is left alone if it has a lease, or is wanted with one.
+    A key is left alone if it has a lease, or is wanted with one. ``same`` compares two values.
     """
 
     def __init__(
@@ -131,12 +135,14 @@ class Reconciler:
         wanted: Iterable[Spooled],
         journal: Journal,
         *,
+        same: Sameness = is_same,
         warn: Callable[[str], None] = lambda _text: None,
     ) -> None:
         self._client = client
         self.scope = scope
         self._wanted = {_exact_key(item): item for item in wanted}
         self._journal = journal
+        self._same = same
         self._warn = warn
         self.revisions: list[int] = []
         """The revisions of its writes."""
@@ -159,6 +165,10 @@ class Reconciler:
         self._continued = number
         self._on_batch = on_batch
 
+    @property
+    def is_resumed(self) -> bool:
+        return bool(self._continued)
+
     def plan(self) -> Plan:
         """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
         missing, spool = dict(self._wanted), Spool()
@@ -177,9 +187,10 @@ class Reconciler:
             if self._differs(item, wanted):
                 pairs.append((spool.keep(item), wanted))
         pairs += [(None, wanted) for wanted in missing.values()]
-        changes, self.leased = self._without_leased(pairs)
+        changes, leased = self._without_leased(pairs)
+        self.leased = [change.key for change in leased]
         revision = getattr(items, "revision", revision)
-        return Plan(self.scope, revision, changes, self.leased, mod_revisions, first_keys)
+        return Plan(self.scope, revision, changes, leased, mod_revisions, first_keys)
 
     def _stored(self) -> Iterable[KeyValue]:
         if self.scope.names:
@@ -189,19 +200,19 @@ class Reconciler:
     def _differs(self, item: KeyValue, wanted: Spooled | None) -> bool:
         if wanted is None:
             return self.scope.covers(item.key)
-        return not is_same(item, wanted) or bool(item.lease) != bool(wanted.lease)
+        return not self._same(item, wanted) or bool(item.lease) != bool(wanted.lease)
 
     def _without_leased(
         self, pairs: Iterable[tuple[Spooled | None, Spooled | None]]
-    ) -> tuple[list[KeyChange], list[str]]:
-        """Return the changes to make, and the keys that are left alone, both in key order."""
+    ) -> tuple[list[KeyChange], list[KeyChange]]:
+        """Return the changes to make, and those that are left out, both in key order."""
         changes = []
         leased = []
         for old, new in pairs:
             items = [side for side in (old, new) if side is not None]
             name = items[0].key
             if any(item.lease for item in items):
-                leased.append(name)
+                leased.append(KeyChange(name, old, new))
             elif any(item.key_bytes for item in items):
                 raise StepRejected(
                     f"the key {printable(name)} is not UTF-8",
@@ -209,7 +220,8 @@ class Reconciler:
                 )
             else:
                 changes.append(KeyChange(name, old, new))
-        return sorted(changes, key=lambda change: change.key), sorted(leased)
+        by_key = attrgetter("key")
+        return sorted(changes, key=by_key), sorted(leased, key=by_key)
 
     def write(self, plan: Plan, *, may_split: bool) -> int | None:
         """Write a plan. Return a revision with the wanted keys, or None if another client wrote.
@@ -220,16 +232,56 @@ class Reconciler:
         changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
         if not may_split:
             return self._write_atomically(plan, changes)
-        space = self._space()
-        if not (space.has_alarm or _fits(space, changes)):
-            advice = "Delete other keys, or raise QUOTA_BYTES on all nodes"
-            effect = "" if self._journal.may_have_changed else " Nothing was changed."
-            raise Full(f"{space.shortage(changes)}.{effect} {advice}")
+        space = self._space_for(changes)
         try:
             return self._write_atomically(plan, changes)
         except DoesNotFit:
             check_accepted(self._client, changes)
             return self._write_batches(plan, self._in_fitting_order(changes, space))
+
+    def write_unless_changed(self, plan: Plan, start: Callable[[], Comparison]) -> bool:
+        """Write a plan. Stop, and return False, if another client has written one of its keys.
+
+        ``start`` is called before the first write, and returns a further condition for all writes.
+        """
+        changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
+        space = self._space_for(changes)
+        check_accepted(self._client, changes)
+        guard = start()
+        if len(changes) <= CHANGES_MAX and sum(map(_size_bytes, changes)) <= BYTES_MAX:
+            with suppress(TooLarge):  # The node's limit of a request is lower.
+                return self._write_guarded(plan, [changes], guard)
+        changes = self._in_fitting_order(changes, space)
+        return self._write_guarded(plan, list(change_batches(changes, CHANGES_MAX)), guard)
+
+    def _write_guarded(self, plan: Plan, batches: list[list[KeyChange]], guard: Comparison) -> bool:
+        revisions = plan.changed_revisions
+        for batch in batches:
+            guards = [key(change.key).mod_revision == revisions[change.key] for change in batch]
+            operations = [change.operation for change in batch]
+            self._journal.announce()
+            with self._journal.sending(changes=len(batch)):
+                done = self._client.txn(
+                    when=[guard, *guards], then=operations, changeset=self._changeset
+                )
+                if done.succeeded:
+                    self._record(batch, done.revision)
+            if not done.succeeded:
+                return False
+            self._written.append(plan._replace(changes=batch))
+            if len(batches) > 1:
+                self._on_batch(self._changeset)
+        self._journal.mark_complete()
+        return True
+
+    def _space_for(self, changes: list[KeyChange]) -> Space:
+        """Return the store's space. Raise ``Full`` if the changes do not fit it."""
+        space = self._space()
+        if not (space.has_alarm or _fits(space, changes)):
+            advice = "Delete other keys, or raise QUOTA_BYTES on all nodes"
+            effect = "" if self._journal.may_have_changed else " Nothing was changed."
+            raise Full(f"{space.shortage(changes)}.{effect} {advice}")
+        return space
 
     def shortage(self, plan: Plan) -> str:
         """Describe why the store has no room for a plan, or return "" if it has."""

@@ -66,9 +66,11 @@ def entry_of(change: KeyChange) -> Entry:
     return Entry(0, change.key, b"" if change.new is None else change.new.raw)
 
 
-def change_batches(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
+def change_batches(
+    changes: list[KeyChange], count_max: int = OPERATIONS_MAX
+) -> Iterator[list[KeyChange]]:
     """Split changes, in their order, into lists that each fit in one request."""
-    for batch in batches(enumerate(map(entry_of, changes)), OPERATIONS_MAX):
+    for batch in batches(enumerate(map(entry_of, changes)), count_max):
         yield changes[batch.first : batch.end]
 
 

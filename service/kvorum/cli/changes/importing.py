@@ -4,10 +4,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
+from kvorum.bulk.deploys.merging import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
 from kvorum.bulk.key_changes import SentKeys
 from kvorum.bulk.settings_types.validating import load_type
+from kvorum.cli.changes.merges import conflict_failure, kept_lines, store_change_fields
 from kvorum.cli.changes.previews import (
     change_counts,
     change_fields,
@@ -65,6 +67,7 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
             "--expand": arguments.expand,
             "--flatten": arguments.flatten,
             "--document": arguments.document,
+            "--merge": arguments.merge,
             "--type": arguments.type,
         }
         for option, value in of_files.items():
@@ -95,6 +98,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         batch=arguments.batch,
         parallel=arguments.parallel,
         replace=arguments.replace,
+        merge=arguments.merge,
         dry_run=arguments.dry_run,
         again=arguments.again,
         must_compare=_needs_cluster(arguments),
@@ -115,6 +119,8 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             command = _without_prepending(arguments)
             hint = f"To keep their names, run: {command}"
             raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
+        except MergeConflict as error:
+            raise conflict_failure(error, has_written=run.journal.may_have_changed) from error
         finally:
             reporter.finish()
         if source.warning:
@@ -192,6 +198,8 @@ def _json_lines(
         fields["revision"] = result.replaced.revision
     if result.replaced or any(undo.values()):
         fields |= undo
+    if result.kept is not None:
+        fields["kept"] = [store_change_fields(change) for change in result.kept]
     if result.leased:
         fields["leased"] = result.leased
     if result.revert_limits:
@@ -210,6 +218,7 @@ def _print_result(
     console.say_lines(
         change_lines(result.changes or (), values=shows_values(arguments, console.stdout))
     )
+    console.say_lines(kept_lines(result.kept or ()))
     console.say_lines(leased_lines(result.leased))
     if result.revert_limits:
         console.say_lines(result.revert_limits.lines())
@@ -223,6 +232,8 @@ def _print_result(
     done = f"{verb} {counted(result.imported, 'key')} from {printable(file)}"
     failed = f"; {result.failed} failed" if result.failed else ""
     effect = _effect(result, dry_run=arguments.dry_run)
+    if result.kept:
+        effect += f"; {len(result.kept)} kept"
     console.say(f"{done}{effect}{result.skipped.summary}{failed}")
     if result.why_not_compared:
         console.say(f"not compared with the cluster: {printable(result.why_not_compared)}")

@@ -2,11 +2,15 @@
 
 import asyncio
 import ssl
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
 from kvorum.bulk.formats.entries import Entry
+from kvorum.bulk.history.authors import last_changes
+from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.key_changes import KeyChange
+from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import Journal
 from kvorum.cli.changes.previews import change_fields, change_lines, confirm
 from kvorum.cli.credentials import first_line, prompt_password
@@ -27,6 +31,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client import AsyncClient
 from kvorum.client.environment import ClientOptions
 from kvorum.client.state import tls_context
+from kvorum.client.tool_client import ToolClient
 from kvorum.migration.etcd_store import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text
@@ -98,19 +103,22 @@ def _preview(
     arguments: ImportArguments,
     console: Console,
 ) -> None:
-    """List the keys that an import would delete. Unless this is a dry run, ask to go on."""
+    """List the stored keys that an import would replace. Unless this is a dry run, ask to go on."""
+    authors = _other_authors(options.prefix, connection)
     found = Migration(replace(options, dry_run=True), ConsoleReporter(console), Journal())
+    found.changed_keys = authors
     asyncio.run(_until_signal(found, connection))
-    deletes = [KeyChange(key, Entry(0, key, b""), None) for key in found.to_delete]
+    listed = _replaced(found, authors)
+    deletes = found.to_delete
     effect = f"write {counted(found.to_write, 'key')}, and delete {len(deletes)} that etcd lacks"
-    lines = [*change_lines(deletes, values=False), *found.revert_limits.lines()]
+    lines = [*change_lines(listed, values=False), *found.revert_limits.lines()]
     if deletes and not options.prefix:
         lines.append("To leave other teams' keys alone, copy only one prefix, with --only PREFIX.")
     if not arguments.dry_run:
         console.warn("\n".join([*lines, f"This will {effect}."]))
         confirm("Replace the keys?", console)
         return
-    changes = [change_fields(change, values=False) for change in deletes]
+    changes = [change_fields(change, values=False) for change in listed]
     fields = {
         "imported": found.to_write,
         "deleted": len(deletes),
@@ -119,6 +127,25 @@ def _preview(
         **found.revert_limits.fields(),
     }
     Result(fields, "\n".join([*lines, f"would {effect}"])).print(arguments.output, console)
+
+
+def _other_authors(prefix: str, connection: ClientOptions) -> dict[str, str]:
+    """Return the author of each key whose last change is another user's."""
+    with ToolClient(**connection) as client:
+        authors = OtherAuthors(client)
+        last = last_changes(client, Scope(prefix, is_prefix=True))
+        return {key: author for key, past in last.items() if (author := authors.of_change(past))}
+
+
+def _replaced(found: Migration, authors: Mapping[str, str]) -> list[KeyChange]:
+    """Return the overwrites, the deletes, and the writes that undo another user's delete."""
+    value = Entry(0, "", b"")  # The preview shows none.
+    changes = [
+        *(KeyChange(key, None, value) for key in found.to_recreate),
+        *(KeyChange(key, value, value) for key in found.to_overwrite),
+        *(KeyChange(key, value, None) for key in found.to_delete),
+    ]
+    return [change._replace(author=authors.get(change.key, "")) for change in changes]
 
 
 def _run(

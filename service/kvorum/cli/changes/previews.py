@@ -64,7 +64,8 @@ def change_lines(changes: Iterable[KeyChange], *, values: bool) -> Iterator[str]
         counts[group] += 1
         if counts[group] <= LISTED_MAX:
             first, *details = describe(change, values=values)
-            author = f"  (changed by {printable(change.author)})" if change.author else ""
+            verb = "deleted" if change.old is None else "changed"
+            author = f"  ({verb} by {printable(change.author)})" if change.author else ""
             lines[group] += [first + author, *details]
     for group, sign in _SIGNS.items():
         yield from lines[group]

@@ -233,6 +233,10 @@ differ, they fit in one request, and the prefix has at most 10,000 keys. If the 
 line or no keys, nothing is changed. If its keys have the prefix already, as after `kvorum export
 --prefix`, use --only instead of --prefix.
 
+With --replace --merge, write only what the file has changed since the last deploy to the prefix.
+Keys that were changed only in the store are kept (!). If both have changed a key, nothing is
+written, and the exit code is 4.
+
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
 cluster or credentials, a plain --dry-run and one with --type only check the file.
 
@@ -248,7 +252,7 @@ examples:
   kvorum import settings.env --prefix app/
   kvorum import .env.example --expand --prefix app/
   kvorum import app.yaml --flatten          # db: {port: 5432} becomes db/port
-  kvorum import app.yaml --flatten --prefix app/ --replace
+  kvorum import app.yaml --flatten --prefix app/ --replace --merge
   kvorum import exported.jsonl --only app/ --replace
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only show the changes
@@ -267,8 +271,8 @@ represent a key, the export fails and names it.
 
 Keys with a lease are skipped unless you pass --leased, because they would never expire after an
 import. Lock and election keys and mirrors' records are always skipped, but your own keys below
-`_mirrors/` are not. Internal keys (`_backups/`, `_moves/`) are skipped unless --prefix selects
-them.
+`_mirrors/` are not. Internal keys (`_backups/`, `_deploy_bases/`, `_moves/`) are skipped unless
+--prefix selects them.
 
 Each page of 500 keys may take up to 60 s (--timeout), so an export survives a node restart. It
 fails if no node responds for that long, or if its revision is compacted. If that keeps happening,
@@ -390,6 +394,9 @@ class ImportArguments(MigrationArguments, ValuesArguments):
         "--replace",
         "delete the keys under --prefix or --only that the file lacks; with --from-etcd, overwrite "
         "or delete the keys that already exist in kvorum",
+    )
+    merge = flag(
+        "--merge", "with --replace: keep what was changed in the store since the last deploy"
     )
     document = optional(
         "--document N", "read the Nth of several YAML documents, from 1", type=COUNT

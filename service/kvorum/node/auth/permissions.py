@@ -56,7 +56,7 @@ from kvorum.node.access import Need, Permissions, needs_of, retention_action
 from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
-from kvorum.schemas.conventions import OIDC, is_applied_role
+from kvorum.schemas.conventions import DEPLOY_BASES, OIDC, is_applied_role
 from kvorum.util.shell import option, positionals, shell_line
 from kvorum.util.text import ends_in_separator
 
@@ -74,6 +74,7 @@ _PASSWORD_REQUIRED: Final = (
 )
 _BACKUP_PERMISSIONS: Final = (Permission(Access.BOTH, prefix_range(b"_backups/")),)
 """The keys where `kvorum backup` reads the current revision and records its latest backup."""
+_DEPLOY_BASES: Final = DEPLOY_BASES.encode()
 _NO_GRANTS: Final = Grants(MergedRanges(), MergedRanges())
 
 type OnTolerated = Callable[[str, str], None]
@@ -353,6 +354,11 @@ class UserPermissions(Permissions):
     # --- Denials --------------------------------------------------------------------------
 
     def _deny_keys(self, access: Access, keys: KeyRange) -> None:
+        """Deny keys that no grant covers, except for the base of a prefix that one does cover."""
+        if keys.start.startswith(_DEPLOY_BASES) and keys == single_key(keys.start):
+            keys = prefix_range(keys.start.removeprefix(_DEPLOY_BASES))
+            if self._grants.to(access).covers(keys):
+                return
         verb = _VERBS[access]
         message = f"user {self.user!r} may not {verb} {_describe(keys)}"
         roles = {name for name in self._roles - FIXED_ROLES if not name.startswith(OIDC)}

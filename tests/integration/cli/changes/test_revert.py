@@ -248,7 +248,7 @@ def test_previews_name_other_authors_first(tmp_path: Path) -> None:
         ann("put", "app/B", "3")
         expected = ["~ app/B  (changed by ann)", "~ app/A"]
         for options in ((), ("--replace",)):
-            assert ci(*words, *options, "--dry-run", stdin=b"A=4\nB=4").lines[:2] == expected
+            assert ci(*words, *options, "--dry-run", redirected=b"A=4\nB=4").lines[:2] == expected
         assert ci("rollback", "--prefix", "app/", "--to", first, "--dry-run").lines[:2] == expected
         assert "! app/B: kept, because it was changed since by ann" in ci("revert", second).lines
 
@@ -260,18 +260,24 @@ def test_a_replacement_from_etcd_shows_and_counts_its_deletes(
         address = etcd.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
         etcd.start()
         CommandLine(etcd.url)("put", f"{own}new", "1")
+        CommandLine(etcd.url)("put", f"{own}both", "2")
         client.put(f"{own}ours", 1)
+        client.put(f"{own}both", 1)
         words = ("import", "--from-etcd", address, "--once")
         assert "--only PREFIX" in kvorum(*words, code=Exit.FAILED).err
         words += ("--only", own, "--replace")
-        preview = [f"- {own}ours", "would write 1 key, and delete 1 that etcd lacks"]
+        preview = [
+            f"~ {own}both",
+            f"- {own}ours",
+            "would write 2 keys, and delete 1 that etcd lacks",
+        ]
         assert kvorum(*words, "--dry-run").lines == preview
         assert preview[0] in kvorum(*words, typed="n\n", code=Exit.FAILED).err
-        assert values(client, own) == {"ours": 1}
+        assert values(client, own) == {"both": 1, "ours": 1}
         ran = kvorum(*words)
     assert "deleted 1 key that etcd does not have" in ran.out
     kvorum(*pasted(ran.err.partition("To undo it: ")[2].splitlines()[0]))
-    assert values(client, own) == {"ours": 1}
+    assert values(client, own) == {"both": 1, "ours": 1}
 
 
 @pytest.mark.parametrize("output", ["text", "json"])

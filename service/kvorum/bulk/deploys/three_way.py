@@ -1,0 +1,130 @@
+"""The three-way merge of a file, the stored keys, and their base: the last deployed file.
+
+=========== ===================== ========
+the file    the store             result
+=========== ===================== ========
+any         equal to the file     nothing
+changed     as the base           written
+as the base changed               kept
+changed     changed otherwise     conflict
+=========== ===================== ========
+
+A missing key is a value like any other. Files are compared by digests, so a base has neither names
+nor values.
+"""
+
+from collections.abc import Iterable, Mapping
+from hashlib import sha256
+from typing import NamedTuple
+
+import msgspec
+
+from kvorum.bulk.key_changes import KeyChange, Value, without_layout
+from kvorum.client.model import JSON_TYPE
+
+DIGEST_BYTES = 8
+
+type Digests = Mapping[bytes, bytes]
+"""The digest of each key's value, by the digest of its name."""
+
+UNKNOWN = bytes(DIGEST_BYTES)
+"""The base of a key that equals no value, so that any difference is a conflict."""
+
+
+def name_digest(key: str) -> bytes:
+    return sha256(key.encode()).digest()[:DIGEST_BYTES]
+
+
+def value_digest(value: Value | None) -> bytes | None:
+    """Return the digest of a value, or None for a missing one.
+
+    A JSON string has the digest of its plain text, because an import can store it as either.
+    """
+    if value is None:
+        return None
+    raw = value.raw
+    if value.content_type != JSON_TYPE:
+        content = b"text" + raw
+    elif (text := _text_of(raw)) is not None:
+        content = b"text" + text
+    else:
+        content = b"json" + without_layout(raw)
+    return sha256(content).digest()[:DIGEST_BYTES]
+
+
+def _text_of(raw: bytes) -> bytes | None:
+    """Decode JSON that is a valid string, or else return None."""
+    try:
+        return msgspec.json.decode(raw, type=str).encode()
+    except ValueError:
+        return None
+
+
+def digests_of(values: Mapping[str, Value]) -> dict[bytes, bytes]:
+    pairs = ((name_digest(key), value_digest(value)) for key, value in values.items())
+    return {name: digest for name, digest in pairs if digest}
+
+
+def with_digest(digests: dict[bytes, bytes], name: bytes, digest: bytes | None) -> None:
+    """Set the digest of a key, or remove the key if that is None."""
+    if digest is None:
+        digests.pop(name, None)
+    else:
+        digests[name] = digest
+
+
+class Merged(NamedTuple):
+    """The differences between the store and a file, each from the stored value to the file's."""
+
+    written: list[KeyChange]
+    kept: list[KeyChange]
+    conflicts: list[KeyChange]
+
+
+def merge(
+    differences: Iterable[KeyChange], leased: Iterable[KeyChange], base: Digests | None
+) -> Merged:
+    """Decide on each difference. Those in ``leased`` have a lease, and are never written.
+
+    Without a base, only a missing key is known to have no change of its own.
+    """
+    merged = Merged([], [], [])
+    for change in differences:
+        earlier = _base_of(change, base)
+        if value_digest(change.old) == earlier:
+            merged.written.append(change)
+        elif value_digest(change.new) == earlier:
+            merged.kept.append(change)
+        else:
+            merged.conflicts.append(change)
+    for change in leased:
+        wanted = value_digest(change.new)
+        if wanted not in (None, value_digest(change.old)):
+            (merged.kept if wanted == _base_of(change, base) else merged.conflicts).append(change)
+    return merged
+
+
+def _base_of(change: KeyChange, base: Digests | None) -> bytes | None:
+    if base is None:
+        return None if change.old is None else UNKNOWN
+    return base.get(name_digest(change.key))
+
+
+def after_interruption(
+    base: Digests, file: Digests, stored: Digests, touched: Iterable[bytes]
+) -> dict[bytes, bytes]:
+    """Return the base that a deploy of ``file`` has left, which may have stopped at any point.
+
+    ``touched`` are the stored keys that were written since it started. If such a key lacks the
+    file's value, it was changed by hand, but it is unknown whether that was before or after the
+    deploy wrote it.
+    """
+    settled = dict(base)
+    unsure = set(touched)
+    for name in base.keys() | file.keys():
+        wanted = file.get(name)
+        if stored.get(name) == wanted:
+            with_digest(settled, name, wanted)
+        elif name in unsure and base.get(name) != wanted:
+            settled[name] = UNKNOWN
+    return settled

@@ -1,0 +1,416 @@
+"""`kvorum import --replace --merge`, and what a plain --replace names, against a real node."""
+
+import json
+import random
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from kvorum.bulk.deploys import merging
+from kvorum.bulk.formats.source import Source, SourceOptions
+from kvorum.bulk.importing import FileImport, ImportOptions
+from kvorum.bulk.planning import reconciling
+from kvorum.bulk.writing.journal import Journal, current_revision
+from kvorum.cli.progress import ConsoleReporter
+from kvorum.cli.stdio import Console, Exit
+from kvorum.client import Client
+from kvorum.client.errors import Conflict, PermissionDenied
+from kvorum.client.tool_client import ToolClient
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, Ran, Terminal, pasted
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
+
+type Values = dict[str, object]
+
+
+@dataclass
+class Team:
+    """A prefix, with a file that is deployed to it."""
+
+    kvorum: CommandLine
+    client: Client
+    prefix: str
+    file: Path
+
+    def replace(self, values: Values, *options: str, code: int | None = 0) -> Ran:
+        self.file.write_text(json.dumps(values))
+        words = ("import", str(self.file), "--prefix", self.prefix, "--replace", *options)
+        return self.kvorum(*words, code=code)
+
+    def merge(self, values: Values, *options: str, code: int | None = 0) -> Ran:
+        return self.replace(values, "--merge", *options, code=code)
+
+    def edit(self, name: str, value: object, message: str = "") -> None:
+        """Write a key by hand, or delete it if the value is None."""
+        if value is None:
+            self.client.delete(self.prefix + name, message=message)
+        else:
+            self.client.put(self.prefix + name, value, message=message)
+
+    def take_back(self, values: Values) -> None:
+        """Deploy a file, and undo that as after an application has rejected it."""
+        self.file.write_text(json.dumps(values))
+        journal, stream = Journal(), Terminal()
+        connect = partial(
+            ToolClient, endpoints=self.kvorum.environ["KVORUM_ENDPOINT"], timeout_s=TIMEOUT_S
+        )
+        result = FileImport(
+            Source(str(self.file), SourceOptions(prefix=self.prefix), stream),
+            ImportOptions(batch=1, parallel=1, replace=True, merge=True, again=True),
+            connect,
+            ConsoleReporter(Console(stream, stream, stream)),
+            journal,
+        ).run()
+        with connect() as client:
+            client.revert(journal.changeset.number)
+            result.restore_base(client)
+
+    @property
+    def stored(self) -> Values:
+        items = self.client.range(prefix=self.prefix)
+        return {item.key.removeprefix(self.prefix): item.value for item in items}
+
+    @property
+    def revision(self) -> int:
+        return current_revision(self.client, self.prefix)
+
+
+@pytest.fixture
+def team(node: NodeProcess, kvorum: CommandLine, own: str, tmp_path: Path) -> Iterator[Team]:
+    with Client(node.url, timeout_s=TIMEOUT_S) as client:
+        yield Team(kvorum, client, own, tmp_path / "app.json")
+
+
+@contextmanager
+def before_write(number: int, action: Callable[[], None]) -> Iterator[None]:
+    """Call ``action`` before a command's write with this number. The first is that of the base."""
+    original, count = ToolClient.txn, 0
+
+    def txn(client: ToolClient, **parts):
+        nonlocal count
+        if "when" in parts:
+            count += 1
+            if count == number:
+                action()
+        return original(client, **parts)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ToolClient, "txn", txn)
+        yield
+
+
+class Killed(BaseException):
+    """Ends a command without its handlers."""
+
+
+def kill() -> None:
+    raise Killed
+
+
+def test_changes_by_hand_are_kept_and_named(team: Team) -> None:
+    team.merge({"on": True, "gone": 1, "banner": 1, "old": 1})
+    team.edit("on", False, "incident 7")
+    team.edit("gone", None)
+    team.edit("extra", 1)
+    file, own = {"on": True, "gone": 1, "banner": 2}, team.prefix
+    lines = [
+        f"~ {own}banner",
+        f"- {own}old",
+        f"! {own}extra: kept, because it was added since by (anonymous)",
+        f"! {own}gone: kept, because it was deleted since by (anonymous)",
+        f"! {own}on: kept, because it was changed since by (anonymous) (incident 7)",
+    ]
+    before = team.revision
+    assert team.merge(file, "--dry-run", "--exit-code", code=Exit.CONFLICT).lines[:5] == lines
+    assert team.revision == before
+    assert team.merge(file).lines[:5] == lines
+    assert team.stored == {"on": False, "banner": 2, "extra": 1}
+
+    before = team.revision
+    team.merge(file, "--dry-run", "--exit-code")
+    kept = team.merge(file, "-o", "json").json["kept"]
+    assert (kept[2]["key"], kept[2]["message"], team.revision) == (f"{own}on", "incident 7", before)
+
+
+@pytest.mark.parametrize(("edited", "wanted"), [(2, {"a": 3}), (None, {"a": 3}), (2, {})])
+@pytest.mark.parametrize("options", [(), ("--dry-run",)])
+def test_a_conflict_writes_nothing(
+    team: Team, edited: object, wanted: Values, options: tuple[str, ...]
+) -> None:
+    team.merge({"a": 1, "b": 1})
+    team.edit("a", edited, "why")
+    before = team.revision
+    error = team.merge(wanted | {"b": 2}, *options, code=Exit.CONFLICT).err
+    assert f"! {team.prefix}a: {'changed' if edited else 'deleted'} in the store by" in error
+    assert ("(why)" in error, "nothing was changed" in error, team.revision) == (True, True, before)
+
+
+def test_without_a_base_each_difference_is_a_conflict(team: Team) -> None:
+    team.replace({"same": 1, "other": 1, "extra": 1})
+    file = {"same": 1, "other": 2, "new": 1}
+    error = json.loads(team.merge(file, "-o", "json", code=Exit.CONFLICT).err)
+    assert [each["key"].removeprefix(team.prefix) for each in error["conflicts"]] == [
+        "extra",
+        "other",
+    ]
+    team.replace(file)
+    team.merge(file)
+    team.merge({"same": 2})
+    assert team.stored == {"same": 2}
+
+
+def test_a_revert_by_hand_stays_but_a_deploy_that_was_taken_back_does_not_count(team: Team) -> None:
+    team.merge({"a": 1})
+    team.take_back({"a": 2})
+    undo = team.merge({"a": 2}, "-o", "json").json["undo"]
+    assert team.stored == {"a": 2}
+    team.kvorum(*pasted(undo))
+    team.merge({"a": 2})
+    assert team.stored == {"a": 1}
+
+
+def test_a_key_with_a_lease_is_never_written(team: Team) -> None:
+    team.client.put(f"{team.prefix}worker", 1, ttl_s=600)
+    team.merge({"on": True})
+    team.client.put(f"{team.prefix}on", False, ttl_s=600)
+    assert "on: kept" in team.merge({"on": True, "a": 1}).out
+    team.merge({"on": "yes", "a": 1}, code=Exit.CONFLICT)
+    assert team.stored == {"a": 1, "on": False, "worker": 1}
+
+
+@pytest.mark.parametrize("edited", [5, None])
+def test_a_write_that_races_is_a_conflict(team: Team, edited: object) -> None:
+    team.merge({"a": 1, "b": 1, "c": 1})
+    with before_write(2, lambda: team.edit("c", 9)):
+        team.merge({"a": 2, "b": 1, "c": 1})
+    with before_write(2, lambda: team.edit("a", edited)):
+        error = team.merge({"a": 3, "b": 2, "c": 1}, code=Exit.CONFLICT).err
+    assert f"! {team.prefix}a: " in error
+    assert team.stored["b"] == 1
+    team.merge({"a": 2, "b": 2, "c": 1})
+    assert [team.stored.get(name) for name in "abc"] == [edited, 2, 9]
+
+
+@pytest.mark.parametrize("write", [1, 2])
+def test_of_two_deploys_at_once_only_one_writes(team: Team, write: int) -> None:
+    team.merge({"a": 1, "b": 1})
+    with before_write(write, lambda: team.merge({"a": 1, "b": 2})):
+        assert "another deploy" in team.merge({"a": 2, "b": 1}, code=Exit.CONFLICT).err
+    assert team.stored == {"a": 1, "b": 2}
+
+
+def test_a_large_deploy_that_is_interrupted_finishes_in_one_changeset(team: Team) -> None:
+    file: Values = {f"k{number}": 1 for number in range(600)}
+    with before_write(3, kill), pytest.raises(Killed):
+        team.merge(file)
+    assert len(team.stored) == 511
+    words = ("import", str(team.file), "--prefix", team.prefix, "--replace", "--merge")
+    undo = team.kvorum(*words, "-o", "json").json["undo"]
+    assert team.stored == file
+    team.kvorum(*pasted(undo))
+    assert team.stored == {}
+
+
+def test_a_file_beyond_the_limit_has_no_base(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(merging, "KEYS_MAX", 1)
+    team.merge({"a": 1})
+    assert "--merge takes 1" in team.merge({"a": 1, "b": 1}, code=Exit.FAILED).err
+    assert "the next --merge has none" in team.replace({"a": 2, "b": 1}).err
+    assert "has no deploy yet" in team.merge({"a": 2}, code=Exit.CONFLICT).err
+
+
+@dataclass
+class Bounds:
+    low: int
+    high: int
+
+    def __post_init__(self) -> None:
+        if self.low > self.high:
+            raise ValueError("low exceeds high")
+
+
+def test_a_type_validates_the_merged_keys(team: Team) -> None:
+    options = ("--type", f"{__name__}:Bounds")
+    team.merge({"low": 1, "high": 9}, *options)
+    team.edit("high", 3)
+    assert "invalid" in team.merge({"low": 5, "high": 9}, *options, code=Exit.FAILED).err
+    team.merge({"low": 2, "high": 9}, *options)
+    assert team.stored == {"low": 2, "high": 3}
+
+
+@pytest.mark.parametrize("options", [(), ("--replace",), ("--replace", "--merge")])
+def test_the_layout_of_json_is_no_change(team: Team, options: tuple[str, ...]) -> None:
+    team.merge({"a": [1.5, {"b": "é é"}]})
+    words = (
+        "import",
+        str(team.file),
+        "--prefix",
+        team.prefix,
+        *options,
+        "--dry-run",
+        "--exit-code",
+    )
+    team.file.write_bytes('{"a": [\r\n\t1.5,{"b":"é é"}\r\n]}'.encode())
+    team.kvorum(*words)
+    team.file.write_text('{"a": [1.5, {"b": "é  é"}]}')
+    team.kvorum(*words, code=Exit.CONFLICT)
+
+
+def test_merge_requires_replace(nobody: CommandLine) -> None:
+    assert "requires --replace" in nobody("import", "a.json", "--merge", code=Exit.USAGE).err
+
+
+def test_the_base_has_the_permissions_of_its_prefix_and_authors_are_named(tmp_path: Path) -> None:
+    (tmp_path / "etcd").mkdir()
+    with closing(NodeProcess(tmp_path)) as node, closing(NodeProcess(tmp_path / "etcd")) as etcd:
+        address = etcd.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+        node.start()
+        etcd.start()
+        grants = {"ci": ("both", ""), "ann": ("both", "app/"), "eve": ("read", "app/")}
+        users = {name: CommandLine(node.url) for name in grants}
+        with Client(node.url, timeout_s=TIMEOUT_S) as root:
+            root.users.add("root", "the password of root", roles=["root"])
+            for name, (access, prefix) in grants.items():
+                root.users.roles.add(name)
+                for granted in [prefix] if prefix else ["app/", "_moves/"]:
+                    root.users.roles.grant(name, access, prefix=granted)
+                root.users.add(name, None, roles=[name])
+                (tmp_path / name).write_text(root.users.tokens.create("t", user=name).text)
+                users[name].environ["KVORUM_TOKEN_FILE"] = str(tmp_path / name)
+            root.users.set_mode("on", root_password="the password of root")
+        ci, ann, eve = users.values()
+        words, file = (
+            ("import", "-", "--format", "json", "--prefix", "app/", "--replace"),
+            b'{"a":1,"b":1}',
+        )
+        ci(*words, "--merge", stdin=file)
+        ann("put", "app/a", "2")
+        ann("del", "app/b")
+        assert "changed since by ann" in eve(*words, "--merge", "--dry-run", stdin=file).out
+        with Client(node.url, token=(tmp_path / "eve").read_text(), timeout_s=TIMEOUT_S) as reader:
+            with pytest.raises(
+                PermissionDenied, match="may not write all keys that begin with 'app/'"
+            ):
+                reader.delete("_deploy_bases/app/")
+            for other in ("_deploy_bases/", "_deploy_bases/ap", "_deploy_bases/other/"):
+                with pytest.raises(PermissionDenied):
+                    reader.get(other)
+            with pytest.raises(PermissionDenied):
+                list(reader.range(start="_deploy_bases/app/", end="_deploy_bases/z"))
+
+        named = ["~ app/a  (changed by ann)", "+ app/b  (deleted by ann)"]
+        CommandLine(etcd.url)("import", "-", "--format", "json", "--prefix", "app/", stdin=file)
+        preview = ci("import", "--from-etcd", address, "--only", "app/", "--replace", "--dry-run")
+        assert sorted(preview.lines[:2]) == sorted(named)
+        assert ci(*words, "--dry-run", stdin=file).lines[:2] == named
+        assert ci(*words, stdin=file).lines[:2] == named
+
+
+# --- A model ---------------------------------------------------------------------------------
+
+NAMES = "abcde"
+UNSURE = object()
+
+
+class Model:
+    """The rules of a merge on plain dictionaries. None stands for a missing key."""
+
+    def __init__(self) -> None:
+        self.stored = dict.fromkeys(NAMES)
+        self.base: dict[str, object] = dict.fromkeys(NAMES)
+        self.unfinished: Values | None = None
+        self.touched: set[str] = set()
+
+    def edit(self, name: str, value: object) -> None:
+        self.stored[name] = value
+        self.touched.add(name)
+
+    def settled_base(self) -> dict[str, object]:
+        base = dict(self.base)
+        for name, wanted in (self.unfinished or {}).items():
+            if self.stored[name] == wanted:
+                base[name] = wanted
+            elif name in self.touched and self.stored[name] is not None and base[name] != wanted:
+                base[name] = UNSURE
+        return base
+
+    def plan(self, file: Values) -> list[str] | None:
+        """Return the keys to write, or None for a conflict."""
+        base = self.settled_base()
+        changed = [name for name in NAMES if file[name] not in (base[name], self.stored[name])]
+        return changed if all(self.stored[name] == base[name] for name in changed) else None
+
+    def finish(self, file: Values, written: list[str]) -> None:
+        self.stored |= {name: file[name] for name in written}
+        self.base, self.unfinished = dict(file), None
+
+
+def present(values: Values) -> Values:
+    return {name: value for name, value in values.items() if value is not None}
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_merges_match_a_model_through_edits_reverts_and_interruptions(
+    team: Team, seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reconciling, "CHANGES_MAX", 2)  # Most deploys take several transactions.
+    chance, model = random.Random(seed), Model()
+    file: Values = dict.fromkeys(NAMES, 1)
+    team.merge(file)
+    model.finish(file, list(NAMES))
+    last: tuple[int, Values, Values] | None = None  # a deploy's changeset, old and new values
+    for _ in range(50):
+        step = chance.choice(
+            ["edit", "revert", "merge", "merge", "interrupt", "take back", "replace"]
+        )
+        if step == "edit":
+            name = chance.choice(NAMES)
+            value = chance.choice([1, 2, 3] if model.stored[name] is None else [1, 2, 3, None])
+            team.edit(name, value)
+            model.edit(name, value)
+        elif step == "revert" and last:
+            (changeset, old, new), last = last, None
+            with suppress(Conflict):  # All of its keys have changed since.
+                team.client.revert(changeset)
+            for name in new:
+                if model.stored[name] == new[name]:
+                    model.edit(name, old[name])
+        elif step != "revert":
+            changed = chance.sample(NAMES, chance.randrange(5))
+            file = file | {name: chance.choice([1, 2, 3, None]) for name in changed}
+            file["a"] = file["a"] or 1  # An empty file is rejected.
+            last = deploy(team, model, step, file, chance) or last
+        assert team.stored == present(model.stored), step
+
+
+def deploy(
+    team: Team, model: Model, step: str, file: Values, chance: random.Random
+) -> tuple[int, Values, Values] | None:
+    """Run one kind of deploy on the node and the model. Describe its changeset if it finishes."""
+    written = list(NAMES) if step == "replace" else model.plan(file)
+    if written is None:
+        team.merge(present(file), code=Exit.CONFLICT)
+    elif step == "take back" and written:
+        team.take_back(present(file))
+        model.base, model.unfinished = model.settled_base(), None
+    elif step == "interrupt" and written:
+        batches = chance.randrange((len(written) + 1) // 2 + 1)
+        with before_write(batches + 2, kill), pytest.raises(Killed):
+            team.merge(present(file), "--again")
+        model.base, model.unfinished, model.touched = model.settled_base(), file, set()
+        stored = team.stored
+        done = [name for name in written if stored.get(name) == file[name]]
+        assert len(done) == min(2 * batches, len(written))
+        model.stored |= {name: file[name] for name in done}
+    else:
+        new = {name: file[name] for name in written if file[name] != model.stored[name]}
+        old = dict(model.stored)
+        run = team.replace if step == "replace" else team.merge
+        undo = run(present(file), "--again", "-o", "json").json["undo"]
+        model.finish(file, written)
+        return (int(pasted(undo)[1]), old, new) if new else None
+    return None
