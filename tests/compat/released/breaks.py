@@ -47,6 +47,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Programs that pass a `type` to `value` or `update`"),
     Break("Imports of env files that use their own names as `$NAME`"),
     Break("Applications files with `locks: yes` or `on`"),
+    Break("Users with their own keys below `_deploy_bases/`"),
     Break("Scrapers of a cluster with authentication"),
     Break("Operators who erase old values with etcd's Compact"),
     Break("Releases without peer TLS", surface=("values.tls.peers had the default",)),

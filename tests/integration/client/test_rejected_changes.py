@@ -98,6 +98,21 @@ def test_a_rejected_change_is_taken_back(shop: Shop, command: str, stdin: str) -
     assert (shop.stored(), shop.current()) == (LIVE, BEFORE)
 
 
+@pytest.mark.parametrize("options", [(), ("--merge",)])
+def test_a_deploy_that_is_taken_back_restores_the_base(
+    shop: Shop, options: tuple[str, ...]
+) -> None:
+    def deploy(changes: dict[str, object], *options: str, code: int = 0) -> None:
+        words = ("import", "-", "--format", "json", "--prefix", shop.folder, "--replace")
+        shop.cli(*words, *options, stdin=json.dumps(LIVE | changes).encode(), code=code)
+
+    deploy({}, "--merge")
+    deploy({"rate": "x", "host": "db-2"}, *options, code=1)
+    assert shop.stored() == LIVE
+    deploy({"rate": 6, "host": "db-2"}, "--merge")
+    assert shop.stored() == LIVE | {"rate": 6, "host": "db-2"}
+
+
 def test_a_transaction_is_taken_back_as_a_whole_and_each_time(shop: Shop, prefix: str) -> None:
     values = {f"{shop.folder}rate": "x", f"{shop.folder}maintenance": False, f"{prefix}other": 1}
     body = json.dumps({"then": [{"put": {"key": k, "value": v}} for k, v in values.items()]})

@@ -186,9 +186,16 @@ class Deploy:
 
     def restore_base(self, client: ToolClient) -> None:
         """Restore the earlier base, after this deploy was taken back."""
-        if self._is_started:
-            self._stored.client = client  # That of the import is closed.
+        if not self._is_started:
+            return
+        self._stored.client = client  # That of the import is closed.
+        try:
             self._stored.set(self._restored)
+        except ClientError as error:  # It must not hide that the keys were taken back.
+            self._warn(
+                f"the rejected file may still be the base of {self._scope}, so that the next "
+                f"--merge keeps the restored values ({error}). Deploy once without --merge"
+            )
 
     def _overtaken(self) -> MergeConflict:
         return MergeConflict(f"another deploy to {self._scope} has started meanwhile")

@@ -7,7 +7,6 @@ from functools import partial
 from kvorum.bulk.deploys.merging import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
-from kvorum.bulk.key_changes import SentKeys
 from kvorum.bulk.settings_types.validating import load_type
 from kvorum.cli.changes.merges import conflict_failure, kept_lines, store_change_fields
 from kvorum.cli.changes.previews import (
@@ -132,8 +131,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
             _print_undo(run, is_replacement=options.replace)
-        if result.written and result.written.keys:
-            _check_verdicts(result.written, arguments, run)
+        _check_verdicts(result, arguments, run)
     if result.failed:
         return Exit.FAILED
     return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
@@ -150,10 +148,19 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
             console.warn(line)
 
 
-def _check_verdicts(sent: SentKeys, arguments: ImportArguments, run: MultiWrite) -> None:
+def _check_verdicts(result: ImportResult, arguments: ImportArguments, run: MultiWrite) -> None:
+    sent = result.written
+    if sent is None or not sent.keys:
+        return
     with _connect(arguments) as client:
         check_verdicts(
-            client, arguments, run.console, keys=sent.keys, prefix=sent.rest_prefix, run=run
+            client,
+            arguments,
+            run.console,
+            keys=sent.keys,
+            prefix=sent.rest_prefix,
+            run=run,
+            on_taken_back=partial(result.restore_base, client),
         )
 
 
