@@ -379,6 +379,8 @@ class StateMachine(StateReads):
     def history_of_changeset(self, changeset: int) -> HistorySource:
         """Return the history from which to read a changeset, as of ``complete_revision``."""
         window = self._window(EVERYTHING)
+        if self._level < CHANGESETS_LEVEL:  # A retained history cannot tell if it has a whole one.
+            return window
         return source_of_changeset(changeset, window, self.retention, self.folder_histories)
 
     def folder_reach(self, folder: bytes) -> tuple[int, int]:

@@ -356,7 +356,7 @@ async def test_an_operator_sees_unfinished_and_impossible_reverts(
         line = f"POST /changesets/{number}/revert"
         await api(line, user="ann")
         await pages(api, "POST", number)
-        await api("POST /retention/forget?key=other")
+        await api("POST /retention/forget?key=s/0000")
         await api.send(line)
         events = ("started", "finished", "compacted")
         assert [api.node.sample("kvorum_reverts_total", event=each) for each in events] == [2, 1, 1]

@@ -56,6 +56,7 @@ class RevertedChanges(Workload):
         self._lease = ""
         self.add_client(self._change_and_revert, pause_s=0.2)
         self.add_client(self._change, self._replace_lease, self._revert_any, pause_s=0.6)
+        self.add_client(self._revert_delete_of_ttl, pause_s=1.0)
 
     def check(self, oracle: Oracle) -> None:
         for check in self._checks:
@@ -106,6 +107,14 @@ class RevertedChanges(Workload):
 
     async def _change_and_revert(self) -> None:
         if number := await self._change():
+            await self._revert(number)
+
+    async def _revert_delete_of_ttl(self) -> None:
+        """Revert the delete of a key at about the time when it would have expired."""
+        key = b"undo/ttl"
+        await self.write(lambda service, id_: service.put(id_, key, b"1", ttl_ms=1000))
+        if number := await self._write_in(0, partial(_transact, [DeleteOp(key)])):
+            await asyncio.sleep(self.random.uniform(0.5, 1.5))
             await self._revert(number)
 
     async def _revert_any(self) -> None:
