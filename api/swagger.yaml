@@ -8076,6 +8076,11 @@ components:
           - 3
           type: integer
           format: int64
+        owner:
+          description: User that granted it. Absent if that is unknown or anonymous.
+          examples:
+          - shop
+          type: string
       required:
       - id
       - ttlSeconds
@@ -8126,6 +8131,11 @@ components:
           - 3
           type: integer
           format: int64
+        owner:
+          description: User that granted it. Absent if that is unknown or anonymous.
+          examples:
+          - shop
+          type: string
         keys:
           description: 'With `keys=true`: the first 10,000 keys.'
           type: array
@@ -8442,7 +8452,7 @@ components:
           type: integer
           format: int64
         leases:
-          description: Live leases, granted since the granting member started.
+          description: Live leases. After a restart, their address is `unknown`.
           examples:
           - 3
           type: integer
@@ -8579,7 +8589,7 @@ components:
           type: integer
           format: int64
         leases:
-          description: Live leases, granted since the granting member started.
+          description: Live leases. After a restart, their address is `unknown`.
           examples:
           - 3
           type: integer

@@ -111,4 +111,4 @@ def test_a_view_shows_the_leases_of_its_moment(
                     leases.remove(lease)
         seen.extend(rows)
         leases.thaw(view)
-    assert seen == [(lease_id, 1_000, 1_000) for lease_id in sorted(there)]
+    assert seen == [(lease_id, 1_000, 1_000, "") for lease_id in sorted(there)]

@@ -20,6 +20,7 @@ from kvorum.mvcc.commands import (
     ForgetKey,
     InChangeset,
     Introduce,
+    LeaseGrant,
     LeaseKeepAlive,
     LeaseKeepAlives,
     PinChangeset,
@@ -89,6 +90,9 @@ class Oracle:
         self.has_erased_keys = False
         self._records_times = False
         self._has_changesets = False
+        self._has_owners = False
+        self.lease_owners: dict[str, str] = {}
+        """The user that has last granted each lease ID."""
         for number, entry in enumerate(log, 1):
             if entry.index != number:
                 raise WrongAnswer(f"no node was seen to commit entry {number}")
@@ -102,6 +106,7 @@ class Oracle:
                 self._records_times |= level >= ATTRIBUTION_LEVEL
                 self._has_changesets |= level >= CHANGESETS_LEVEL
                 self._has_folders |= level >= TEAMS_LEVEL
+                self._has_owners |= level >= TEAMS_LEVEL
 
     @property
     def revision(self) -> int:
@@ -174,6 +179,9 @@ class Oracle:
             status = self._execute_in_changeset(command, author, index)
         else:
             status = self._execute(command, index)
+        if isinstance(command, LeaseGrant) and status is Status.SUCCESS:
+            owner = self.users.author_of(request_id).name if self._has_owners else ""
+            self.lease_owners[command.lease] = owner
         self.results[request_id] = Result(status, self.revision, index)
         self._kept.append(_Kept(request_id, self.store.now_ms, index))
         self._kept_ids.add(request_id)
@@ -277,11 +285,19 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
     if difference := oracle.users.difference_from(contents_of(machine.users)):
         raise WrongAnswer(f"the auth table of {node} has {difference}")
     _check_attributions(oracle, machine, node)
+    _check_leases(oracle, machine, node)
+
+
+def _check_leases(oracle: Oracle, machine: StateMachine, node: str) -> None:
+    store = oracle.store
     leases = {lease.id: lease.deadline_ms for lease in machine.leases("", 1 << 20)}
     deadlines = {id_: lease.deadline_ms for id_, lease in store.leases.items()}
     expected = {id_: at_ms for id_, at_ms in deadlines.items() if at_ms > store.now_ms}
     if leases != expected:
         raise WrongAnswer(f"{node} has the leases {leases}, not {expected}")
+    for lease in machine.leases("", 1 << 20):
+        if lease.owner != (owner := oracle.lease_owners.get(lease.id, "")):
+            raise WrongAnswer(f"{node} says that {lease.owner!r} owns {lease.id}, not {owner!r}")
 
 
 def _check_attributions(oracle: Oracle, machine: StateMachine, node: str) -> None:

@@ -20,6 +20,7 @@ from kvorum.mvcc.commands import (
     DeleteUser,
     GrantPermission,
     GrantRole,
+    LeaseGrant,
     Mode,
     Put,
     RehashPassword,
@@ -128,13 +129,14 @@ class PlainUsers:
     def may_do(self, command: Command, index: int) -> bool:
         """Return whether the sender of a command was permitted to execute it at ``index``.
 
-        Nodes and ``root`` may execute anything. Other simulated users only write single keys.
+        Nodes and ``root`` may execute anything. Other simulated users only write single keys,
+        and grant leases.
         """
         owner, space, _ = command.request_id.partition(" ")
         if not space:
             return True
         user = self._names[int(owner.removeprefix("@")) - 1]
-        if user == "root":
+        if user == "root" or isinstance(command, LeaseGrant):
             return True
         if not isinstance(command, Put | CompareAndSet | Delete):
             return False

@@ -40,6 +40,7 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from tests.simulator.sim_clients import Actor, Line, Machine
+from tests.simulator.sim_coordination import TTL_MS_MAX
 from tests.simulator.told import Told, Write
 from tests.simulator.trace import Trace
 from tests.simulator.visits import Ban, Visit, Visits
@@ -102,6 +103,7 @@ class Warden(_Caller):
         while not self.stopping:
             await asyncio.sleep(self._random.random() * 4)
             await self._ban()
+            await self._grant_lease()
 
     async def _ban(self) -> None:
         """Revoke the user's permission, role or tokens for a while."""
@@ -120,6 +122,11 @@ class Warden(_Caller):
         await asyncio.sleep(self._random.random() * 2)
         ban.end_s = self._loop.time()
         await give()
+
+    async def _grant_lease(self) -> None:
+        """Try to grant a lease as the user. The oracle checks who owns it on each node."""
+        with suppress(InvalidRequest, Rejected, OutcomeUnknown):
+            await self._ask(partial(_granted, Caller(self.token), self._new_id()))
 
     async def _give_token(self) -> int:
         index, token = await self._new_token(USER)
@@ -204,6 +211,11 @@ async def _changed(change: Change, request_id: str, auth: Authenticator) -> int:
     await auth.internal.formats.require(USERS_LEVEL, "a user change")  # `Upgrade` starts below it.
     await auth.internal.users.change(change, request_id)
     return auth.internal.cluster_info().last_applied
+
+
+async def _granted(caller: Caller, request_id: str, auth: Authenticator) -> Outcome:
+    service = await auth.service_for(caller)
+    return await service.grant_lease(request_id, request_id, TTL_MS_MAX)
 
 
 async def _put(caller: Caller, request_id: str, key: bytes, auth: Authenticator) -> Outcome:

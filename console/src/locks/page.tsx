@@ -21,6 +21,8 @@ interface Lease {
   ttlSeconds: number;
   remainingSeconds: number;
   keyCount: number;
+  /** The user that granted it, if that is known. */
+  owner?: string;
 }
 
 interface Revocation {
@@ -212,7 +214,10 @@ function Leases({ all }: { all: Coordination }) {
       <ul class="leases">
         {leases?.map((lease) => (
           <li key={lease.id}>
-            <bdi class="mono">{visible(lease.id)}</bdi>
+            <span>
+              <bdi class="mono">{visible(lease.id)}</bdi>
+              {lease.owner && <> of <bdi>{visible(lease.owner)}</bdi></>}
+            </span>
             <span class="left">
               {duration(all.left(lease.id) ?? 0)} of {duration(lease.ttlSeconds * 1000)}
             </span>

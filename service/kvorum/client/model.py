@@ -344,8 +344,8 @@ class Change(Struct, frozen=True):
 class LeaseInfo(Struct, frozen=True):
     """The state of a lease at the time of the response.
 
-    ``keys`` is filled only on request. ``key_count`` is 0 in the result of a grant or a keep-alive,
-    which do not count keys.
+    ``keys`` is filled only on request. ``owner`` is the user that granted it, or "" if that is
+    unknown or anonymous. The result of a grant or a keep-alive has no owner, and no ``key_count``.
     """
 
     id: str
@@ -353,6 +353,7 @@ class LeaseInfo(Struct, frozen=True):
     remaining_s: float = 0.0
     key_count: int = 0
     keys: tuple[str, ...] = ()
+    owner: str = ""
 
 
 class Claim(Struct, frozen=True):

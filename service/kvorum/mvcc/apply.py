@@ -487,7 +487,7 @@ class Execution:
                 return self._transact(command, time_ms)
             case Increment():
                 return self._increment(command, time_ms)
-            case LeaseGrant() | LeaseKeepAlive() | LeaseKeepAlives() | LeaseRevoke():
+            case LeaseKeepAlive() | LeaseKeepAlives() | LeaseRevoke():
                 return self._change_lease(command, time_ms)
             case Compact():
                 return self._compact(command, time_ms)
@@ -496,7 +496,7 @@ class Execution:
                     self._store.add_empty_first_revision()
                 return self.succeeded(command, time_ms, 0)
             case _:
-                raise AssertionError("an EtcdTxn is executed in steps, and the rest by a table")
+                raise AssertionError("another method or a table executes this command")
 
     def execute_in_steps(
         self, command: EtcdTxn | LeaseRevoke, time_ms: int
@@ -628,10 +628,8 @@ class Execution:
     # --- Leases ---------------------------------------------------------------------------
 
     def _change_lease(
-        self, command: LeaseGrant | LeaseKeepAlive | LeaseKeepAlives | LeaseRevoke, time_ms: int
+        self, command: LeaseKeepAlive | LeaseKeepAlives | LeaseRevoke, time_ms: int
     ) -> Outcome:
-        if isinstance(command, LeaseGrant):
-            return self._grant(command, time_ms)
         if isinstance(command, LeaseKeepAlives):
             ttls_ms = tuple([self._renew(lease_id, time_ms) for lease_id in command.leases])
             return self.succeeded(command, time_ms, 0, Renewed(ttls_ms))
@@ -654,7 +652,14 @@ class Execution:
         self._leases.renew(lease, time_ms)
         return lease.ttl_ms
 
-    def _grant(self, command: LeaseGrant, time_ms: int) -> Outcome:
+    def grant(self, command: LeaseGrant, owner: str, time_ms: int) -> Outcome:
+        """Grant a lease to the user ``owner``, which is "" if that is unknown."""
+        try:
+            return self._grant(command, owner, time_ms)
+        except CommandRejected as error:
+            return self.rejected(command, error, time_ms)
+
+    def _grant(self, command: LeaseGrant, owner: str, time_ms: int) -> Outcome:
         leases = self._leases
         if is_implicit(command.lease):
             return self._outcome(command, Status.CONFLICT, LEASE_RESERVED_MESSAGE, time_ms)
@@ -663,7 +668,7 @@ class Execution:
         if leases.granted >= self._store.thresholds.leases_max and not self._quota.has_alarm:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
         self._quota.admit_lease()
-        leases.grant(command.lease, command.ttl_ms, time_ms)
+        leases.grant(command.lease, command.ttl_ms, time_ms, owner)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     # --- Helpers --------------------------------------------------------------------------

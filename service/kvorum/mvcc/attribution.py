@@ -16,9 +16,9 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.auth import ROOT, UsersTable
 from kvorum.mvcc.changesets import Labels
-from kvorum.mvcc.commands import Command
+from kvorum.mvcc.commands import Command, Mode
 from kvorum.mvcc.hashing import PRIME, REVISION_FACTOR, author_factor
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EXPIRY, Attribution, Author, AuthorKind, Outcome
 
@@ -51,6 +51,15 @@ def authors_of(commands: Sequence[Command], users: UsersTable) -> list[Author]:
             author = known[head] = _author_of(head.removeprefix(_USER_MARK), users)
         authors.append(author)
     return authors
+
+
+def user_name_of(request_id: str, users: UsersTable) -> str:
+    """Return the user that sent a command: root for the admin socket, and "" if it is anonymous."""
+    head, space, _ = request_id.partition(" ")
+    if not space or users.mode is Mode.OFF:
+        return ""
+    author = _author_of(head.removeprefix(_USER_MARK), users)
+    return ROOT if author == ADMIN else author.name
 
 
 def _author_of(number: str, users: UsersTable) -> Author:

@@ -62,10 +62,19 @@ class BatchHead(Row, frozen=True, tag=16):
 
 
 class Events(Row, frozen=True, tag=17):
-    """Events as (revision, log time, key, record or None), and the leases of their records."""
+    """Events as (revision, log time, key, record or None), and the leases of their records.
+
+    A lease is its ID, ``ttl_ms`` and ``deadline_ms``.
+    """
 
     rows: Sequence[tuple[int, int, bytes, Record | None]]
-    leases: Sequence[LeaseRow]
+    leases: Sequence[tuple[str, int, int]]
+
+
+class LeaseOwners(Row, frozen=True, tag=41):
+    """The owners of the leases in the preceding :class:`Events`, by ID (format level 12)."""
+
+    owners: dict[str, str]
 
 
 class Received(Row, frozen=True, tag=18):
@@ -75,7 +84,7 @@ class Received(Row, frozen=True, tag=18):
     time_ms: int  # when this batch arrived
 
 
-type Frame = BatchHead | UsersBlock | Events | Received | RetainedFrame
+type Frame = BatchHead | UsersBlock | Events | LeaseOwners | Received | RetainedFrame
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)
@@ -198,7 +207,9 @@ def _event_frames(events: Iterator[tuple[Event, int]], machine: StateMachine) ->
         if not rows:
             break
         leases = list(filter(None, map(machine.last_lease_row, sorted(ids))))
-        yield encode_frame(Events(rows, leases))
+        yield encode_frame(Events(rows, [lease[:3] for lease in leases]))
+        if owners := {lease[0]: lease[3] for lease in leases if lease[3]}:
+            yield encode_frame(LeaseOwners(owners))
     yield END
 
 
@@ -244,7 +255,7 @@ class Replay:
         self._retained = RetainedReplay(base.retention.tables if base.level >= TEAMS_LEVEL else ())
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
-        self._leases = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in leases}
+        self._leases = {each.id: (each.ttl_ms, each.deadline_ms, each.owner) for each in leases}
         self._offset_ms: int | None = None  # Unix time minus log time at the previous batch
         self._log_ms = base.time_ms
         self._users_index = self._index = base.applied_index
@@ -275,6 +286,8 @@ class Replay:
                 continue
             if isinstance(frame, Events):
                 newest = self._add_events(frame, head, received, newest)
+            elif isinstance(frame, LeaseOwners):
+                self._add_owners(frame.owners)
             elif isinstance(frame, UsersBlock) and is_whole:
                 self.use_users(head.index, frame)
             elif isinstance(frame, RetainedFrame):
@@ -282,6 +295,13 @@ class Replay:
         if head.index > self._index:
             self._retained.end_batch(begin, self.revision, is_whole=is_whole and not self.is_done)
             self._index, self._checked = head.index, (head.revision, head.digest)
+
+    def _add_owners(self, owners: dict[str, str]) -> None:
+        for lease_id, owner in owners.items():
+            if lease_id not in self._leases:
+                raise ValueError(f"lease {lease_id!r} has an owner, but no TTL")
+            ttl_ms, deadline_ms, _ = self._leases[lease_id]
+            self._leases[lease_id] = ttl_ms, deadline_ms, owner
 
     def _includes(self, revision: int, time_ms: int) -> bool:
         return revision <= self._until_revision and time_ms <= self._until_ms
@@ -310,7 +330,8 @@ class Replay:
                 records.pop(key, None)
             else:
                 records[key] = record
-        self._leases.update((row[0], row[1:]) for row in events.leases)
+        for lease_id, ttl_ms, deadline_ms in events.leases:
+            self._leases[lease_id] = ttl_ms, deadline_ms, ""
         return newest
 
     def _reach(self, revision: int, log_ms: int, earliest_ms: int, time_ms: int) -> None:
@@ -375,7 +396,7 @@ class Replay:
     def _lease_row(self, lease_id: str) -> LeaseRow:
         if lease_id not in self._leases:
             self.guessed_leases.append(lease_id)
-        ttl_ms, deadline_ms = self._leases.get(lease_id, (UNKNOWN_TTL_MS, 0))
+        ttl_ms, deadline_ms, owner = self._leases.get(lease_id, (UNKNOWN_TTL_MS, 0, ""))
         restarted_ms = self._log_ms + ttl_ms
         is_kept = is_implicit(lease_id) and self._log_ms < deadline_ms < restarted_ms
-        return lease_id, ttl_ms, deadline_ms if is_kept else restarted_ms
+        return lease_id, ttl_ms, deadline_ms if is_kept else restarted_ms, owner

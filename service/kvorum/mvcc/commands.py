@@ -382,6 +382,9 @@ class Txn(Row, frozen=True, tag=5):
     after_index: int = FIRST_ATTEMPT
 
 
+RevivedLease = tuple[str, int, int]
+
+
 class RevertTxn(Txn, frozen=True, tag=60):
     """A :class:`Txn` whose puts may use implicit leases that have ended before their deadline.
 
@@ -389,7 +392,7 @@ class RevertTxn(Txn, frozen=True, tag=60):
     as missing.
     """
 
-    revived: tuple[tuple[str, int, int], ...] = ()
+    revived: tuple[RevivedLease, ...] = ()
 
 
 class PinChangeset(Row, frozen=True, tag=61):

@@ -34,6 +34,7 @@ level  what it adds
        the fingerprints of requests (:mod:`kvorum.mvcc.fingerprints`)
 12     pinned changesets (:mod:`kvorum.mvcc.pins`),
        the deadlines of ended TTLs (:mod:`kvorum.mvcc.ended_leases`),
+       the owners of leases (:class:`kvorum.mvcc.types.Lease`),
        a table of the cluster's records (:mod:`kvorum.mvcc.tables.cluster`),
        backups at the cluster's level (:func:`kvorum.mvcc.snapshot.backup_of`),
        the limit that rejected a write (:class:`kvorum.mvcc.types.Exceeded`)

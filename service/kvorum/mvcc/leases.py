@@ -8,8 +8,9 @@ once. Each record names its lease, so snapshots store leases without their keys.
 
 from bisect import bisect_left, insort
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
+from sys import intern
 from typing import Final
 from zlib import crc32
 
@@ -58,6 +59,7 @@ def _detach_keys(lease: Lease, keys: Sequence[bytes]) -> None:
 
 
 _TTL: Final = 0x1F83D9AB  # a multiplier like those in kvorum.mvcc.hashing
+_OWNER: Final = 0x5BE0CD19
 _SHARDS: Final = 64
 """Leases are sharded because resizing a dict of a million entries would stall the event loop."""
 TTL_MS_MAX: Final = 1 << 53
@@ -68,8 +70,8 @@ NEWEST_MAX: Final = 1000
 ENDED_MAX: Final = 10_000
 """Between this many and twice as many ended leases are remembered for continuous backups."""
 
-type LeaseRow = tuple[str, int, int]
-"""A lease as stored in a snapshot: ID, ttl_ms and deadline_ms."""
+type LeaseRow = tuple[str, int, int, str]
+"""A lease without its keys: ID, ttl_ms, deadline_ms and owner."""
 type LeasesView = FrozenMap[str, LeaseRow]
 """A point-in-time view of the leases, which can be read once."""
 
@@ -90,6 +92,7 @@ class Leases:
         "_ended",
         "_ended_before",
         "_granted",
+        "_granted_by",
         "_ids",
         "_sum",
         "_view",
@@ -103,6 +106,7 @@ class Leases:
         self._view: LeasesView | None = None
         self._sum = 0
         self._granted = 0  # the leases that are not implicit
+        self._granted_by: dict[str, int] = {}
         self._ended: dict[str, LeaseRow] = {}  # not replicated: see last_row
         self._ended_before: dict[str, LeaseRow] = {}
         self.newest: deque[Lease] = deque(maxlen=NEWEST_MAX)  # in grant order; some may be gone
@@ -160,6 +164,11 @@ class Leases:
         """The number of leases that are not implicit."""
         return self._granted
 
+    @property
+    def granted_by(self) -> Mapping[str, int]:
+        """The number of those leases by owner. It has no zeros."""
+        return self._granted_by
+
     def get(self, lease_id: str, now_ms: int) -> Lease | None:
         """Return a lease, or None if it does not exist or has expired."""
         lease = self.find(lease_id)
@@ -175,10 +184,10 @@ class Leases:
         # mypyc would turn a generator expression into a list of all the remaining leases.
         return tuple(islice(filter(lambda lease: now_ms < lease.deadline_ms, leases), limit))
 
-    def grant(self, lease_id: str, ttl_ms: int, now_ms: int) -> Lease:
+    def grant(self, lease_id: str, ttl_ms: int, now_ms: int, owner: str = "") -> Lease:
         """Create a lease whose ID is not in use."""
         ttl_ms = min(max(ttl_ms, 1), TTL_MS_MAX)
-        lease = Lease(lease_id, ttl_ms, now_ms + ttl_ms)
+        lease = Lease(lease_id, ttl_ms, now_ms + ttl_ms, owner)
         self.add(lease)
         return lease
 
@@ -186,7 +195,7 @@ class Leases:
         """Add a lease from a snapshot, without its keys. Raises ``ValueError`` for a duplicate."""
         if self.find(row[0]) is not None:
             raise ValueError(f"lease {row[0]!r} appears twice")
-        self.add(Lease(*row))
+        self.add(Lease(row[0], row[1], row[2], intern(row[3])))
 
     def renew(self, lease: Lease, now_ms: int) -> None:
         """Restart a lease's TTL."""
@@ -225,7 +234,7 @@ class Leases:
         self._ids.add(lease.id)
         self._deadlines.add((lease.deadline_ms, lease.id))
         self._sum += _digest(lease)
-        self._granted += not is_implicit(lease.id)
+        self._count(lease, 1)
         self.newest.append(lease)
 
     def move(self, lease: Lease, deadline_ms: int) -> None:
@@ -250,7 +259,17 @@ class Leases:
         self._ids.remove(lease.id)
         self._deadlines.remove((lease.deadline_ms, lease.id))
         self._sum -= _digest(lease)
-        self._granted -= not is_implicit(lease.id)
+        self._count(lease, -1)
+
+    def _count(self, lease: Lease, change: int) -> None:
+        if is_implicit(lease.id):
+            return
+        self._granted += change
+        count = self._granted_by.get(lease.owner, 0) + change
+        if count:
+            self._granted_by[lease.owner] = count
+        else:
+            del self._granted_by[lease.owner]
 
     def freeze(self) -> LeasesView:
         """Return a point-in-time view of all leases, in O(1). Only one may be open."""
@@ -284,13 +303,14 @@ class Leases:
 
 
 def _row(lease: Lease) -> LeaseRow:
-    return (lease.id, lease.ttl_ms, lease.deadline_ms)
+    return (lease.id, lease.ttl_ms, lease.deadline_ms, lease.owner)
 
 
 def _digest(lease: Lease) -> int:
-    return lease_digest(lease.id, lease.ttl_ms, lease.deadline_ms)
+    return lease_digest(lease.id, lease.ttl_ms, lease.deadline_ms, lease.owner)
 
 
-def lease_digest(lease_id: str, ttl_ms: int, deadline_ms: int) -> int:
+def lease_digest(lease_id: str, ttl_ms: int, deadline_ms: int, owner: str) -> int:
     """Return one lease's contribution to the state hash, which sums all of them."""
-    return (crc32(lease_id.encode()) + 1) * (ttl_ms * _TTL + deadline_ms)
+    owned = (crc32(owner.encode()) + 1) * _OWNER if owner else 0
+    return (crc32(lease_id.encode()) + 1) * (ttl_ms * _TTL + deadline_ms + owned)

@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 from msgspec.structs import force_setattr, replace
 
 from kvorum.mvcc.apply import Execution, PlainPuts, Writes, expire_leases
-from kvorum.mvcc.attribution import Attributions, authors_of
+from kvorum.mvcc.attribution import Attributions, authors_of, user_name_of
 from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
@@ -23,6 +23,7 @@ from kvorum.mvcc.commands import (
     EtcdTxn,
     ForgetKey,
     InChangeset,
+    LeaseGrant,
     LeaseRevoke,
     Mode,
     PinChangeset,
@@ -245,6 +246,11 @@ class StateReads:
         return frozenset(self.table(ALARMS))
 
     @property
+    def leases_by_owner(self) -> Mapping[str, int]:
+        """The number of those leases by the user that granted them, which is "" if unknown."""
+        return self._leases.granted_by
+
+    @property
     def lease_count(self) -> int:
         return self._leases.alive(self.time_ms)
 
@@ -289,7 +295,7 @@ class StateReads:
         return self._leases.get(lease_id, self.time_ms)
 
     def last_lease_row(self, lease_id: str) -> LeaseRow | None:
-        """Return a lease's TTL and deadline, even if it has ended recently."""
+        """Return a lease's TTL, deadline and owner, even if it has ended recently."""
         return self._leases.last_row(lease_id)
 
     def leases(self, after: str, limit: int) -> Sequence[Lease]:
@@ -797,6 +803,10 @@ class StateMachine(StateReads):
 
     def _execute_new(self, command: PlainCommand) -> Outcome:
         execution, time_ms = self._execution, self._outcomes.now_ms
+        if isinstance(command, LeaseGrant):
+            has_owner = self._level >= TEAMS_LEVEL
+            owner = user_name_of(command.request_id, self.users) if has_owner else ""
+            return execution.grant(command, owner, time_ms)
         table = _TABLE_OF.get(type(command))
         if table is None:
             return execution.execute(command, time_ms)

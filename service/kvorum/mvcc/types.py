@@ -383,11 +383,15 @@ class Lease(Struct, gc=False, eq=False):
     It expires when log time reaches ``deadline_ms``: the time of its grant or last renewal plus
     ``ttl_ms``. The garbage collector tracks neither a lease nor its tuple of sorted keys, so a
     full collection takes no longer with a million of them.
+
+    ``owner`` is the name of the user that granted it. It is "" for an anonymous client, for a key's
+    own TTL, and for a lease from before format level 12.
     """
 
     id: str
     ttl_ms: int
     deadline_ms: int
+    owner: str = ""
     attached: tuple[bytes, ...] | OrderedKeys[bytes] = ()
 
     @property

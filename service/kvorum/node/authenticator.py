@@ -41,8 +41,7 @@ from kvorum.errors import (
     UnknownHost,
     UserLimited,
 )
-from kvorum.mvcc.attribution import prefix_of
-from kvorum.mvcc.auth import LOGINS_MAX, ROOT, User
+from kvorum.mvcc.auth import LOGINS_MAX, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.shared_limits import PEER
@@ -58,6 +57,7 @@ from kvorum.node.auth.login import (
 )
 from kvorum.node.auth.permissions import (
     CREDENTIALS_REQUIRED,
+    AdminSocketPermissions,
     AnonymousPermissions,
     UserPermissions,
 )
@@ -291,9 +291,9 @@ class Authenticator:
         self._usage = usage = users.token_usage
         self._expiry = users.expiry
         self._hub = kv.hub
-        self._admin_socket = self._new_service(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
         self._merged = MergedRoles()
+        self._admin_socket = self._new_service(AdminSocketPermissions(machine, self._merged))
         self._clock = clock
         self._is_audited = kv.audit is not None
         self._auditor = AuthAuditor(kv.audit)

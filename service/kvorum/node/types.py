@@ -197,6 +197,7 @@ class LeaseView(Struct, frozen=True, gc=False):
     remaining_ms: int
     key_count: int
     keys: tuple[bytes, ...] = ()
+    owner: str = ""
 
 
 # --- Queries --------------------------------------------------------------------------

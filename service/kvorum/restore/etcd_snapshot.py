@@ -249,7 +249,7 @@ def _state(database: _Database, warnings: list[str]) -> StateMachine:
             raise ValueError(f"lease {lease.ID:x} is invalid")
         ttl_ms = min(lease.TTL * 1000, TTL_MS_MAX)
         left_ms = lease.remaining_ttl * 1000 if lease.remaining_ttl > 0 else ttl_ms
-        leases.load((lease_id(lease.ID), ttl_ms, min(left_ms, ttl_ms)))
+        leases.load((lease_id(lease.ID), ttl_ms, min(left_ms, ttl_ms), ""))
     store = _store(records, revision, leases, warnings)
     users = _users(entries(b"auth"), entries(b"authUsers"), entries(b"authRoles"), warnings)
     return StateMachine(

@@ -28,7 +28,7 @@ class LoadRates(Struct, frozen=True, kw_only=True, rename="camel"):
         float, doc("Failed requests, except missing keys and failed conditions.", 0.0)
     ]
     watches: Annotated[int, doc("Open watches.", 5)]
-    leases: Annotated[int, doc("Live leases, granted since the granting member started.", 3)]
+    leases: Annotated[int, doc("Live leases. After a restart, their address is `unknown`.", 3)]
     share: Annotated[
         float,
         doc(

@@ -145,6 +145,14 @@ def use_reverts(node: NodeProcess, name: str) -> None:
         eventually("the lease expires", lambda: client.value(f"{name}-kept/leased", None) is None)
 
 
+def use_owners(node: NodeProcess, name: str) -> None:
+    """Store a lease that a user has granted, with a key."""
+    with Client(node.url, user=ADMIN[0], password=ADMIN[1]) as client:
+        lease = client.leases.grant(DAY_S, lease_id=f"{name}-owned").id
+        client.put(f"{name}/owned", 1, lease=lease)
+        assert client.leases.show(lease).owner == ADMIN[0]
+
+
 def record_progress(node: NodeProcess, name: str) -> None:
     """Add a read replica for a while, because a node without peers records no progress."""
     directory, address = node.directory / name, f"localhost:{free_port()}"
@@ -235,6 +243,7 @@ def write(node: NodeProcess, directory: Path) -> None:
         use_format_10(node, "snapshot")
         use_format_11(node, "snapshot")
         use_reverts(node, "snapshot")
+        use_owners(node, "snapshot")
         for number in range(30):  # Make a snapshot follow.
             client.put("filler", number)
         locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
@@ -252,6 +261,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     use_format_10(node, "log")
     use_format_11(node, "log")
     use_reverts(node, "log")
+    use_owners(node, "log")
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS, headers=etcd_login(node))
     save_backup_and_export(node, endpoint, directory)

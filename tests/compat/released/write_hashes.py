@@ -10,6 +10,7 @@ from random import Random
 
 from msgspec.structs import replace
 
+from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     Access,
@@ -25,6 +26,7 @@ from kvorum.mvcc.commands import (
     GrantPermission,
     GrantRole,
     InChangeset,
+    LeaseGrant,
     Mode,
     Permission,
     PinChangeset,
@@ -103,6 +105,9 @@ def _plain_command(random: Random, request_id: str) -> Command:
     if random.random() < 0.05:
         lease = implicit_lease_id(random.randrange(1, 80)), 3000, random.randrange(20_000)
         return RevertTxn(request_id, (), (PutOp(key, b"1", lease[0]),), revived=(lease,))
+    if random.random() < 0.05:  # from the admin socket, or one of the first users
+        sender = prefix_of(random.randrange(3))
+        return LeaseGrant(sender + request_id, random.choice(("o1", "o2")), 2000)
     if kind == 0:
         return Put(request_id, key, random.choice(TEXTS))
     if kind == 1:

@@ -294,9 +294,9 @@ def test_a_page_of_leases() -> None:
 
 def test_a_loaded_lease_is_checked() -> None:
     leases = Leases()
-    leases.load(("l", 10, 20))
+    leases.load(("l", 10, 20, ""))
     with pytest.raises(ValueError, match="appears twice"):
-        leases.load(("l", 10, 20))
+        leases.load(("l", 10, 20, ""))
     with pytest.raises(ValueError, match="'m', which does not exist"):
         leases.attach("m", b"k")
 
@@ -305,7 +305,7 @@ def test_the_digest_distinguishes_leases() -> None:
     def digest(*rows: tuple[str, int, int]) -> int:
         leases = Leases()
         for row in rows:
-            leases.load(row)
+            leases.load((*row, ""))
         return leases.digest
 
     a, b = ("a", 10, 20), ("b", 10, 20)
@@ -331,7 +331,7 @@ def test_leases_are_part_of_the_states_hash() -> None:
     def state_hash(*rows: tuple[str, int, int]) -> int:
         leases = Leases()
         for row in rows:
-            leases.load(row)
+            leases.load((*row, ""))
         return StateMachine({LEASES: leases}).state_hash
 
     hashes = {state_hash(), state_hash(("a", 10, 20)), state_hash(("a", 10, 21))}

@@ -13,6 +13,7 @@ from msgspec import Raw
 from kvorum.cli import signals
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
+from kvorum.cli.keys.owned_leases import revoke_all
 from kvorum.cli.keys.values import from_word
 from kvorum.cli.output import (
     Result,
@@ -115,7 +116,7 @@ def _lead(client: ToolClient, arguments: ElectArguments, console: Console) -> No
 
 # --- lease -----------------------------------------------------------------------------------
 
-_HEADINGS = ("ID", "TTL", "REMAINING", "KEYS")
+_HEADINGS = ("ID", "TTL", "REMAINING", "KEYS", "OWNER")
 
 _OVERDUE_S = 1.0
 """The retry interval once the TTL has passed. The lease may still exist if the cluster stalled."""
@@ -191,6 +192,8 @@ def _show_renewed(lease: LeaseInfo, arguments: CommandArguments, console: Consol
 
 @with_client
 def run_revoke(client: ToolClient, arguments: RevokeArguments, console: Console) -> Result:
+    if arguments.id is None:
+        return revoke_all(client, arguments, console)
     call = revoke_lease(arguments.id, request_id=arguments.request_id)
     deleted, replayed = send(client, call, arguments, console)
     text = f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}"
@@ -246,11 +249,12 @@ def run_show(client: ToolClient, arguments: ShowArguments, console: Console) -> 
 
 
 def _row(lease: LeaseInfo) -> tuple[str, ...]:
-    return lease.id, _seconds(lease.ttl_s), _seconds(lease.remaining_s), str(lease.key_count)
+    times = _seconds(lease.ttl_s), _seconds(lease.remaining_s)
+    return lease.id, *times, str(lease.key_count), lease.owner or "-"
 
 
 def _as_fields(lease: LeaseInfo) -> dict[str, object]:
-    return _times(lease) | {"keyCount": lease.key_count}
+    return _times(lease) | {"keyCount": lease.key_count, "owner": lease.owner or None}
 
 
 def _times(lease: LeaseInfo) -> dict[str, object]:

@@ -42,14 +42,16 @@ examples:
 """
 
 REVOKE = """\
-Revoke a lease and delete its keys.
+Revoke a lease, or all leases that a user has granted, and delete their keys. This releases the
+locks that they hold.
 
 examples:
   kvorum lease revoke worker-7
+  kvorum lease revoke --for shop
 """
 
 LEASES = """\
-List leases with their remaining time.
+List leases with their remaining time, and the user that granted each.
 
 examples:
   kvorum lease list
@@ -124,7 +126,8 @@ class KeepAliveArguments(ClientArguments):
 
 @_lease.add("revoke", "revoke a lease", REVOKE, ".keys.leases:run_revoke")
 class RevokeArguments(WriteArguments):
-    id = required("ID")
+    id = optional("ID", "lease ID", exactly_one_of="leases")
+    owner = optional("--for USER", "revoke all leases of this user", exactly_one_of="leases")
 
 
 _lease.add("list", "list leases", LEASES, ".keys.leases:run_list")

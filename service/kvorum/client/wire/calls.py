@@ -438,10 +438,11 @@ class _Lease(Struct, rename="camel"):
     remaining_seconds: float = 0.0
     key_count: int = 0
     keys: tuple[str, ...] = ()
+    owner: str = ""
 
     def info(self) -> LeaseInfo:
         return LeaseInfo(
-            self.id, self.ttl_seconds, self.remaining_seconds, self.key_count, self.keys
+            self.id, self.ttl_seconds, self.remaining_seconds, self.key_count, self.keys, self.owner
         )
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Final
 
-from kvorum.mvcc.format_level import FIRST_LEVEL, LEASE_QUOTA_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, LEASE_QUOTA_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.leases import LeaseRow, Leases, lease_digest, lease_rows
 from kvorum.mvcc.tables.interface import (
@@ -27,13 +27,25 @@ class LeaseBlock(Row, frozen=True, tag=2):
     rows: Sequence[tuple[str, Count, Count]]
 
 
+class OwnedLeaseBlock(Row, frozen=True, tag=40):
+    """Takes the place of a :class:`LeaseBlock` in which a lease has an owner, and adds those."""
+
+    rows: Sequence[tuple[str, Count, Count, str]]
+
+
+def _block_of(rows: Sequence[LeaseRow]) -> LeaseBlock | OwnedLeaseBlock:
+    if any(owner for *_, owner in rows):
+        return OwnedLeaseBlock(rows)
+    return LeaseBlock([row[:3] for row in rows])
+
+
 def lease_cost_bytes(level: int) -> int:
     """Return what a granted lease counts toward the quota at a format level."""
     return LEASE_BYTES if level >= LEASE_QUOTA_LEVEL else 0
 
 
 class _Leases(Table[Leases]):
-    blocks = frozendict({LeaseBlock: FIRST_LEVEL})
+    blocks = frozendict({LeaseBlock: FIRST_LEVEL, OwnedLeaseBlock: TEAMS_LEVEL})
     hash_position = 2
 
     def create(self) -> Leases:
@@ -49,7 +61,7 @@ class _Leases(Table[Leases]):
         leases = state[self]
         view = leases.freeze()
         batches = verified_leases(in_blocks(lease_rows(view)), leases.digest, len(leases))
-        return Frozen(map(LeaseBlock, batches), release=partial(leases.thaw, view))
+        return Frozen(map(_block_of, batches), release=partial(leases.thaw, view))
 
     def load(self, state: State, head: Head) -> Loader:
         return _LeasesLoader(state[self], head.lease_count)
@@ -81,8 +93,11 @@ class _LeasesLoader:
         self._count = count
         self._newest_id = ""
 
-    def add(self, block: LeaseBlock) -> None:
-        for lease in block.rows:
+    def add(self, block: LeaseBlock | OwnedLeaseBlock) -> None:
+        rows: Sequence[LeaseRow] = (
+            [(*row, "") for row in block.rows] if isinstance(block, LeaseBlock) else block.rows
+        )
+        for lease in rows:
             if lease[0] <= self._newest_id:
                 raise ValueError("leases are not in order")
             self._newest_id = lease[0]

@@ -206,7 +206,7 @@ class UserPermissions(Permissions):
             case Put() | CompareAndSet() | Delete() | Increment() | Txn() | EtcdTxn():
                 for access, keys in needs_of(command):
                     self.check_keys(access, keys)
-                self._check_leases(new_leases_of(command, self._machine))
+                self.check_attachments(command)
             case LeaseKeepAlive(_, lease) | LeaseRevoke(_, lease):
                 self.check_lease(_WRITE, self._machine.lease(lease))
             case LeaseKeepAlives(_, leases):
@@ -223,6 +223,14 @@ class UserPermissions(Permissions):
                 self.check_root(retention_action(command))
             case _:
                 raise Forbidden("this command is internal to the cluster")
+
+    def check_attachments(self, command: KeyCommand) -> None:
+        """Authorize the keys that a command newly attaches to leases."""
+        attachments = new_attachments_of(command, self._machine)
+        if attachments:
+            self._check_leases({lease for lease, _ in attachments})
+            if denial := _blocked_owner(attachments, self.user, self._machine, self._merged):
+                self._deny(*denial)
 
     def _check_leases(self, leases: Iterable[str]) -> None:
         for lease in leases:
@@ -323,14 +331,11 @@ class UserPermissions(Permissions):
 
     def _load_roles(self, user: User, table: UsersTable) -> None:
         roles = frozenset(user.roles)
-        permissions = [table.roles[name].permissions for name in user.roles if name in table.roles]
-        if BACKUP in roles:
-            permissions.append(_BACKUP_PERMISSIONS)
         self.user = user.name
         self._roles = roles
         self._is_unrestricted = ROOT in roles or (self._is_admitted and table.mode is Mode.OFF)
         self._grants = (
-            _NO_GRANTS if self._is_unrestricted else self._merged.grants(tuple(permissions))
+            _NO_GRANTS if self._is_unrestricted else _grants_of(user, table, self._merged)
         )
 
     def _find_user(self, table: UsersTable) -> User:
@@ -427,8 +432,7 @@ class CheckedPermissions(Permissions):
         """
         self._check()
         if isinstance(command, KeyCommand):
-            for lease in new_leases_of(command, self._machine):
-                self.check_lease(_WRITE, self._machine.lease(lease))
+            self._permissions.check_attachments(command)
         else:
             self._permissions.check_command(command)
 
@@ -549,17 +553,67 @@ def invalid_token(table: UsersTable, token_id: str, digest: bytes) -> Unauthenti
     )
 
 
-def new_leases_of(command: KeyCommand, machine: StateMachine) -> Iterable[str]:
-    """Return the leases that the command attaches to keys that do not already have them.
+def _grants_of(user: User, table: UsersTable, merged: MergedRoles) -> Grants:
+    permissions = [table.roles[name].permissions for name in user.roles if name in table.roles]
+    if BACKUP in user.roles:
+        permissions.append(_BACKUP_PERMISSIONS)
+    return merged.grants(tuple(permissions))
+
+
+def new_attachments_of(command: KeyCommand, machine: StateMachine) -> list[tuple[str, bytes]]:
+    """Return each lease and key that the command attaches, unless the key has that lease already.
 
     Attaching a key requires write access to the lease's other keys, since it can keep them alive.
     """
     ops: Iterable[object] = parts_of(command) if isinstance(command, Txn | EtcdTxn) else (command,)
-    return {
-        op.lease
+    return [
+        (op.lease, op.key)
         for op in ops
         if isinstance(op, Put | PutOp) and op.lease and op.lease != _lease_of(machine.get(op.key))
-    }
+    ]
+
+
+def _blocked_owner(
+    attachments: Iterable[tuple[str, bytes]], user: str, machine: StateMachine, merged: MergedRoles
+) -> tuple[str, Action] | None:
+    """Return the denial of a key that ``user`` attaches, but the lease's owner may not write.
+
+    The owner could then neither renew nor revoke its lease.
+    """
+    table = machine.users
+    grants: dict[str, Grants] = {}
+    for lease_id, key in attachments:
+        lease = machine.lease(lease_id)
+        owner = None if lease is None or lease.owner == user else table.users.get(lease.owner)
+        if owner is None or ROOT in owner.roles:
+            continue
+        if owner.name not in grants:
+            grants[owner.name] = _grants_of(owner, table, merged)
+        if not grants[owner.name].write.has(key):
+            message = (
+                f"lease {lease_id!r} belongs to user {owner.name!r}, who may not write "
+                f"{_describe(single_key(key))} and could no longer renew it; use your own lease"
+            )
+            return message, Action("write", keys=single_key(key))
+    return None
+
+
+class AdminSocketPermissions(Permissions):
+    """The permissions of root on the admin socket, which needs no user."""
+
+    __slots__ = ("_machine", "_merged")
+
+    def __init__(self, machine: StateMachine, merged: MergedRoles) -> None:
+        super().__init__(prefix_of(0), ROOT, "owner")
+        self._machine = machine
+        self._merged = merged
+
+    def check_command(self, command: Command) -> None:
+        machine = self._machine
+        if isinstance(command, KeyCommand) and machine.users.mode is _ON:
+            attachments = new_attachments_of(command, machine)
+            if denial := _blocked_owner(attachments, ROOT, machine, self._merged):
+                raise PermissionDenied(denial[0])
 
 
 def _lease_of(record: Record | None) -> str:
@@ -581,9 +635,10 @@ def _describe(keys: KeyRange) -> str:
 def _grant_command(role: str, access: str, keys: KeyRange) -> str:
     """Return the `role grant` command for a key range, or "" if no argument can name the range."""
     start = keys.start.decode(errors="replace")
-    if keys == single_key(keys.start):
+    is_literal = "*" not in start  # The command takes a * only in a range.
+    if is_literal and keys == single_key(keys.start):
         words = positionals(role, access, start)
-    elif keys == prefix_range(keys.start) and ends_in_separator(start):
+    elif is_literal and keys == prefix_range(keys.start) and ends_in_separator(start):
         words = positionals(role, access, options=option("--prefix", start))
     else:
         bounds = option("--start", start) if start else []

@@ -588,4 +588,4 @@ def _milliseconds(seconds: float | None) -> int | None:
 def _lease_view(lease: Lease, now_ms: int, keys_max: int = 0) -> LeaseView:
     keys = lease.keys(keys_max) if keys_max else ()
     remaining_ms = max(0, lease.deadline_ms - now_ms)
-    return LeaseView(lease.id, lease.ttl_ms, remaining_ms, lease.key_count, keys)
+    return LeaseView(lease.id, lease.ttl_ms, remaining_ms, lease.key_count, keys, lease.owner)

@@ -30,9 +30,17 @@ from kvorum.errors import (
     Rejected,
 )
 from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
+from kvorum.mvcc.commands import (
+    Access,
+    Compare,
+    DeleteOp,
+    Field,
+    PutOp,
+    Relation,
+    RevivedLease,
+    WriteOp,
+)
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.leases import LeaseRow
 from kvorum.mvcc.net_changes import Absence, NetChange, NetChanges, absence_of, last_revision_of
 from kvorum.mvcc.pins import PIN_MS, size_of
 from kvorum.mvcc.types import (
@@ -334,7 +342,7 @@ class Reverts:
         rest = RevertPosition(next_key, start.seen_revision) if next_key else None
         return RevertPage(changeset, items, len(changes) - len(items), rest)
 
-    def _ended_ttls(self, written: Sequence[RevertItem]) -> list[LeaseRow]:
+    def _ended_ttls(self, written: Sequence[RevertItem]) -> list[RevivedLease]:
         """Return the implicit leases that the restored keys need, and that no longer exist."""
         machine = self._machine
         leases = {item.restored.lease for item in written if item.restored is not None}

@@ -12,8 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.commands import Compare, DeleteOp, PutOp
-from kvorum.mvcc.leases import LeaseRow
+from kvorum.mvcc.commands import Compare, DeleteOp, PutOp, RevivedLease
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status
 
@@ -40,7 +39,7 @@ class Transaction(Struct, frozen=True):
     compares: Sequence[Compare]
     then: Sequence[TxnOp]
     orelse: Sequence[TxnOp] = ()
-    revived: Sequence[LeaseRow] = ()  # Only a revert has these; see ``RevertTxn``.
+    revived: Sequence[RevivedLease] = ()  # Only a revert has these; see ``RevertTxn``.
 
 
 class Deleted(Struct, frozen=True, gc=False):

@@ -55,6 +55,7 @@ TtlSeconds = Annotated[
 ]
 RemainingSeconds = Annotated[float, doc("Seconds until it expires, as this node estimates.", 7.5)]
 KeyCount = Annotated[int, doc("Number of attached keys.", 3)]
+Owner = Annotated[str, doc("User that granted it. Absent if that is unknown or anonymous.", "shop")]
 
 
 class GrantBody(schemas.RequestBody, frozen=True):
@@ -96,6 +97,7 @@ class LeaseItem(schemas.Model, frozen=True):
     ttl_seconds: TtlSeconds
     remaining_seconds: RemainingSeconds
     key_count: KeyCount
+    owner: Owner | UnsetType = UNSET
 
 
 class LeasesResponse(IdentifiedResponse, frozen=True, kw_only=True):
@@ -112,6 +114,7 @@ class LeaseResponse(IdentifiedResponse, frozen=True, kw_only=True):
     ttl_seconds: TtlSeconds
     remaining_seconds: RemainingSeconds
     key_count: KeyCount
+    owner: Owner | UnsetType = UNSET
     keys: Annotated[list[str] | UnsetType, doc("With `keys=true`: the first 10,000 keys.")] = UNSET
 
 
@@ -247,7 +250,7 @@ async def renew_lease(kv: KvService, request_id: str, lease_id: str) -> EncodedR
 
 def _item(lease: LeaseView) -> LeaseItem:
     ttl_s, left_s = to_seconds(lease.ttl_ms), to_seconds(lease.remaining_ms)
-    return LeaseItem(lease.id, ttl_s, left_s, lease.key_count)
+    return LeaseItem(lease.id, ttl_s, left_s, lease.key_count, lease.owner or UNSET)
 
 
 async def _prepare_change(kv: KvService, lease_id: str) -> None:

@@ -20,8 +20,8 @@ def test_grant_show_renew_and_revoke(kvorum: CommandLine, own: str, lease: str) 
     )
     kvorum("put", own, "1", "--lease", lease)
     heading, row, key = kvorum("lease", "show", lease).lines
-    assert heading.split() == ["ID", "TTL", "REMAINING", "KEYS"]
-    assert (row.split()[:3], row.split()[-1]) == ([lease, "300", "s"], "1")
+    assert heading.split() == ["ID", "TTL", "REMAINING", "KEYS", "OWNER"]
+    assert (row.split()[:3], row.split()[-2:]) == ([lease, "300", "s"], ["1", "-"])
     assert key == f"  {own}"
     assert kvorum("lease", "show", lease, "-o", "raw").lines == [own]
     shown = kvorum("lease", "show", lease, "-o", "json").json

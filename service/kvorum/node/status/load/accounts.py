@@ -24,7 +24,7 @@ SOURCES_MAX: Final = 1024
 USERS_MAX: Final = 32
 """The most users that have metrics."""
 LEASES_MAX: Final = 100_000
-"""The most leases whose owners are remembered. The oldest are dropped first."""
+"""The most leases whose clients are remembered. The oldest are dropped first."""
 EXAMINED_MAX: Final = 1000
 """If there are more watches or leases than this, a report examines a random sample of them."""
 _BYTES_PER_REQUEST: Final = 4096
@@ -80,7 +80,7 @@ class Accounts:
         granting.add_done_callback(on_done)
 
     def _lease_granted(self, lease: str, user: str, address: str) -> None:
-        """Remember the owner of a lease, and forget some leases that have ended."""
+        """Remember the client of a lease, and forget some leases that have ended."""
         owners = self._lease_owners
         for _ in range(min(len(owners), _PRUNED_PER_GRANT)):
             oldest, owner = owners.popitem(last=False)

@@ -16,7 +16,7 @@ from msgspec import Struct
 from kvorum.mvcc.types import KeyRange
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.status.load.accounts import Accounts
-from kvorum.node.status.load.ranking import Ranking, Shares, merge, rank
+from kvorum.node.status.load.ranking import Ranking, Shares, merge, rank, rank_other_leases
 from kvorum.node.status.load.types import Row, Usage, displayed, range_of
 from kvorum.node.waiters import complete
 from kvorum.raft.messages import StatusNote
@@ -78,7 +78,8 @@ class LoadExchange:
             )
             for member, ranking in found.items()
         ]
-        merged = merge([ranking for ranking in found.values() if ranking is not None])
+        rankings = [ranking for ranking in found.values() if ranking is not None]
+        merged = merge([*rankings, rank_other_leases(context.machine.leases_by_owner, rankings)])
         shares = Shares(merged.total)
 
         def shown(name: bytes, *, is_prefix: bool) -> str | None:

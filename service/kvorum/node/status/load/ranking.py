@@ -3,8 +3,8 @@
 A member ranks its own sources, and the same functions then merge the rankings of all members.
 """
 
-from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from operator import attrgetter, itemgetter, truediv
 from typing import Final
 
@@ -25,6 +25,7 @@ _RESOURCES: Final = {
     "leases": "leases",
 }
 _resources: Final = attrgetter(*_RESOURCES)
+UNKNOWN_ADDRESS: Final = "unknown"
 _DOMINANT: Final = 0.9
 """A folder is omitted if one of its subfolders has this much of its share."""
 
@@ -71,6 +72,23 @@ def rank(window_s: float, rows: Sequence[Row], total: Usage) -> Ranking:
         _top(_grouped(with_parents, _prefix, shares), shares),
         _top(_grouped((row for row in rows if row[0].key), _key, shares), shares),
     )
+
+
+def rank_other_leases(by_owner: Mapping[str, int], rankings: Sequence[Ranking]) -> Ranking:
+    """Rank the leases that no member reports, as after a restart. Only their owners are known."""
+    reported = Counter[str]()
+    for ranking in rankings:
+        for source, usage in ranking.clients:
+            reported[source.user] += round(usage.leases)
+    total = total_of(ranking.total for ranking in rankings)
+    left = sum(by_owner.values()) - round(total.leases)
+    rows: list[Row] = []
+    # Those without an owner come last, because a member may know the user of an old lease.
+    for owner in sorted(by_owner, reverse=True):
+        if (count := min(left, by_owner[owner] - reported[owner])) > 0:
+            rows.append((Source(owner, UNKNOWN_ADDRESS), Usage(leases=count)))
+            left -= count
+    return rank(0, rows, total_of((Usage(), *(usage for _, usage in rows))))
 
 
 def merge(rankings: Sequence[Ranking]) -> Ranking:
