@@ -47,6 +47,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import ends_in_separator, printable
+lazy from kvorum.bulk.planning.preview import Preview
 
 PARALLEL_MAX = 64
 
@@ -239,8 +240,6 @@ class FileImport:
 
     def _preview(self) -> ImportResult:
         """Check the file, and compare it with the cluster if that is possible."""
-        from kvorum.bulk.planning.preview import Preview  # noqa: PLC0415  # Only this needs sqlite3.
-
         preview = Preview()
         total = 0
         deleted = 0

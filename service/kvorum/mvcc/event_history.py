@@ -304,9 +304,10 @@ class EventHistory:
                 self.tombstones.add(event.key, revision)
 
     def add_all(self, events: list[Event], changes: Iterable[int], time_ms: int) -> None:
-        """Append many put events to the history, either one per revision or all at the next.
+        """Append the events of several puts, which start at the next revision.
 
-        ``changes`` has each event's ``change``; see :meth:`add`.
+        Either each event has a revision of its own, or all share one. For each event, ``changes``
+        has the number that :meth:`add` takes as ``change``.
         """
         first, newest = self.newest + 1, events[-1].revision
         assert events[0].revision == first, "a revision without a change"

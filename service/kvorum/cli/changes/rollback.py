@@ -39,6 +39,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import common_prefix
+lazy from kvorum.cli.backups.point_in_time import keys_of  # not in kvorum-client
 
 _OLDER_STATE_HINT = "For an older state, add --from BACKUP, which needs the full kvorum package."
 
@@ -159,8 +160,6 @@ def _from_backup(
     arguments: RollbackArguments,
     console: Console,
 ) -> _State:
-    from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
-
     selection = BackupSelection.at_point(source, arguments)
     if arguments.to is not None:
         if (selection.revision, selection.time_ms) != (None, None):

@@ -30,6 +30,7 @@ from kvorum.cli.shell_commands import Invocation, pattern_problem
 from kvorum.cli.stdio import EXIT_CODES, Console
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
+lazy from kvorum.cli.suggestions import suggestion
 
 # --- Shared arguments ------------------------------------------------------------------------
 
@@ -236,8 +237,6 @@ class CommandParser(ArgumentParser):
     def _check_value(self, action: Action, value: Any) -> None:
         """Validate an argument against its choices, suggesting a match for a mistyped command."""
         if isinstance(action, _SubParsersAction) and value not in action.choices:
-            from kvorum.cli.suggestions import suggestion  # noqa: PLC0415  # slow import
-
             likeliest = suggestion(str(value), self.prog.partition(" ")[2], action.choices)
             hint = f"did you mean {likeliest}?" if likeliest else f"see `{self.prog} --help`"
             self.error(f"unknown command {value!r}; {hint}")
