@@ -34,7 +34,12 @@ SHARING = (
     _mutant(
         "former-holder-means-the-latest",
         "a former holder passes its successor's fence, and releases its lock",
-        Edit(Acquisitions, "meant_by", "return self._latest_of[caller]", "return self.latest"),
+        Edit(
+            Acquisitions,
+            "meant_by",
+            "return self._unless_replaced(self._latest_of[caller])",
+            "return self.latest",
+        ),
     ),
     _mutant(
         "unknown-caller-means-the-holder",
