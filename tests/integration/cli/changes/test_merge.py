@@ -215,6 +215,28 @@ def test_a_large_deploy_that_is_interrupted_finishes_in_one_changeset(team: Team
     assert team.stored == {}
 
 
+def test_a_switch_that_is_turned_off_after_an_interrupted_deploy_stays_off(team: Team) -> None:
+    team.merge({"on": False})
+    with before_write(3, kill), pytest.raises(Killed):
+        team.merge({"on": True})
+    assert team.stored == {"on": True}
+    team.edit("on", False)
+    team.merge({"on": True}, code=Exit.CONFLICT)
+    assert team.stored == {"on": False}
+
+
+def test_a_race_after_the_first_transaction_reports_the_writes(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reconciling, "CHANGES_MAX", 1)
+    team.merge({"a": 1, "b": 1})
+    with before_write(3, lambda: team.edit("b", 9)):
+        error = team.merge({"a": 2, "b": 2}, code=Exit.CONFLICT).err
+    assert ("changed 1 key at" in error, "nothing was changed" in error.lower()) == (True, False)
+    team.merge({"a": 1, "b": 1})
+    assert team.stored == {"a": 1, "b": 9}
+
+
 def test_a_file_beyond_the_limit_has_no_base(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(merging, "KEYS_MAX", 1)
     team.merge({"a": 1})
