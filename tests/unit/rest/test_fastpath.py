@@ -72,7 +72,7 @@ def of_key(
             request(
                 HOST + b"X-Forwarded-For: ::1\r\nAccept: image/png\r\nVia: 1.1 a\r\n", method=b"GET"
             ),
-            of_key("GET", b"colour", accept=b"image/png"),
+            of_key("GET", b"colour", accept=b"image/png", is_forwarded=True),
         ),
         (request(HOST, method=b"DELETE"), of_key("DELETE", b"colour")),
         (request(HOST + LENGTH, body=BODY, method=b"PATCH"), of_key("PATCH", b"colour", BODY)),
