@@ -122,6 +122,18 @@ def test_a_transaction_is_taken_back_as_a_whole_and_each_time(shop: Shop, prefix
     assert (shop.stored(), shop.client.value(f"{prefix}other", None)) == (LIVE, None)
 
 
+def test_a_deploy_that_is_taken_back_restores_its_base(shop: Shop) -> None:
+    def deploy(values: dict[str, object], code: int = 0) -> None:
+        words = ("import", "-", "--format", "json", "--prefix", shop.folder, "--replace", "--merge")
+        shop.cli(*words, redirected=json.dumps(values).encode(), code=code)
+
+    deploy(LIVE)
+    deploy(LIVE | {"rate": "x", "host": "db-2"}, code=1)
+    assert shop.stored() == LIVE
+    deploy(LIVE | {"host": "db-2"})  # With the rejected base, the host would count as kept.
+    assert shop.current() == replace(BEFORE, host="db-2")
+
+
 def test_a_change_after_another_writers_typo_stays(shop: Shop, url: str) -> None:
     shop.client.put(f"{shop.folder}rate", "x", message="tune")
     said = shop.put("maintenance", "false", code=7)
