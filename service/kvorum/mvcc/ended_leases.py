@@ -12,9 +12,9 @@ Of granted leases, the last ones that have expired are recorded. Any other that 
 revoked.
 """
 
-from collections import OrderedDict
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from itertools import islice
+from itertools import chain
 from typing import Final
 from zlib import crc32
 
@@ -48,31 +48,67 @@ def digest_of(row: EndedLease) -> int:
     return crc32(msgpack.encode(row))
 
 
+class _Queue:
+    """Rows in the order of their arrival, one for each lease.
+
+    An ``OrderedDict`` would be simpler, but copying it for a snapshot would stall the node.
+    """
+
+    __slots__ = ("_order", "by_id")
+
+    def __init__(self) -> None:
+        self.by_id: dict[str, EndedLease] = {}
+        self._order: deque[EndedLease] = deque()  # Replaced rows stay until they are the first.
+
+    def append(self, row: EndedLease) -> EndedLease | None:
+        """Add a row at the back, and return the one that it replaces."""
+        replaced = self.by_id.get(row.id)
+        self.by_id[row.id] = row
+        self._order.append(row)
+        if len(self._order) > 2 * len(self.by_id):
+            self._order = deque(self.view())
+        return replaced
+
+    def take_first(self) -> EndedLease:
+        while True:
+            row = self._order.popleft()
+            if self.by_id.get(row.id) is row:
+                return self.by_id.pop(row.id)
+
+    def view(self) -> Iterator[EndedLease]:
+        """Iterate over the present rows. Later changes do not affect the iterator."""
+        rows = list(self._order)
+        if len(rows) == len(self.by_id):
+            return iter(rows)
+        by_id = self.by_id.copy()
+        return (row for row in rows if by_id.get(row.id) is row)
+
+
 class EndedLeases:
     """The recorded leases. ``cut_short`` has the TTLs that the current entry has ended early."""
 
     __slots__ = ("_expired", "_sum", "_ttls", "cut_short", "is_recording")
 
     def __init__(self) -> None:
-        self._ttls: OrderedDict[str, EndedLease] = OrderedDict()
-        self._expired: OrderedDict[str, EndedLease] = OrderedDict()
+        self._ttls = _Queue()
+        self._expired = _Queue()
         self._sum = 0
         self.cut_short: dict[str, Lease] = {}
         self.is_recording = False  # It follows from the format level.
 
     def __len__(self) -> int:
-        return len(self._ttls) + len(self._expired)
+        return len(self._ttls.by_id) + len(self._expired.by_id)
 
     @property
     def digest(self) -> int:
         return self._sum % PRIME
 
-    def rows(self) -> list[EndedLease]:
-        """Return all rows, in the order in which :meth:`add` rebuilds the queues."""
-        return [*self._expired.values(), *self._ttls.values()]
+    def rows(self) -> Iterator[EndedLease]:
+        """Iterate over the present rows, in the order in which :meth:`add` rebuilds the queues."""
+        return chain(self._expired.view(), self._ttls.view())
 
     def find(self, lease_id: str) -> EndedLease | None:
-        return self._queue_of(lease_id).get(lease_id)
+        return self._queue_of(lease_id).by_id.get(lease_id)
 
     def note_removed(self, lease: Lease, now_ms: int) -> None:
         """Note a lease that has lost its last key. :meth:`record` must follow in the same entry."""
@@ -82,8 +118,8 @@ class EndedLeases:
     def note_expired(self, lease: Lease, revision: int) -> None:
         if self.is_recording and not is_implicit(lease.id):
             self.add(EndedLease(lease.id, revision, b"", lease.ttl_ms, lease.deadline_ms))
-            if len(self._expired) > EXPIRED_MAX:
-                self._drop(next(iter(self._expired.values())))
+            if len(self._expired.by_id) > EXPIRED_MAX:
+                self._sum -= digest_of(self._expired.take_first())
 
     def record(self, events: Iterable[tuple[Event, int]], is_needed: IsNeeded) -> Iterator[None]:
         """Add a row for each of an entry's events that has ended a TTL, in short steps."""
@@ -100,23 +136,17 @@ class EndedLeases:
 
     def add(self, row: EndedLease) -> None:
         """Add a row at the back of its queue, in place of an earlier end of the same lease."""
-        queue = self._queue_of(row.id)
-        if row.id in queue:
-            self._drop(queue[row.id])
-        queue[row.id] = row
-        self._sum += digest_of(row)
+        replaced = self._queue_of(row.id).append(row)
+        self._sum += digest_of(row) - (0 if replaced is None else digest_of(replaced))
 
     def sweep(self, count: int, is_needed: IsNeeded) -> None:
         """Examine the oldest TTLs. Drop those that are obsolete, and move the others back."""
-        for row in list(islice(self._ttls.values(), count)):
+        for _ in range(min(count, len(self._ttls.by_id))):
+            row = self._ttls.take_first()
             if is_needed(row.key, row.revision):
-                self._ttls.move_to_end(row.id)
+                self._ttls.append(row)
             else:
-                self._drop(row)
+                self._sum -= digest_of(row)
 
-    def _drop(self, row: EndedLease) -> None:
-        self._sum -= digest_of(row)
-        del self._queue_of(row.id)[row.id]
-
-    def _queue_of(self, lease_id: str) -> OrderedDict[str, EndedLease]:
+    def _queue_of(self, lease_id: str) -> _Queue:
         return self._ttls if is_implicit(lease_id) else self._expired

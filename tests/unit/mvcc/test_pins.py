@@ -90,12 +90,12 @@ def test_a_deadline_is_kept_while_a_history_or_a_pin_has_its_change() -> None:
     log.compact()
     for _ in range(64):
         log.apply()
-    rows = log.machine.ended_leases.rows()
+    rows = list(log.machine.ended_leases.rows())
     assert [(row.key, row.deadline_ms) for row in rows] == [(key, deadline_ms) for key in keys[:2]]
-    assert loaded(blocks_of(log.machine)).ended_leases.rows() == rows
+    assert list(loaded(blocks_of(log.machine)).ended_leases.rows()) == rows
     restored = loaded(blocks_of(log.machine, with_past=False))
     restored.rebase(1000)
-    assert restored.ended_leases.rows() == rows[:1]
+    assert list(restored.ended_leases.rows()) == rows[:1]
 
 
 def test_ended_leases_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -106,6 +106,16 @@ def test_ended_leases_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
         puts = [Put("", b"_locks/a", b"1", ttl_ms=9000) for _ in range(20)]  # in no other history
         log.apply(*puts, LeaseGrant("", f"l{turn}", 1000))
         assert len(log.machine.ended_leases) <= 2 * 40 + 5
+
+
+def test_a_lease_that_ends_again_has_only_its_last_row() -> None:
+    log = DatedLog(level=TEAMS_LEVEL)
+    log.apply(LeaseGrant("", "once", 1000))
+    for turn in range(6):
+        log.apply(LeaseGrant("", "again", 1000), Put("", b"k", b"1"))
+        log.apply()
+        copy = loaded(blocks_of(log.machine)).ended_leases
+        assert [(row.id, row.revision) for row in copy.rows()] == [("once", 1), ("again", turn + 1)]
 
 
 def test_nothing_is_recorded_below_format_level_12() -> None:
