@@ -23,7 +23,7 @@ from kvorum.mvcc.state_machine import StateMachine
 FOLDERS: Final = {"1 folder": 1, "4 folders": 4, "64 folders": 64, "a folder each": 1 << 20}
 """With 64, each folder's part of the shared history is below its share, so every row is copied."""
 HISTORY_BYTES: Final = 1 << 20
-WARM_UP_PUTS, MEASURED_PUTS = 6000, 2400
+WARM_UP_PUTS, MEASURED_PUTS = 5760, 960
 VALUE: Final = b"1" * 100
 
 

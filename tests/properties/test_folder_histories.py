@@ -58,6 +58,8 @@ class RandomLog:
         self._folders = list(FOLDERS)
         if random.random() < 0.3:  # These exceed the limit of all histories together.
             self._folders += [b"many-%d/" % number for number in range(40)]
+        elif random.random() < 0.4:  # Most entries then write only one folder.
+            self._folders += [b"busy/"] * 100
         self._erasures = random.choice((0.0, 0.01, 0.04))
         self._stamp = replace(
             STAMP,

@@ -450,20 +450,23 @@ class EventHistory:
         segment = self._segment_of(after + 1)
         sizes, first = segment.sizes, after + 1 - segment.start
         end = min(until + 1 - segment.start, len(sizes))
-        most, last = sizes[first] + bytes_max, self._size_after(segment, end - 1)
+        most, last = sizes[first] + bytes_max, self._size - self.size_after(segment.start + end - 1)
         if last > most and end > first + 1:
             end = max(first + 1, bisect_right(sizes, most, first, end) - 1)
             last = sizes[end]
         return list(segment.entries[first:end]), [*sizes[first:end], last]
 
-    def _size_after(self, segment: Segment, position: int) -> int:
-        """Return the running total of sizes after the revision at a position in a segment."""
-        revision = segment.start + position
-        if revision == self.newest:
-            return self._size
-        if position + 1 < len(segment.sizes):
-            return segment.sizes[position + 1]
-        return self._segment_of(revision + 1).sizes[0]
+    def newest_entries(self, after: int) -> Sequence[Entry] | None:
+        """Return the revisions after a recent one, or None unless one segment has them all."""
+        segment = self._segments[-1]
+        return segment.entries[after + 1 - segment.start :] if after + 1 >= segment.start else None
+
+    def size_after(self, revision: int) -> int:
+        """Return the size of the revisions after an uncompacted one."""
+        if revision >= self.newest:
+            return 0
+        segment = self._segments[bisect_right(self._starts, revision + 1) - 1]
+        return self._size - segment.sizes[revision + 1 - segment.start]
 
     def may_have_key_in(self, bounds: list[bytes], after: int) -> bool:
         """Return False only if no event after a recent revision has a key in any of some ranges.

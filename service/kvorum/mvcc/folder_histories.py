@@ -15,17 +15,21 @@ A folder gets a table with its first write, if one is free, and returns it when 
 left. ``floor`` is the start of all folders without a table: none of them has changed since. A
 write that finds no free table raises it.
 
-The work is done in steps, whose size changes no result. Between two steps, the tables may reach
-beyond the compacted revision, where they agree with the shared history.
+Each revision is measured by folder twice: when it is written, and before it is compacted. While
+only one folder is written, both take constant time for a whole entry, apart from one comparison of
+its keys. Otherwise the work is done in steps, whose size changes no result. Between two steps, the
+tables may reach beyond the compacted revision, where they agree with the shared history.
 """
 
+from collections import deque
 from collections.abc import Iterable, Iterator
+from itertools import filterfalse
 from typing import Final
 
 from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.commands import UNSTAMPED, Stamp
 from kvorum.mvcc.event_history import EVENT_BYTES
-from kvorum.mvcc.folder_pieces import Piece, pieces_of
+from kvorum.mvcc.folder_pieces import Piece, pieces_of, sole_folder
 from kvorum.mvcc.folder_table import FolderTable
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.hashing import combine
@@ -51,6 +55,7 @@ class FolderHistories:
         "_bytes_max",
         "_counted",
         "_oldest_ms",
+        "_runs",
         "_sweeper",
         "floor",
         "size_bytes",
@@ -63,6 +68,8 @@ class FolderHistories:
         self.size_bytes = sum([table.size_bytes for table in self.tables.values()])
         self._sweeper = Sweeper()
         self._counted = 0  # The tables' shared_bytes include the revisions up to this one.
+        # Spans of revisions, as (after, until], that are known to change only one table.
+        self._runs: deque[tuple[int, int, FolderTable]] = deque()
         # These two only decide when the limits are checked, so replicas may differ in them.
         self._bytes_max = _NEVER  # The tables meet this limit.
         self._oldest_ms = _oldest_ms(self.tables.values())  # No row has an earlier log time.
@@ -144,9 +151,13 @@ class FolderHistories:
     ) -> Iterator[None]:
         """Like :meth:`keep`, but count the entry's own events, and enforce the limits."""
         bytes_max = _bytes_max_of(stamp)
-        if store.revision > self._counted:
+        while self._runs and self._runs[0][1] <= store.compacted_revision:
+            self._runs.popleft()
+        if store.revision > self._counted and not self._count_at_once(store):
             yield from self._count(store, attributions, store.revision)
-        if until > store.compacted_revision:
+        if until > store.compacted_revision and not self._skip_at_once(
+            store, attributions, until, bytes_max // SHARES
+        ):
             yield from self._copy(store, attributions, until, bytes_max // SHARES)
         if stamp.history_age_s_max and (
             store.time_ms - self._oldest_ms > stamp.history_age_s_max * 1000
@@ -189,6 +200,21 @@ class FolderHistories:
 
     # --- Counting new revisions -----------------------------------------------------------
 
+    def _count_at_once(self, store: Store) -> bool:
+        """Count the entry's revisions if they change only one table, and return whether they do."""
+        after, history = self._counted, store.history
+        entries = history.newest_entries(after) if after == store.compactable_revision else None
+        folder = None if entries is None else sole_folder(entries)
+        table = None if folder is None else self.tables.get(folder)
+        if table is None:
+            return False
+        table.shared_bytes += history.size_after(after)
+        self._counted = store.revision
+        if self._runs and self._runs[-1][1] == after and self._runs[-1][2] is table:
+            after = self._runs.pop()[0]
+        self._runs.append((after, store.revision, table))
+        return True
+
     def _count(self, store: Store, attributions: Attributions, until: int) -> Iterator[None]:
         """Add the revisions up to ``until`` to ``shared_bytes``, and give out tables.
 
@@ -208,14 +234,14 @@ class FolderHistories:
     def _give_out_tables(self, piece: Piece, store: Store, attributions: Attributions) -> None:
         floor, tables = self.floor, self.tables
         assert floor is not None, "the histories have begun"
-        rejected: set[bytes] = set()
-        for folder in piece.sizes_after(floor.revision):
-            if folder in tables or folder in WITHOUT_HISTORY:
-                continue
-            if len(tables) < store.thresholds.folder_histories_max:
+        folders = piece.sizes_after(floor.revision)
+        rejected = set(filterfalse(tables.__contains__, folders)) - WITHOUT_HISTORY
+        for folder in folders:
+            if len(tables) >= store.thresholds.folder_histories_max:
+                break
+            if folder in rejected:
+                rejected.remove(folder)
                 tables[folder] = FolderTable(folder, floor)
-            else:
-                rejected.add(folder)
         if rejected:
             revision = piece.last_revision_in(rejected)
             self.floor = _start_at(revision, store, attributions, StartReason.BUDGET)
@@ -223,15 +249,34 @@ class FolderHistories:
     def _tables_in(self, piece: Piece) -> list[tuple[FolderTable, int]]:
         """Return each table that a piece has changes for, with the size of those changes."""
         found = []
-        for folder in piece.sizes:
+        for folder, size_bytes in piece.sizes.items():
             table = self.tables.get(folder)
-            if table is not None:
-                size_bytes = piece.sizes_after(table.start.revision).get(folder, 0)
-                if size_bytes:
-                    found.append((table, size_bytes))
+            if table is None:
+                continue
+            if table.start.revision <= piece.after:
+                found.append((table, size_bytes))
+            elif later_bytes := piece.sizes_after(table.start.revision).get(folder, 0):
+                found.append((table, later_bytes))
         return found
 
     # --- Copying old revisions ------------------------------------------------------------
+
+    def _skip_at_once(
+        self, store: Store, attributions: Attributions, until: int, share_bytes: int
+    ) -> bool:
+        """Do what :meth:`_copy` would if a busy folder has all the changes; else return False."""
+        after, runs, history = store.compacted_revision, self._runs, store.history
+        if not runs:
+            return False
+        run_after, run_until, table = runs[0]
+        if run_after > after or run_until < until or attributions.labels.has_any(after, until):
+            return False
+        shared_bytes = table.shared_bytes - history.size_bytes + history.size_after(until)
+        if shared_bytes <= share_bytes:
+            return False
+        table.shared_bytes = shared_bytes
+        self._move_start(table, _start_at(until, store, attributions, StartReason.BUDGET))
+        return True
 
     def _copy(
         self, store: Store, attributions: Attributions, until: int, share_bytes: int
@@ -321,8 +366,9 @@ class FolderHistories:
         self._sweeper.note(table)
 
     def _move_start(self, table: FolderTable, start: Start) -> None:
-        self.size_bytes -= table.move_start(start)
-        self._sweeper.note(table)
+        if dropped_bytes := table.move_start(start):
+            self.size_bytes -= dropped_bytes
+            self._sweeper.note(table)
 
     def _release_if_unused(self, table: FolderTable) -> None:
         if not (len(table) or table.shared_bytes):

@@ -1,10 +1,7 @@
-"""Reading the shared history in short pieces, each with its size by folder.
-
-Every revision is read like this twice: when it is written, and before it is compacted. A piece that
-changes only one folder is therefore measured without a loop over its events.
-"""
+"""Reading the shared history in short pieces, each with its size by folder."""
 
 from collections.abc import Container, Iterator, Sequence
+from itertools import islice
 from operator import attrgetter
 from typing import Final
 
@@ -61,19 +58,17 @@ class Piece:
         """Return the sizes by folder from the revision at position ``first`` on."""
         entries, totals = self._entries, self._totals
         sizes: dict[bytes, int] = {}
-        if list not in map(type, entries):
-            folder = _sole_folder(list(map(_key_of, entries)))
-            if folder is not None:
-                return {folder: totals[-1] - totals[first]}
-        for position in range(first, len(entries)):
-            entry = entries[position]
-            if isinstance(entry, Event):
-                folder = folder_of(entry.key)
-                sizes[folder] = sizes.get(folder, 0) + totals[position + 1] - totals[position]
-            else:
-                message_bytes = self._attributions.message_bytes(self.after + 1 + position)
-                for folder, size_bytes in _add_sizes({}, entry, message_bytes).items():
+        if first or list in map(type, entries):
+            for revision, events in islice(self.revisions(), first, None):
+                message_bytes = self._attributions.message_bytes(revision)
+                for folder, size_bytes in _add_sizes({}, events, message_bytes).items():
                     sizes[folder] = sizes.get(folder, 0) + size_bytes
+            return sizes
+        before = totals[0]
+        for key, total in zip(map(_key_of, entries), totals[1:], strict=False):
+            folder = folder_of(key)
+            sizes[folder] = sizes.get(folder, 0) + total - before
+            before = total
         return sizes
 
 
@@ -87,7 +82,7 @@ def pieces_of(
         if unpaused_bytes >= step_bytes:
             unpaused_bytes = 0
             yield None
-        entries, totals = store.history_piece(after, until, step_bytes)
+        entries, totals = store.history.piece(after, until, step_bytes)
         piece, first = Piece(after, entries, totals, attributions), entries[0]
         if isinstance(first, Event) or len(first) <= step_keys:
             piece.sizes = piece.measure(0)
@@ -103,8 +98,11 @@ def pieces_of(
         after = piece.until
 
 
-def _sole_folder(keys: list[bytes]) -> bytes | None:
-    """Return the folder of some keys if a quick test shows that they have only one."""
+def sole_folder(entries: Sequence[Entry]) -> bytes | None:
+    """Return the folder of some revisions if a quick test shows that they change only one."""
+    if list in map(type, entries):
+        return None
+    keys: list[bytes] = list(map(_key_of, entries))
     folder = folder_of(min(keys))
     is_sole = max(keys).startswith(folder) if folder else b"/" not in b"".join(keys)
     return folder if is_sole else None

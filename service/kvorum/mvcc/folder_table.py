@@ -108,6 +108,9 @@ class FolderTable(RetentionTable):
         # Only its first revision needs no label, and so may be yielded without having rows here.
         return sum(r != changeset or self.first_of(r) is not None for r in revisions)
 
-    def _set_head(self, declaration: Declaration, start: Start) -> None:
-        super()._set_head(declaration, start)
+    def move_start(self, start: Start) -> int:
+        if not self._rows:  # A busy folder gets here with every entry.
+            self._set_head(self.declaration, start)
+            return 0
         self.homes.drop(start.revision)
+        return super().move_start(start)

@@ -17,7 +17,7 @@ from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Put, PutOp
-from kvorum.mvcc.event_history import Entry, EventHistory
+from kvorum.mvcc.event_history import EventHistory
 from kvorum.mvcc.hashing import (
     PRIME,
     combine,
@@ -581,11 +581,10 @@ class Store(StoreReads):
         """
         return self._history.may_have_key_in(bounds, self.compactable_revision)
 
-    def history_piece(
-        self, after: int, until: int, bytes_max: int
-    ) -> tuple[list[Entry], list[int]]:
-        """Return some revisions and their sizes; see :meth:`EventHistory.piece`."""
-        return self._history.piece(after, until, bytes_max)
+    @property
+    def history(self) -> EventHistory:
+        """The shared history, for reading only."""
+        return self._history
 
     def charge_message(self, size_bytes: int) -> None:
         """Count the message of the newest revision toward the size of the history."""

@@ -29,13 +29,14 @@ def histories(node: NodeProcess) -> dict[str, Any]:
         ]
 
     declared = ask(node, "/retention")["items"]
+    prefixes = ["", *(each["prefix"] for each in declared)]
+    if ask(node, "/keys?prefix=team-")["items"]:  # Only their folders' histories have these.
+        prefixes += ["team-a/", "team-b/"]
     return {
         "retention": [
             {name: item[name] for name in item if name != "isShort"} for item in declared
         ],
-        "changes": {
-            prefix: changes(prefix) for prefix in ("", *(each["prefix"] for each in declared))
-        },
+        "changes": {prefix: changes(prefix) for prefix in prefixes},
     }
 
 

@@ -171,12 +171,12 @@ def test_a_request_that_was_applied_is_not_applied_again(kept: Kept, node: NodeP
 
 def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodeProcess) -> None:
     """Replaying the changes in order reproduces the stored keys."""
-    last = kept.revision
+    last, compacted = kept.revision, kept.expected["info"]["store"]["compactedRevision"]
     made: dict[str, Any] = {}
     revisions = []
     with (
         Client(f"http://{node.environ['REST_ADDRESS']}") as client,
-        client.watch(prefix="", from_revision=1) as changes,
+        client.watch(prefix="", from_revision=compacted + 1) as changes,
     ):
         for change in itertools.takewhile(lambda change: change.revision <= last, changes):
             revisions.append(change.revision)
@@ -185,9 +185,10 @@ def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodePr
             if change.revision == last:
                 break
     assert revisions == list(range(revisions[0], last + 1))
-    assert revisions[0] in (1, 2), "at the first one nothing needs to have changed"
+    assert revisions[0] in (compacted + 1, 2), "at revision 1 nothing needs to have changed"
     there = {key: revision for key, revision in made.items() if revision}
-    assert there == {key: item["modRevision"] for key, item in kept.keys.items()}
+    stored = {key: item["modRevision"] for key, item in kept.keys.items()}
+    assert there == {key: revision for key, revision in stored.items() if revision > compacted}
 
 
 def test_times_authors_and_retained_histories_are_kept(kept: Kept, node: NodeProcess) -> None:

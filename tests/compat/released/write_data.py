@@ -77,7 +77,7 @@ def use_format_8(node: NodeProcess, name: str) -> None:
     operations = [
         {"request_txn": {"success": [{"request_put": {"key": twice, "value": value}}]}},
         {"request_txn": nested},
-        {"request_range": {"key": counter, "revision": "3"}},
+        {"request_range": {"key": counter, "revision": "20"}},
         {"request_txn": {"success": [{"request_delete_range": {"key": twice}}]}},
     ]
     txn = {"compare": [{"key": counter, "target": "LEASE", "lease": "0"}], "success": operations}
@@ -123,6 +123,28 @@ def use_format_11(node: NodeProcess, name: str) -> None:
             response = node.request("PUT", f"/key/{name}{key_}", json={"value": 1}, headers=headers)
             headers["X-Kvorum-Changeset"] = response.headers["Kvorum-Changeset"]
             node.put("between", 1)
+
+
+def use_folder_histories(node: NodeProcess) -> int:
+    """Store changesets that only their folders' histories have. Return a revision after them."""
+    with Client(node.url) as client:
+        deploy = client.changeset("ключ 🚀")
+        client.batch([put("team-a/rate", 1), put("team-b/rate", 1)], changeset=deploy)
+        client.put("flat", 1, changeset=deploy)
+        client.put("team-b/rate", 2, changeset=deploy)
+        client.delete("team-a/rate")
+        revision = client.put("team-a/later", 1).revision
+        client.put("team-a/later", 2)
+    compact_as_etcd(node, revision)
+    return revision
+
+
+def compact_as_etcd(node: NodeProcess, revision: int) -> None:
+    """Compact only the shared history."""
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/kv/compaction"
+    httpx.post(
+        url, json={"revision": revision}, headers=etcd_login(node), timeout=10
+    ).raise_for_status()
 
 
 def use_reverts(node: NodeProcess, name: str) -> None:
@@ -221,6 +243,13 @@ def save_backup_and_export(node: NodeProcess, endpoint: str, directory: Path) ->
         compress(directory / f"{file.name}.xz", file.read_bytes())
 
 
+def archive_of(data_dir: Path) -> bytes:
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w") as archive:
+        archive.add(data_dir, "data/Node-1")
+    return content.getvalue()
+
+
 def write(node: NodeProcess, directory: Path) -> None:
     """Run the workload on the node and write the data set. The node is killed at the end."""
     data_dir = Path(node.environ["DATA_DIR"])
@@ -237,6 +266,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     node.start(**SMALL)
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     with Client(endpoint) as client:
+        compacted = use_folder_histories(node)
         use(client)
         use_format_8(node, "snapshot")
         use_format_9(node, "snapshot", (1, 2))
@@ -262,16 +292,14 @@ def write(node: NodeProcess, directory: Path) -> None:
     use_format_11(node, "log")
     use_reverts(node, "log")
     use_owners(node, "log")
+    compact_as_etcd(node, compacted + 1)
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS, headers=etcd_login(node))
     save_backup_and_export(node, endpoint, directory)
     reported = json.dumps(answers(node), ensure_ascii=False, sort_keys=True)
     compress(directory / "expected.json.xz", reported.encode())
     node.stop(SIGKILL)
-    content = io.BytesIO()
-    with tarfile.open(fileobj=content, mode="w") as archive:
-        archive.add(node.environ["DATA_DIR"], "data/Node-1")
-    compress(directory / "data.tar.xz", content.getvalue())
+    compress(directory / "data.tar.xz", archive_of(data_dir))
     compress(directory / "lasting-log.json.xz", json.dumps(lasting_log.record()).encode())
 
 

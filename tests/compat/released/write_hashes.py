@@ -21,8 +21,10 @@ from kvorum.mvcc.commands import (
     ChangesetWrite,
     ChangeUsers,
     Command,
+    CompactShared,
     CompareAndSet,
     DeleteUser,
+    ForgetKey,
     GrantPermission,
     GrantRole,
     InChangeset,
@@ -40,6 +42,7 @@ from kvorum.mvcc.commands import (
     SetPassword,
     SetRetention,
     Stamp,
+    Txn,
     UseTokens,
     encode_batch,
     encode_command,
@@ -52,6 +55,7 @@ from tests.faults.mutants import twin_kit
 
 LOGS, ENTRIES = 60, 60
 KEYS = (b"a", b"b")
+FOLDERS = (b"a/", b"quiet/", b"/registry/", b"_locks/")
 DEEP = b"[" * 101 + b"]" * 101
 TEXTS = (
     b"1",
@@ -76,7 +80,7 @@ def record(directory: Path) -> None:
 
 def _log(random: Random) -> list[str]:
     log, time_ms = [], 0
-    revisions_max, bytes_max = random.choice((5, 1000)), random.choice((600, 1 << 20))
+    revisions_max, bytes_max = random.choice((5, 1000)), random.choice((600, 16_000, 1 << 20))
     for number in range(ENTRIES):
         time_ms += random.choice((0, 10, 400, 700))
         stamp = Stamp(time_ms, 40, 1000, revisions_max, 3, bytes_max, random.choice((0, 1200)))
@@ -91,6 +95,8 @@ def _log(random: Random) -> list[str]:
 def _command(random: Random, request_id: str) -> Command:
     if random.random() < 0.03:
         return SetRetention(request_id, random.choice(KEYS), random.choice((700, 5000)))
+    if random.random() < 0.12:
+        return _folder_command(random, request_id)
     if random.random() < 0.04:
         return PinChangeset(request_id, random.randrange(1, 80), random.random() < 0.3)
     command = _plain_command(random, request_id)
@@ -98,6 +104,18 @@ def _command(random: Random, request_id: str) -> Command:
         number = random.choice((0, random.randrange(8), random.randrange(60)))
         return InChangeset(command, Label(number, random.choice(("", "deploy", "ключ"))))
     return command
+
+
+def _folder_command(random: Random, request_id: str) -> Command:
+    kind = random.random()
+    if kind < 0.15:
+        return CompactShared(request_id, random.randrange(120))
+    if kind < 0.2:
+        return ForgetKey(request_id, random.choice(FOLDERS) + b"k")
+    folders = random.sample(FOLDERS, random.choice((1, 1, 2)))
+    puts = tuple(PutOp(folder + b"k", random.choice(TEXTS)) for folder in folders)
+    label = Label(random.choice((0, random.randrange(120))), random.choice(("", "ключ")))
+    return InChangeset(Txn(request_id, (), puts), label)
 
 
 def _plain_command(random: Random, request_id: str) -> Command:

@@ -69,7 +69,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "busy-folder-keeps-stale-rows",
             "a folder that skips changes keeps its start, which leaves a hole in its history",
-            Edit(FolderHistories, "_copy", "self._move_start(table, start)", "pass"),
+            Edit(FolderHistories, "_move_start", "table.move_start(start)", "0"),
         ),
         "the folders after|the history of|the state of",
     ),

@@ -85,6 +85,18 @@ def test_a_busy_folder_copies_nothing() -> None:
     assert log.machine.folder_reach(b"busy/")[0] == log.machine.compacted_revision
 
 
+def test_a_folder_that_is_no_longer_busy_keeps_its_last_changes() -> None:
+    log = team_log()
+    for _ in range(100):
+        log.apply(*[Put("", b"shop/a", b"1")] * 5)
+    assert log.machine.folder_histories._runs, "whole entries are counted at once"
+    twin = loaded(blocks_of(log.machine))
+    flood(log)
+    for data in log.entries[100:]:
+        twin.apply(twin.applied_index + 1, data)
+    assert (revisions(log), twin.state_hash) == (list(range(500, 487, -1)), log.hashes[-1])
+
+
 def test_a_folder_keeps_exactly_its_share() -> None:
     log = team_log()
     log.apply(*[Put("", b"shop/a", b"1")] * 30)
