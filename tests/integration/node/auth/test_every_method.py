@@ -82,6 +82,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "checked": (READ, lambda s: s.checked((READ, single_key(b"k")))),
     "check_role": ("kvorum:backup", lambda s: s.check_role("kvorum:backup", Action("backup"))),
     "compact": ("kvorum:operator", lambda s: s.compact("h", 1)),
+    "compact_shared": ("kvorum:operator", lambda s: s.compact_shared("h2", 1)),
     "set_alarm": ("kvorum:operator", lambda s: s.set_alarm("m", 1, is_on=True)),
     "change_members": ("kvorum:operator", lambda s: s.change_members(AddLearner("n9"))),
     "drain_member": ("kvorum:operator", lambda s: s.drain_member(NodeId("n9"), 1)),

@@ -42,7 +42,7 @@ class TestOutput:
     def test_the_table(self) -> None:
         lines = shown(node(1, ONE_DOWN)).splitlines()
         assert lines[0] == "cluster c1: leader Node-1, term 3; 2 of 3 voters healthy, 0 may fail"
-        assert lines[1].startswith("store: 12 keys, 3.3 KiB of 977 KiB; revision 31, history from")
+        assert lines[1].startswith("store: 12 keys, 3.3 KiB of 977 KiB; revision 31, shared")
         assert lines[1].endswith("; 1 lease, 2 watches on this node")
         assert "all history kept;" in shown(node(1, store=STORE | {"compactedRevision": 0}))
         assert [" ".join(line.split()) for line in lines[3:]] == [
