@@ -1855,11 +1855,17 @@ paths:
                   keys: 1204
                   sizeBytes: 431032
                   historyBytes: 18720
+                  quotaBytes: 67108864
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
                 items:
                 - name: config/app/
                   keys: 1204
                   sizeBytes: 431032
                   historyBytes: 18720
+                  quotaBytes: 67108864
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
                 more: true
         '400':
           $ref: '#/components/responses/InvalidRequest'
@@ -6155,6 +6161,238 @@ paths:
           $ref: '#/components/responses/NoLeader'
         '504':
           $ref: '#/components/responses/OutcomeUnknown'
+  /quotas:
+    get:
+      tags:
+      - operations
+      summary: List the prefixes that have a quota
+      description: Returns only those that the caller may read.
+      operationId: listQuotas
+      parameters:
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The prefixes with a quota that the caller may read, in order.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/QuotaListAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                items:
+                - prefix: shop/
+                  bytesMax: 67108864
+                  sizeBytes: 8123
+                  keys: 17
+                  isCounting: false
+                revision: 42
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    put:
+      tags:
+      - operations
+      summary: Limit the size of a prefix
+      description: A write that would exceed the quota gets 507. The quota may be below the present size,
+        and then only writes that need no space succeed. Returns 409 if 256 prefixes have a quota.
+      operationId: setQuota
+      parameters:
+      - name: prefix
+        in: query
+        required: true
+        description: The prefix, exactly as declared.
+        example: shop/
+        schema:
+          type: string
+          minLength: 1
+      - name: dryRun
+        in: query
+        required: false
+        description: Only check the request, and change nothing.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/QuotaBody'
+            example:
+              bytesMax: 67108864
+        required: true
+      responses:
+        '200':
+          description: The quota as it is now, or null if there is none.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/QuotaAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                quota:
+                  prefix: shop/
+                  bytesMax: 67108864
+                  sizeBytes: 8123
+                  keys: 17
+                  isCounting: false
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    delete:
+      tags:
+      - operations
+      summary: Remove the quota of a prefix
+      description: Its keys and its retained history do not change.
+      operationId: removeQuota
+      parameters:
+      - name: prefix
+        in: query
+        required: true
+        description: The prefix, exactly as declared.
+        example: shop/
+        schema:
+          type: string
+          minLength: 1
+      - name: dryRun
+        in: query
+        required: false
+        description: Only check the request, and change nothing.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The quota as it is now, or null if there is none.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/QuotaAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                quota:
+                  prefix: shop/
+                  bytesMax: 67108864
+                  sizeBytes: 8123
+                  keys: 17
+                  isCounting: false
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/QuotaNotFound'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /livez:
     get:
       tags:
@@ -9271,12 +9509,21 @@ components:
           - 0
           type: integer
           format: int64
+        largest:
+          $ref: '#/components/schemas/MemberStoreItemLargest'
+          description: What takes the most space, if the store is full or nearly so.
       required:
       - keys
       - sizeBytes
       - quotaBytes
       - isFull
       - reservedBytes
+    MemberStoreItemLargest:
+      description: What takes the most space, if the store is full or nearly so.
+      examples:
+      - ''
+      type: string
+      default: ''
     MembersAnswer:
       title: MembersAnswer
       description: The current membership on the responding node.
@@ -9942,6 +10189,131 @@ components:
       not:
         pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
       type: string
+    QuotaBody:
+      title: QuotaBody
+      description: The quota of a prefix.
+      type: object
+      properties:
+        bytesMax:
+          description: The most that its keys may take, counted as for the store's quota.
+          examples:
+          - 67108864
+          minimum: 1024
+          maximum: 1099511627776
+          type: integer
+          format: int64
+      required:
+      - bytesMax
+      additionalProperties: false
+    QuotaItem:
+      title: QuotaItem
+      description: A prefix that has a quota, and how much of it is used.
+      type: object
+      properties:
+        prefix:
+          description: The declared prefix.
+          examples:
+          - shop/
+          type: string
+        bytesMax:
+          description: The quota.
+          examples:
+          - 67108864
+          type: integer
+          format: int64
+        sizeBytes:
+          description: What its keys count toward the quota.
+          examples:
+          - 8123
+          type: integer
+          format: int64
+        keys:
+          description: Number of its keys.
+          examples:
+          - 17
+          type: integer
+          format: int64
+        isCounting:
+          description: Whether `sizeBytes` still lacks some keys, as it does for a moment.
+          examples:
+          - false
+          type: boolean
+      required:
+      - prefix
+      - bytesMax
+      - sizeBytes
+      - keys
+      - isCounting
+    QuotaListAnswer:
+      title: QuotaListAnswer
+      description: The prefixes with a quota that the caller may read, in order.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/QuotaItem'
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - items
+      - revision
+    QuotaAnswer:
+      title: QuotaAnswer
+      description: The quota as it is now, or null if there is none.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        quota:
+          anyOf:
+          - $ref: '#/components/schemas/QuotaItem'
+          - type: 'null'
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - quota
+      - revision
     ReadAnswer:
       title: ReadAnswer
       description: The value of a key and its revisions.
@@ -10680,6 +11052,9 @@ components:
           examples:
           - false
           type: boolean
+        largestFolder:
+          $ref: '#/components/schemas/StoreItemLargestFolder'
+          description: The folder that cannot grow, if the store is full.
         reservedBytes:
           $ref: '#/components/schemas/StoreItemReservedBytes'
           description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
@@ -10775,6 +11150,14 @@ components:
       type: integer
       default: 0
       format: int64
+    StoreItemLargestFolder:
+      description: The folder that cannot grow, if the store is full.
+      examples:
+      - null
+      anyOf:
+      - type: string
+      - type: 'null'
+      default: null
     StoreItemReservedBytes:
       description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
       examples:
@@ -11116,11 +11499,36 @@ components:
           - 18720
           type: integer
           format: int64
+        quotaBytes:
+          description: The folder's own quota, if it has one.
+          examples:
+          - 67108864
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        oldestRevision:
+          description: Its history has all changes after this revision.
+          examples:
+          - 12
+          type: integer
+          format: int64
+        oldestTimeMs:
+          description: The Unix time of that, if known.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
       required:
       - name
       - keys
       - sizeBytes
       - historyBytes
+      - quotaBytes
+      - oldestRevision
+      - oldestTimeMs
     UsageAnswer:
       title: UsageAnswer
       description: The space that a range uses, in total and by folder.
@@ -11748,6 +12156,27 @@ components:
           schema:
             type: string
           example: 'true'
+    QuotaNotFound:
+      description: Exactly this prefix has no quota.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:quota-not-found
+            title: Quota not found
+            status: 404
+            detail: Exactly this prefix has no quota.
+            instance: /key/colour
+            error: Exactly this prefix has no quota.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
     RetentionNotFound:
       description: No retention is declared for exactly this prefix.
       content:
@@ -12061,7 +12490,7 @@ components:
             isLeader: true
             leaderId: Node-1
     Full:
-      description: The write would exceed the quota or the lease limit.
+      description: The write would exceed a quota or the lease limit.
       content:
         application/problem+json:
           schema:
@@ -12070,9 +12499,9 @@ components:
             type: urn:kvorum:problem:full
             title: Store full
             status: 507
-            detail: The write would exceed the quota or the lease limit.
+            detail: The write would exceed a quota or the lease limit.
             instance: /key/colour
-            error: The write would exceed the quota or the lease limit.
+            error: The write would exceed a quota or the lease limit.
             isLeader: true
             leaderId: Node-1
       headers:
@@ -12168,6 +12597,8 @@ tags:
 
     | 404 | `urn:kvorum:problem:lease-not-found` | The lease does not exist or has expired. |
 
+    | 404 | `urn:kvorum:problem:quota-not-found` | Exactly this prefix has no quota. |
+
     | 404 | `urn:kvorum:problem:retention-not-found` | No retention is declared for exactly this prefix.
     |
 
@@ -12219,6 +12650,6 @@ tags:
     | 504 | `urn:kvorum:problem:change-unconfirmed` | The change timed out and may still take effect.
     Check `/cluster/members` before retrying. |
 
-    | 507 | `urn:kvorum:problem:full` | The write would exceed the quota or the lease limit. |
+    | 507 | `urn:kvorum:problem:full` | The write would exceed a quota or the lease limit. |
 
     '

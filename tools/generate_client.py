@@ -27,6 +27,7 @@ MODULES = (
     "open_stream",
     "recipes",
     "recorder",
+    "quotas",
     "retention",
     "streams",
     "users",

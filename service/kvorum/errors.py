@@ -75,6 +75,10 @@ class FutureRevision(InvalidRequest):
     """The requested revision is newer than the store's current revision."""
 
 
+class QuotaNotFound(InvalidRequest):
+    """Exactly this prefix has no quota."""
+
+
 class RetentionNotFound(InvalidRequest):
     """No retention is declared for exactly this prefix."""
 

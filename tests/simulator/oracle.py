@@ -5,7 +5,7 @@ it detects a request that is executed twice.
 """
 
 from bisect import bisect_right
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable
 from operator import itemgetter
 
@@ -40,12 +40,14 @@ from kvorum.mvcc.format_level import (
 )
 from kvorum.mvcc.history_sources import PageLimits
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import EVERYTHING, EXPIRY, Attribution, Author, Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind
 from tests.simulator.history import ANSWERS, History, WrongAnswer
 from tests.simulator.plain_changesets import PlainChangesets
 from tests.simulator.plain_retention import PlainTable
+from tests.simulator.plain_space import by_folder
 from tests.simulator.plain_store import Kept, PlainStore
 from tests.simulator.plain_users import PlainUsers, contents_of
 
@@ -101,6 +103,7 @@ class Oracle:
             elif entry.kind is EntryKind.LEVEL:
                 level = decode_level(entry.data)
                 self.store.ends_whole_leases |= level >= WHOLE_LEASES_LEVEL
+                self.store.shares_space |= level >= TEAMS_LEVEL
                 self.store.charges_leases |= level >= LEASE_QUOTA_LEVEL
                 self.users.add_roles_of(level)
                 self._records_times |= level >= ATTRIBUTION_LEVEL
@@ -175,13 +178,13 @@ class Oracle:
             )
         if not self.users.may_do(unwrapped(command), index):
             raise WrongAnswer(f"{request_id} was executed by entry {index} without permission")
+        self.store.grantor = self.users.author_of(request_id).name if self._has_owners else ""
         if isinstance(command, InChangeset):
             status = self._execute_in_changeset(command, author, index)
         else:
             status = self._execute(command, index)
         if isinstance(command, LeaseGrant) and status is Status.SUCCESS:
-            owner = self.users.author_of(request_id).name if self._has_owners else ""
-            self.lease_owners[command.lease] = owner
+            self.lease_owners[command.lease] = self.store.grantor
         self.results[request_id] = Result(status, self.revision, index)
         self._kept.append(_Kept(request_id, self.store.now_ms, index))
         self._kept_ids.add(request_id)
@@ -284,6 +287,7 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
         raise WrongAnswer(f"{node} has is_full {machine.is_full}, not {store.is_full}")
     if difference := oracle.users.difference_from(contents_of(machine.users)):
         raise WrongAnswer(f"the auth table of {node} has {difference}")
+    _check_sizes(store, machine, node)
     _check_attributions(oracle, machine, node)
     _check_leases(oracle, machine, node)
 
@@ -298,6 +302,21 @@ def _check_leases(oracle: Oracle, machine: StateMachine, node: str) -> None:
     for lease in machine.leases("", 1 << 20):
         if lease.owner != (owner := oracle.lease_owners.get(lease.id, "")):
             raise WrongAnswer(f"{node} says that {lease.owner!r} owns {lease.id}, not {owner!r}")
+
+
+def _check_sizes(store: PlainStore, machine: StateMachine, node: str) -> None:
+    """Compare the quotas, and the sizes of their prefixes and of the largest folders."""
+    sizes, quotas = store.sizes, store.quotas
+    found = {
+        each.limits.prefix: (each.limits.quota_bytes, each.size_bytes)
+        for each in machine.table(DECLARATIONS).with_quota
+    }
+    expected = {name: (most, quotas.size_of(name, sizes)) for name, most in quotas.limits.items()}
+    if found != expected:
+        raise WrongAnswer(f"{node} has the quotas and sizes {found}, not {expected}")
+    folders = Counter({name: size_bytes for name, size_bytes, _ in machine.largest_folders(1000)})
+    if folders != by_folder(sizes):
+        raise WrongAnswer(f"{node} has the folders {folders}, not {by_folder(sizes)}")
 
 
 def _check_attributions(oracle: Oracle, machine: StateMachine, node: str) -> None:

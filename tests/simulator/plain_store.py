@@ -4,7 +4,7 @@ It is written from the documentation of the commands, not from the real store's 
 indexes and never frees history, so it is suitable only for checking.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from operator import eq, gt, lt, ne
 from typing import Any
@@ -33,11 +33,14 @@ from kvorum.mvcc.commands import (
     NestedOp,
     Put,
     PutOp,
+    QuotaCommand,
     ReadOp,
     Relation,
+    RemoveQuota,
     RemoveRetention,
     RevertTxn,
     SetAlarm,
+    SetQuota,
     SetRetention,
     Stamp,
     Txn,
@@ -51,6 +54,7 @@ from kvorum.schemas.lease_ids import lease_number
 from tests.simulator.plain_folders import PlainFolders
 from tests.simulator.plain_json import is_equal, is_less
 from tests.simulator.plain_retention import PlainRetention, Revision
+from tests.simulator.plain_space import PlainQuotas, PlainReserve, User, by_folder
 
 
 class Kept(Struct, frozen=True):
@@ -107,6 +111,11 @@ class PlainStore:
         self.compacted = 0
         """The revision up to which the real store has compacted its history."""
         self.is_full = False
+        self.grantor = ""  # The owner of a lease that the current command grants.
+        self._owners: dict[str, str] = {}
+        self.quotas = PlainQuotas()
+        self._reserve = PlainReserve()
+        self.shares_space = False  # True from format level 12 on.
         self.ends_whole_leases = False  # True from format level 8 on.
         self.charges_leases = False  # True from format level 9 on.
         self._stamp = UNSTAMPED
@@ -156,6 +165,11 @@ class PlainStore:
         leases_bytes = 320 * self._granted() if self.charges_leases else 0
         return _size_bytes(self._keys) + leases_bytes + self.retention.reserved_bytes
 
+    @property
+    def sizes(self) -> dict[bytes, int]:
+        """What each key counts against the quotas."""
+        return {key: _size_bytes({key: kept}) for key, kept in self._keys.items()}
+
     def _granted(self) -> int:
         return sum(not id_.startswith("ttl-") for id_ in self.leases)
 
@@ -180,7 +194,8 @@ class PlainStore:
         self._begun_at = self.revision
         self.now_ms = max(self.now_ms, stamp.time_ms)
         if stamp != UNSTAMPED and not stamp.quota_bytes:
-            self.is_full = False
+            self._relieve()
+        self._follow_declarations()
         for lease in self.leases:
             if not self._is_alive(lease):
                 self.endings[lease].append(self.index)
@@ -189,6 +204,7 @@ class PlainStore:
         """Finish a batch: expire leases, recheck the quota, then shorten the histories."""
         self._expire_leases()
         self.retention.enforce_limits(self._revisions, self.now_ms)
+        self.quotas.count_some(self._keys, self._thresholds.counted_keys_max)
         self._recheck_quota()
         if self._stamp != UNSTAMPED:
             self._compact_history()
@@ -232,7 +248,14 @@ class PlainStore:
     def _recheck_quota(self) -> None:
         quota_bytes = self._stamp.quota_bytes
         if quota_bytes and 10 * self.size_bytes <= 9 * quota_bytes:
-            self.is_full = False
+            self._relieve()
+
+    def _relieve(self) -> None:
+        self.is_full, self._reserve = False, PlainReserve()
+
+    def _follow_declarations(self) -> None:
+        if self.shares_space:
+            self.quotas.follow(self.retention.tables)
 
     def _compact_history(self) -> None:
         """Compact the oldest revisions until the history is within all its limits."""
@@ -270,15 +293,23 @@ class PlainStore:
                     self._grant(command)
                 case LeaseKeepAlive() | LeaseRevoke():
                     self._renew_or_revoke(command)
-                case SetRetention():
-                    return self.retention.declare(command, self.revision, self._has_room)
-                case RemoveRetention():
-                    return self.retention.remove(command.prefix)
+                case SetRetention() | RemoveRetention() | SetQuota() | RemoveQuota():
+                    return self._declare(command)
                 case _:
                     self._administer(command)
         except _Rejected as rejection:
             return rejection.status
         return Status.SUCCESS
+
+    def _declare(self, command: SetRetention | RemoveRetention | QuotaCommand) -> Status:
+        if isinstance(command, SetRetention):
+            status = self.retention.declare(command, self.revision, self._has_room)
+        elif isinstance(command, RemoveRetention):
+            status = self.retention.remove(command.prefix)
+        else:
+            status = self.quotas.execute(command)
+        self._follow_declarations()
+        return status
 
     def _administer(self, command: Command) -> None:
         match command:
@@ -372,7 +403,7 @@ class PlainStore:
     def _transact_as_etcd(self, txn: EtcdTxn) -> Status:
         writes: list[WriteOp] = []
         holds = self._choose(txn, writes)
-        self._write(writes, counts_deletes=False)
+        self._write(writes, is_etcd=True)
         return Status.SUCCESS if holds else Status.OTHERWISE
 
     def _choose(self, txn: EtcdTxn | NestedOp, writes: list[WriteOp]) -> bool:
@@ -397,11 +428,8 @@ class PlainStore:
 
     # --- Writing ---
 
-    def _write(self, ops: Sequence[WriteOp], *, counts_deletes: bool = True) -> None:
-        """Apply ``ops``, which write no key twice, at one revision if anything changes.
-
-        ``counts_deletes`` is whether their deletes make room for their puts within the quota.
-        """
+    def _write(self, ops: Sequence[WriteOp], *, is_etcd: bool = False) -> None:
+        """Apply ``ops``, which write no key twice, at one revision if anything changes."""
         revision, made, own = self.revision + 1, dict[bytes, Kept | None](), dict[str, int]()
         for op in ops:
             if isinstance(op, DeleteOp):
@@ -415,25 +443,44 @@ class PlainStore:
             created, version = (old.create_revision, old.version) if old else (revision, 0)
             made[op.key] = Kept(op.value, created, revision, version + 1, lease, op.content_type)
         if puts := {key: kept for key, kept in made.items() if kept is not None}:
-            freed = (key for key in (made if counts_deletes else puts) if key in self._keys)
-            freed_bytes = _size_bytes({key: self._keys[key] for key in freed})
-            self._require_space(_size_bytes(puts) - freed_bytes)
+            growths = Counter({key: _size_bytes({key: kept}) for key, kept in puts.items()})
+            sizes = self.sizes
+            freed = [*puts, *self._counted_deletes(ops, is_etcd=is_etcd)]
+            growths.subtract({key: sizes.get(key, 0) for key in freed})
+            _require(self.quotas.allow(growths, sizes), Status.FULL)
+            self._require_space(by_folder(growths))
         self.leases |= {id_: _Lease(ttl_ms, self.now_ms + ttl_ms) for id_, ttl_ms in own.items()}
         self._make(made)
+
+    def _counted_deletes(self, ops: Sequence[WriteOp], *, is_etcd: bool) -> set[bytes]:
+        """Return the deleted keys that make room for the puts among ``ops``."""
+        keys_max = self._thresholds.delete_keys_max if self.shares_space or not is_etcd else 0
+        deleted = set[bytes]()
+        for op in ops:
+            if isinstance(op, DeleteOp):
+                deleted.update(sorted(_deleted_by(op, self._keys))[: keys_max - len(deleted)])
+        return deleted
 
     def _has_room(self, growth_bytes: int) -> bool:
         quota_bytes = self._stamp.quota_bytes
         fits = not self.is_full and self.size_bytes + growth_bytes <= quota_bytes
         return not self.alarms and (fits or not quota_bytes)
 
-    def _require_space(self, growth_bytes: int) -> None:
-        """Reject puts during an alarm, and growth beyond the quota or of a store that is full."""
+    def _require_space(self, growths: Counter[User]) -> None:
+        """Reject puts during an alarm, and growth beyond the quota and the reserve."""
         _require(not self.alarms, Status.FULL)
-        quota_bytes = self._stamp.quota_bytes
-        if quota_bytes and growth_bytes > 0:
-            self._recheck_quota()
-            self.is_full = self.is_full or self.size_bytes + growth_bytes > quota_bytes
-            _require(not self.is_full, Status.FULL)
+        quota_bytes, growth_bytes = self._stamp.quota_bytes, growths.total()
+        if not quota_bytes or growth_bytes <= 0:
+            return
+        self._recheck_quota()
+        self.is_full = self.is_full or self.size_bytes + growth_bytes > quota_bytes
+        if self.is_full:
+            _require(self.shares_space, Status.FULL)
+            sizes = by_folder(self.sizes)
+            for lease in self.leases.keys() & self._owners.keys():
+                sizes[self._owners[lease]] += 320
+            left_bytes = quota_bytes + quota_bytes // 20 - self.size_bytes - growth_bytes
+            _require(self._reserve.take(growths, sizes, left_bytes), Status.FULL)
 
     def _add_revision(self, made: dict[bytes, Kept | None], time_ms: int) -> None:
         replaced = {key: self._keys[key] for key in made if key in self._keys}
@@ -478,8 +525,9 @@ class PlainStore:
         _require(not is_taken, Status.CONFLICT)
         _require(not self.alarms and self._granted() < self._thresholds.leases_max, Status.FULL)
         if self.charges_leases:
-            self._require_space(320)
+            self._require_space(Counter({self.grantor: 320}))
         self.leases[grant.lease] = _Lease(grant.ttl_ms, self.now_ms + grant.ttl_ms)
+        self._owners[grant.lease] = self.grantor
 
     def _renew_or_revoke(self, command: LeaseKeepAlive | LeaseRevoke) -> None:
         self._require_lease(command.lease)

@@ -20,6 +20,8 @@ from kvorum.bulk.planning.lookups import first_overlap
 from kvorum.bulk.planning.plain_text import as_stored, plain_types_of_entries
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.planning.revert_limits import RevertLimits
+from kvorum.bulk.planning.room import check_quotas, read_quotas
+from kvorum.bulk.planning.space import Space
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import NoKeys, validate_each
@@ -160,6 +162,8 @@ class FileImport:
                 self._check_accepted(client)
             if source.is_settings and (source.flattens or source.prefix):
                 self._check_overlaps(client)
+            if total is not None:
+                check_quotas(client, self._written_entries)
             return self._load(client, chain(first, entries), total)
 
     def _check_options(self) -> None:
@@ -256,6 +260,8 @@ class FileImport:
                 self._reporter.progress("comparing", total) as on_progress,
             ):
                 preview.compare(client, on_progress, partial(self._accepted, ValueLimits(client)))
+                if shortage := Space(quotas=read_quotas(client)).prefix_shortage(preview):
+                    self._warn(shortage)
         except (ClientError, ToolError) as error:
             if self._options.must_compare or isinstance(error, StepRejected):
                 raise
@@ -481,6 +487,11 @@ class FileImport:
                 "complete, and --replace would delete the missing keys; nothing was changed",
                 hint="Write the input to a file first, or use --format json on both ends.",
             )
+
+    def _written_entries(self) -> Iterator[Entry]:
+        for entry in self._entries():
+            if isinstance(entry, Entry) and not _is_skipped(entry):
+                yield entry
 
     def _entries(self) -> Iterator[Entry | InvalidEntry]:
         """Yield the file's entries, with the strings of a settings file as `put` would store them.

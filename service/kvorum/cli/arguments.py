@@ -29,7 +29,19 @@ from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option
 
 TOPICS = {
-    "Keys": ("get", "put", "del", "cas", "increment", "ls", "du", "txn", "watch", "compact"),
+    "Keys": (
+        "get",
+        "put",
+        "del",
+        "cas",
+        "increment",
+        "ls",
+        "du",
+        "quota",
+        "txn",
+        "watch",
+        "compact",
+    ),
     "History": ("history", "revert", "rollback", "retention"),
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
@@ -92,6 +104,7 @@ _PARSER_MODULES = (
     "backups",
     "changes",
     "retention",
+    "quotas",
     "auth",
     "rollouts",
     "node",

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from kvorum.client.aio.lease import Lease as AsyncLease
     from kvorum.client.aio.leases import Leases as AsyncLeases
     from kvorum.client.aio.mirror import Mirror as AsyncMirror
+    from kvorum.client.aio.quotas import Quotas as AsyncQuotas
     from kvorum.client.aio.recipes import LeaderJob as AsyncLeaderJob
     from kvorum.client.aio.recipes import Registration as AsyncRegistration
     from kvorum.client.aio.retention import Retention as AsyncRetention
@@ -60,6 +61,7 @@ if TYPE_CHECKING:
     from kvorum.client.sync.lease import Lease, OnLost
     from kvorum.client.sync.leases import Leases
     from kvorum.client.sync.mirror import Mirror
+    from kvorum.client.sync.quotas import Quotas
     from kvorum.client.sync.recipes import LeaderJob, Registration
     from kvorum.client.sync.retention import Retention
     from kvorum.client.sync.streams import Items, PastChanges, RangeItems, Stream, Watch
@@ -87,6 +89,7 @@ __all__ = [
     "AsyncLost",
     "AsyncMirror",
     "AsyncPastChanges",
+    "AsyncQuotas",
     "AsyncRangeItems",
     "AsyncRegistration",
     "AsyncRetention",
@@ -157,8 +160,10 @@ __all__ = [
     "Permission",
     "PermissionDenied",
     "PreconditionFailed",
+    "PrefixQuota",
     "Problem",
     "Put",
+    "Quotas",
     "RangeDeleted",
     "RangeItems",
     "ReadOptions",
@@ -209,6 +214,7 @@ _PER_CLIENT = (
     "streams",
     "users",
     "cluster",
+    "quotas",
     "retention",
     "leases",
     "claims",

@@ -140,7 +140,7 @@ class RequestIdReused(InvalidRequest):
 
 
 class NotFound(Refused):
-    """The key does not exist, or did not exist at the requested revision."""
+    """The key or the quota does not exist, or the key did not at the requested revision."""
 
 
 class LeaseNotFound(Refused):

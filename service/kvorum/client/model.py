@@ -26,8 +26,8 @@ type Json = bool | int | float | str | Sequence[Json] | Mapping[str, Json] | Typ
 type Duration = float | timedelta
 """A number of seconds, or a ``timedelta``."""
 
-MISSING: Any = object()
-"""Sentinel for an argument that was not given."""
+MISSING: Any = sentinel("MISSING")
+"""Marks an argument that was not given."""
 
 
 class Leased(Protocol):
@@ -260,6 +260,24 @@ class Reverted(Struct, frozen=True):
     lease_ended: tuple[str, ...]
     locks: tuple[str, ...] = ()
     expired: tuple[str, ...] = ()
+
+
+class PrefixQuota(Struct, frozen=True, rename="camel"):
+    """A prefix whose size is limited.
+
+    Attributes:
+        prefix: The prefix.
+        bytes_max: The quota.
+        size_bytes: What its keys count toward the quota.
+        keys: The number of its keys.
+        is_counting: Whether ``size_bytes`` still lacks some keys, just after the quota was set.
+    """
+
+    prefix: str
+    bytes_max: int
+    size_bytes: int
+    keys: int
+    is_counting: bool
 
 
 class RetainedPrefix(Struct, frozen=True, rename="camel"):

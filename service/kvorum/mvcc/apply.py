@@ -69,8 +69,8 @@ from kvorum.mvcc.types import (
     is_implicit,
     missing_key_message,
     missing_lease_message,
+    single_key,
 )
-from kvorum.mvcc.usage import charge_of_put
 
 # --- Comparisons --------------------------------------------------------------------------
 
@@ -362,7 +362,7 @@ class PlainPuts:
             if put.lease or put.ttl_ms or put.after_index < forgotten_index:
                 return None
         request_ids = [put.request_id for put in puts]
-        if not (self._quota.has_room_for_puts(len(puts)) and self._outcomes.are_new(request_ids)):
+        if not (self._quota.has_room_for_puts(puts) and self._outcomes.are_new(request_ids)):
             return None
         first_revision = store.revision + 1
         checksums: list[int] = []  # These are the fingerprints of puts without a TTL.
@@ -402,7 +402,8 @@ class Branch:
             changes[op.key] = op
             has_put = True
         if has_put:
-            quota.admit(sum(map(charge_of_put, filter(None, changes.values()))), changes)
+            deleted = [key for key, put in changes.items() if put is None]
+            quota.admit(list(filter(None, changes.values())), deleted)
 
     def apply(self, writes: Writes, leases: Leases, now_ms: int) -> int:
         """Apply the transaction branch's writes at one new revision, and return their count.
@@ -443,6 +444,18 @@ class Branch:
         for key in keys:
             self._changes.pop(key, None)
             self._changes[key] = None
+
+
+def _deleted_by(store: Store, ops: Sequence[WriteOp]) -> Iterator[bytes]:
+    """Yield the first ``delete_keys_max`` keys that ``ops`` delete for good, each once."""
+    keys_max = store.thresholds.delete_keys_max
+    written = {op.key for op in ops if isinstance(op, PutOp)}
+    deleted: set[bytes] = set()
+    for op in ops:
+        if isinstance(op, DeleteOp):
+            span = single_key(op.key) if op.end is None else KeyRange(op.key, op.end or None)
+            deleted.update(store.first_keys(span, keys_max - len(deleted)))
+    yield from sorted(deleted - written)
 
 
 # --- Commands -----------------------------------------------------------------------------
@@ -514,7 +527,9 @@ class Execution:
             yield from decision.evaluate(command)
             puts = [op for op in decision.writes if isinstance(op, PutOp)]
             if puts:
-                self._quota.admit(sum(map(charge_of_put, puts)), [put.key for put in puts])
+                # Below format level 12, its deletes made no room for its puts.
+                deleted = _deleted_by(store, decision.writes) if self._quota.has_reserve else ()
+                self._quota.admit(puts, deleted)
         except CommandRejected as error:
             return self.rejected(command, error, time_ms)
         changed = yield from self._writes.write_all(decision.writes)
@@ -528,7 +543,7 @@ class Execution:
             lease = self._leases.get(command.lease, time_ms)
             if lease is None:
                 return self._missing_lease(command, time_ms)
-        self._quota.admit(charge_of_put(command), (command.key,))
+        self._quota.admit((command,))
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
@@ -570,7 +585,7 @@ class Execution:
         time_ms: int,
     ) -> Outcome:
         """Write a JSON value to a key that stays attached to ``lease``, if the quota allows it."""
-        self._quota.admit(charge_of_put(PutOp(command.key, value, lease)), (command.key,))
+        self._quota.admit((PutOp(command.key, value, lease),))
         self._store.put(command.key, value, lease)
         return self.succeeded(command, time_ms, 1, result)
 
@@ -667,7 +682,7 @@ class Execution:
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
         if leases.granted >= self._store.thresholds.leases_max and not self._quota.has_alarm:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
-        self._quota.admit_lease()
+        self._quota.admit_lease(owner)
         leases.grant(command.lease, command.ttl_ms, time_ms, owner)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 

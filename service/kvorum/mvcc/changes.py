@@ -9,7 +9,7 @@ all records after it, which proves that a backup and the replayed batches give t
 """
 
 from collections.abc import Generator, Iterable, Iterator, Sequence
-from itertools import chain, islice
+from itertools import chain, islice, starmap
 from struct import Struct as Layout
 from typing import Any, Final
 from zlib import crc32
@@ -18,6 +18,7 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
+from kvorum.mvcc.declarations import Declarations, DeclaredPrefix, PrefixLimits
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
@@ -27,6 +28,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.tables.catalog import TABLES
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.fullness import FULLNESS
 from kvorum.mvcc.tables.interface import BLOCK_BYTES, BLOCK_ITEMS
 from kvorum.mvcc.tables.leases import LEASES
@@ -252,7 +254,10 @@ class Replay:
         self._until_revision, self._until_ms = until_revision, until_ms
         self._level = base.level
         self._inherited = {each: base.table(each) for each in TABLES if each not in _NOT_INHERITED}
-        self._retained = RetainedReplay(base.retention.tables if base.level >= TEAMS_LEVEL else ())
+        self._retained = RetainedReplay(
+            base.retention.tables if base.level >= TEAMS_LEVEL else (),
+            base.table(DECLARATIONS).quotas,
+        )
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
         self._leases = {each.id: (each.ttl_ms, each.deadline_ms, each.owner) for each in leases}
@@ -383,6 +388,11 @@ class Replay:
             self._level = max(self._level, TEAMS_LEVEL)
         if self._level >= TEAMS_LEVEL:
             self._inherited[RETENTION] = self._retained.retention
+            # The new cluster adds the limits of its histories, and counts the keys.
+            limits = starmap(PrefixLimits, self._retained.quotas)
+            self._inherited[DECLARATIONS] = Declarations(
+                DeclaredPrefix(each, 0, each.prefix) for each in limits
+            )
         return StateMachine(
             {**self._inherited, STORE: store, LEASES: leases, USERS: users, OUTCOMES: outcomes},
             applied_index=self._users_index,

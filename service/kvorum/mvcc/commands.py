@@ -557,6 +557,29 @@ class ForgetKey(Row, frozen=True, tag=42):
 RetentionCommand = SetRetention | RemoveRetention | ForgetKey
 
 
+class SetQuota(Row, frozen=True, tag=43):
+    """Limit the size of the keys below ``prefix`` (:mod:`kvorum.mvcc.declarations`).
+
+    It fails with CONFLICT if too many other prefixes have a quota.
+    """
+
+    request_id: str
+    prefix: bytes
+    quota_bytes: int
+    after_index: int = FIRST_ATTEMPT
+
+
+class RemoveQuota(Row, frozen=True, tag=44):
+    """Remove the quota of ``prefix``. It fails with KEY_NOT_FOUND if there is none."""
+
+    request_id: str
+    prefix: bytes
+    after_index: int = FIRST_ATTEMPT
+
+
+QuotaCommand = SetQuota | RemoveQuota
+
+
 class Increment(Row, frozen=True, tag=14):
     """Add ``by`` to the JSON integer in ``key``, which counts as 0 if missing and keeps its lease.
 
@@ -678,6 +701,8 @@ type PlainCommand = (
     | SetRetention
     | RemoveRetention
     | ForgetKey
+    | SetQuota
+    | RemoveQuota
     | RevertTxn
     | PinChangeset
 )

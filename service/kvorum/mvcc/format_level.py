@@ -37,6 +37,8 @@ level  what it adds
        the owners of leases (:class:`kvorum.mvcc.types.Lease`),
        a table of the cluster's records (:mod:`kvorum.mvcc.tables.cluster`),
        backups at the cluster's level (:func:`kvorum.mvcc.snapshot.backup_of`),
+       the reserve of a full store (:mod:`kvorum.mvcc.reserve`),
+       quotas of prefixes (:mod:`kvorum.mvcc.declarations`),
        the limit that rejected a write (:class:`kvorum.mvcc.types.Exceeded`)
 =====  ===========================================================================
 """

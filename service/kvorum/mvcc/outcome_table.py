@@ -16,9 +16,11 @@ from itertools import count, repeat
 from operator import attrgetter
 from typing import Final
 
+from msgspec import msgpack
+
 from kvorum.mvcc.commands import UNSTAMPED, Stamp
 from kvorum.mvcc.hashing import PRIME, outcome_digest, success_digests
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Branches, Outcome, Status
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Branches, Exceeded, Outcome, Status
 
 SEGMENT_OUTCOMES: Final = 1024
 """The number of outcomes at which a new segment is started."""
@@ -221,8 +223,12 @@ class OutcomeTable:
 def _variable_bytes(outcome: Outcome) -> int:
     """Return the size of an outcome's request ID, message and result. A character counts as 1."""
     size_bytes, result = len(outcome.request_id) + len(outcome.message), outcome.result
-    if result is not None and isinstance(result, Branches):
+    if result is None:
+        return size_bytes
+    if isinstance(result, Branches):
         size_bytes += 8 * len(result.nested)
+    elif isinstance(result, Exceeded):
+        size_bytes += len(msgpack.encode(result))
     return size_bytes
 
 

@@ -1,24 +1,38 @@
-"""Decides whether the store has room for a write.
+"""Decides whether there is room for a write: in the quotas of its prefixes, and in the store.
 
-Once a write is rejected for size, the store is full, and nothing may grow until it is relieved
+Once a write reaches the store's quota, the store is full until it is relieved
 (:mod:`kvorum.schemas.space`). Without this hysteresis, writes near the limit would succeed at
-random. The quota itself is not replicated state: it comes with each batch.
+random. A full store grows only into its reserve (:mod:`kvorum.mvcc.reserve`), and below format
+level 12 not at all. The store's quota is not replicated state: it comes with each batch.
 """
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Sequence
 
-from kvorum.mvcc.commands import UNSTAMPED, Stamp
+from msgspec.structs import replace
+
+from kvorum.mvcc.commands import UNSTAMPED, Put, PutOp, Stamp
+from kvorum.mvcc.folders import folder_of
+from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
 from kvorum.mvcc.tables.interface import State
 from kvorum.mvcc.tables.leases import LEASES, lease_cost_bytes
 from kvorum.mvcc.tables.store import STORE
-from kvorum.mvcc.types import FULL_MESSAGE, CommandRejected, Exceeded, Status
-from kvorum.mvcc.usage import charge_of
-from kvorum.schemas.space import KEY_BYTES, Limit, is_relieved
+from kvorum.mvcc.types import (
+    FULL_MESSAGE,
+    PREFIX_FULL_MESSAGE,
+    CommandRejected,
+    Consumer,
+    Exceeded,
+    Status,
+)
+from kvorum.mvcc.usage import charge_of, charge_of_put
+from kvorum.schemas.space import KEY_BYTES, Limit, is_relieved, reserve_bytes
 
 
 class Quota:
-    """Applies the limit on the store's size, and the alarms, to the writes of a batch.
+    """Applies the limits on size, and the alarms, to the writes of a batch.
 
     ``max_bytes`` is the limit in the last stamped batch, or 0 for none.
     """
@@ -26,12 +40,14 @@ class Quota:
     __slots__ = (
         "_alarms",
         "_budgets_bytes",
+        "_declarations",
         "_entry_bytes",
         "_fullness",
         "_lease_bytes",
         "_leases",
         "_store",
         "_usage",
+        "has_reserve",
         "max_bytes",
     )
 
@@ -41,6 +57,8 @@ class Quota:
         self._leases = state[LEASES]
         self._fullness = state[FULLNESS]
         self._alarms = state[ALARMS]
+        self._declarations = state[DECLARATIONS]
+        self.has_reserve = False
         self._lease_bytes = 0
         self._budgets_bytes = 0  # the size of all tables but the keys and the leases
         self._entry_bytes = 0
@@ -59,6 +77,7 @@ class Quota:
     def recount(self, state: State) -> None:
         """Read the sizes again, after a change to the level or to a table other than these two."""
         self._lease_bytes = lease_cost_bytes(state.level)
+        self.has_reserve = state.level >= TEAMS_LEVEL
         self._budgets_bytes += state.size_bytes - self.used_bytes
 
     def begin(self, stamp: Stamp, entry_bytes: int) -> None:
@@ -82,37 +101,44 @@ class Quota:
             return True
         return not self._fullness.is_full and self.used_bytes + growth_bytes <= self.max_bytes
 
-    def has_room_for_puts(self, count: int) -> bool:
-        """Return True only if any ``count`` puts of this batch fit, unless one has a TTL."""
-        return self.has_room(count * KEY_BYTES + self._entry_bytes)
+    def has_room_for_puts(self, puts: Sequence[Put]) -> bool:
+        """Return True only if these puts of the batch, of which none has a TTL, all fit."""
+        most_bytes = len(puts) * KEY_BYTES + self._entry_bytes
+        return self.has_room(most_bytes) and not self._may_exceed_a_prefix(puts, most_bytes)
 
-    def admit(self, added_bytes: int, replaced_keys: Iterable[bytes]) -> None:
-        """Raise ``CommandRejected`` unless there is room for a write.
+    def admit(self, puts: Sequence[Put | PutOp], deleted: Iterable[bytes] = ()) -> None:
+        """Raise ``CommandRejected`` unless there is room for a write of distinct keys.
 
-        It adds ``added_bytes`` and frees the current records of ``replaced_keys``. A write that
-        would exceed the quota marks the store full.
+        ``deleted`` is read only if the puts alone might not fit.
         """
-        if self.has_room(added_bytes):  # This spares most writes the lookups below.
-            return
-        growth_bytes = added_bytes
-        for key in replaced_keys:
-            growth_bytes -= charge_of(key, self._store.get(key))
-        if self._alarms:
-            raise self._rejection(growth_bytes)
-        if growth_bytes > 0:
-            self.settle()
-            if not self.has_room(growth_bytes):
-                self._fullness.is_full = True
-                raise self._rejection(growth_bytes)
+        added_bytes = 0
+        for put in puts:
+            added_bytes += charge_of_put(put)
+        if self.has_room(added_bytes) and not self._may_exceed_a_prefix(puts, added_bytes):
+            return  # This spares most writes the lookups below.
+        store = self._store
+        growths = [
+            (put.key, charge_of_put(put) - charge_of(put.key, store.get(put.key))) for put in puts
+        ]
+        growths += [(key, -charge_of(key, store.get(key))) for key in deleted]
+        if exceeded := self._declarations.exceeded_by(self._declarations.growth_by_prefix(growths)):
+            raise CommandRejected(Status.FULL, PREFIX_FULL_MESSAGE, exceeded)
+        by_folder = Counter[Consumer]()
+        for key, growth_bytes in growths:
+            by_folder[Consumer(folder_of(key))] += growth_bytes
+        self._admit_to_store(by_folder)
 
-    def admit_lease(self) -> None:
-        """Raise ``CommandRejected`` unless there is room for one more lease."""
-        self.admit(self._lease_bytes, ())
+    def admit_lease(self, owner: str) -> None:
+        """Raise ``CommandRejected`` unless there is room for one more lease of a user."""
+        if not self.has_room(self._lease_bytes):
+            self._admit_to_store(Counter({Consumer(lease_owner=owner): self._lease_bytes}))
 
     def admit_budget(self, growth_bytes: int, message: str) -> None:
         """Like :meth:`admit`, but for a table's growth, which does not mark the store full."""
         if growth_bytes > 0 and not self.has_room(growth_bytes):
-            raise self._rejection(growth_bytes, message)
+            raise CommandRejected(
+                Status.FULL, message, self.exceeded_by(growth_bytes, self.max_bytes)
+            )
 
     def exceeded_by(self, growth_bytes: int, max_bytes: int) -> Exceeded | None:
         """Return the limit that growth would exceed under a quota, if any. This changes nothing."""
@@ -125,7 +151,62 @@ class Quota:
             limit = Limit.STORE
         else:
             return None
-        return Exceeded(limit, used_bytes, max_bytes, growth_bytes, self._budgets_bytes)
+        return self._exceeded(limit, growth_bytes, max_bytes)
 
-    def _rejection(self, growth_bytes: int, message: str = FULL_MESSAGE) -> CommandRejected:
-        return CommandRejected(Status.FULL, message, self.exceeded_by(growth_bytes, self.max_bytes))
+    def largest(self) -> tuple[int, Consumer]:
+        """Return the size of the largest consumer, and that consumer."""
+        size_bytes, folder = self._usage.folders.largest()
+        granted_by = self._leases.granted_by
+        count, owner = max(zip(granted_by.values(), granted_by, strict=True), default=(0, ""))
+        if count * self._lease_bytes > size_bytes:
+            return count * self._lease_bytes, Consumer(lease_owner=owner)
+        return size_bytes, Consumer(folder)
+
+    def _may_exceed_a_prefix(self, puts: Sequence[Put | PutOp], most_bytes: int) -> bool:
+        """Return False only if no quota of the keys' prefixes has less than ``most_bytes`` left."""
+        declarations = self._declarations
+        if not declarations.with_quota:
+            return False
+        for put in puts:
+            for declared in declarations.covering(put.key):
+                if 0 < declared.limits.quota_bytes < declared.size_bytes + most_bytes:
+                    return True
+        return False
+
+    def _admit_to_store(self, growths: Counter[Consumer]) -> None:
+        """Admit a write by which these consumers grow or shrink. It may mark the store full."""
+        growth_bytes = growths.total()
+        if not self._alarms:
+            if growth_bytes <= 0:
+                return
+            self.settle()
+            if self.has_room(growth_bytes):
+                return
+            self._fullness.is_full = True
+        exceeded = self.exceeded_by(growth_bytes, self.max_bytes)
+        assert exceeded is not None, "there is no room"
+        if self.has_reserve and not self._alarms and exceeded.largest not in +growths:
+            end_bytes = self.max_bytes + reserve_bytes(self.max_bytes)
+            left_bytes = end_bytes - self.used_bytes - growth_bytes
+            if self._fullness.reserve.take(+growths, left_bytes, self._size_of):
+                return
+            if exceeded.limit is Limit.FULL:
+                exceeded = replace(exceeded, limit=Limit.RESERVE)
+        raise CommandRejected(Status.FULL, FULL_MESSAGE, exceeded)
+
+    def _size_of(self, consumer: Consumer) -> int:
+        if consumer.lease_owner is None:
+            return self._usage.folders.size_of(consumer.folder)
+        return self._leases.granted_by.get(consumer.lease_owner, 0) * self._lease_bytes
+
+    def _exceeded(self, limit: Limit, growth_bytes: int, max_bytes: int) -> Exceeded:
+        largest_bytes, largest = self.largest()
+        return Exceeded(
+            limit,
+            self.used_bytes,
+            max_bytes,
+            growth_bytes,
+            budgets_bytes=self._budgets_bytes,
+            largest=largest if largest_bytes else None,
+            largest_bytes=largest_bytes,
+        )

@@ -10,6 +10,7 @@ from itertools import batched, chain
 
 from kvorum.mvcc.attribution import Attributions, Run
 from kvorum.mvcc.changesets import LabelRow
+from kvorum.mvcc.declarations import Declarations
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.types import Declaration, Event, Row, Start, StartReason, prefix_range
@@ -21,11 +22,13 @@ _ERASURES = (StartReason.FORGET, StartReason.DECLARED)
 class Declared(Row, frozen=True, tag=19):
     """The declarations after a batch, each with the start of its history.
 
-    The messages of the revisions after ``charged_after`` count toward their budgets.
+    The messages of the revisions after ``charged_after`` count toward their budgets. ``quotas``
+    has the prefixes that have one.
     """
 
     tables: Sequence[tuple[Declaration, Start]]
     charged_after: int
+    quotas: Sequence[tuple[bytes, int]] = ()
 
 
 class Authors(Row, frozen=True, tag=20):
@@ -44,15 +47,16 @@ RetainedFrame = Declared | Authors | Changesets
 
 
 def retained_frames(
-    retention: Retention, attributions: Attributions, after: int
+    retention: Retention, declarations: Declarations, attributions: Attributions, after: int
 ) -> Iterator[RetainedFrame]:
     """Return the frames for the revisions after ``after``. Later changes do not affect them."""
+    quotas = declarations.quotas
     if not retention.tables:
-        return iter(())
+        return iter([Declared((), attributions.charged_after, quotas)] if quotas else [])
     tables = [(table.declaration, table.start) for table in retention.tables]
     runs = batched(attributions.view(after + 1), _FRAME_ROWS, strict=False)
     labels = batched(attributions.labels.view(after).rows, _FRAME_ROWS, strict=False)
-    declared = Declared(tables, attributions.charged_after)
+    declared = Declared(tables, attributions.charged_after, quotas)
     return chain((declared,), map(Authors, runs), map(Changesets, labels))
 
 
@@ -62,7 +66,10 @@ class RetainedReplay:
     For each batch, call :meth:`add_frame` and :meth:`add_event`, and then :meth:`end_batch`.
     """
 
-    def __init__(self, tables: Iterable[RetentionTable]) -> None:
+    def __init__(
+        self, tables: Iterable[RetentionTable], quotas: Sequence[tuple[bytes, int]]
+    ) -> None:
+        self.quotas = quotas
         self.retention = Retention([table.copy() for table in tables])
         self.has_declared = False
         """Whether any batch had declarations, which those of format level 11 do not."""
@@ -76,7 +83,7 @@ class RetainedReplay:
     @property
     def needs_events(self) -> bool:
         """Whether the current batch can add rows."""
-        return self._declared is not None or bool(self.retention.tables)
+        return bool(self.retention.tables or (self._declared and self._declared.tables))
 
     def add_frame(self, frame: RetainedFrame) -> None:
         if isinstance(frame, Declared):
@@ -101,6 +108,8 @@ class RetainedReplay:
         """
         retention = self.retention
         declared = () if self._declared is None else self._declared.tables
+        if is_whole:
+            self.quotas = () if self._declared is None else self._declared.quotas
         prefixes = {declaration.prefix for declaration, _ in declared}
         for table in retention.tables:
             if is_whole and table.declaration.prefix not in prefixes:

@@ -64,6 +64,7 @@ from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
 from kvorum.mvcc.tables.catalog import TABLES, contents_with
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
 from kvorum.mvcc.tables.folder_histories import FOLDER_HISTORIES
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
@@ -86,6 +87,7 @@ from kvorum.mvcc.types import (
     Attribution,
     Author,
     CommandRejected,
+    Consumer,
     Declaration,
     Exceeded,
     Introduction,
@@ -211,6 +213,19 @@ class StateReads:
     def size_bytes(self) -> int:
         """The bytes that keys, leases and the budgets of declarations count toward the quota."""
         return self._quota.used_bytes
+
+    @property
+    def largest_consumer(self) -> tuple[int, Consumer]:
+        """The size of the largest folder, or of one user's leases if that is more, and its name."""
+        return self._quota.largest()
+
+    def largest_folders(self, count: int) -> list[tuple[bytes, int, int]]:
+        """Return the name, size and number of keys of up to ``count`` folders, largest first."""
+        store = self._store
+        return [
+            (name, size_bytes, store.count(prefix_range(name)) if name else store.usage.top_keys)
+            for size_bytes, name in store.usage.folders.several_largest(count)
+        ]
 
     def exceeded_by(self, growth_bytes: int, own_quota_bytes: int) -> Exceeded | None:
         """Return the limit that would reject this growth of the store as a whole, if one would.
@@ -389,19 +404,6 @@ class StateMachine(StateReads):
             return window
         return source_of_changeset(changeset, window, self.retention, self.folder_histories)
 
-    def folder_reach(self, folder: bytes) -> tuple[int, int]:
-        """Return the revision after which the history has every change of a whole folder.
-
-        The second number is the Unix time of that revision in milliseconds, or 0 if it is unknown.
-        """
-        start, window = self.folder_histories.start_of(folder), self._window(EVERYTHING)
-        starts = [(window.oldest_revision, window.oldest_unix_ms)]
-        if start is not None:
-            starts.append((start.revision, start.unix_ms))
-        if (table := self.retention.containing(prefix_range(folder))) is not None:
-            starts.append((table.start.revision, table.start.unix_ms))
-        return min(starts)
-
     def _window(self, keys: KeyRange) -> WindowSource:
         return WindowSource(self._visible, self.complete_revision, keys, self._attributions)
 
@@ -409,7 +411,9 @@ class StateMachine(StateReads):
         """Return what a continuous backup needs to continue the retained histories."""
         if self._level < TEAMS_LEVEL:
             return iter(())
-        return retained_frames(self.retention, self._attributions, revision)
+        return retained_frames(
+            self.retention, self.table(DECLARATIONS), self._attributions, revision
+        )
 
     def applying_request_ids(self) -> set[str]:
         """Return the request IDs in the partly applied entry, if there is one."""
@@ -870,6 +874,7 @@ class StateMachine(StateReads):
         self.users = state[USERS]
         self._steps, self._sliced = None, ()
         self._show(store)
+        store.usage.declarations = state[DECLARATIONS]
         self._quota = Quota(state)
         self._writes = Writes(store, leases, self.ended_leases)
         self._execution = Execution(store, leases, self._quota, self._writes)

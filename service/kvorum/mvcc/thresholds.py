@@ -17,6 +17,8 @@ class Thresholds(Struct, frozen=True, kw_only=True):
     """The most keys that the range comparisons of a ``Txn`` may read, to bound its duration."""
     expire_keys_max: int = 512
     """A batch expires no more leases after deleting this many keys. An empty lease counts as 1."""
+    counted_keys_max: int = 2048
+    """The keys of a newly declared prefix that one batch adds to its size, in about 2 ms."""
     leases_max: int = 1_000_000
     """The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
     folder_histories_max: int = 256

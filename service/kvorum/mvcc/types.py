@@ -9,11 +9,18 @@ from itertools import islice
 from typing import Final
 
 from msgspec import Struct
-from msgspec.structs import asdict, astuple
+from msgspec.structs import astuple
 
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
-from kvorum.schemas.space import Limit, describe_limit
+from kvorum.schemas.space import (
+    Limit,
+    describe_prefix_limit,
+    describe_store_limit,
+    folder_text,
+    leases_text,
+)
+from kvorum.util.sizes import size_text
 
 
 class Row(Struct, frozen=True, gc=False, array_like=True, forbid_unknown_fields=True):
@@ -139,6 +146,7 @@ OTHERWISE_MESSAGE = "a comparison does not hold"
 LEASE_TAKEN_MESSAGE = "this lease id is taken"
 LEASE_RESERVED_MESSAGE = 'lease ids that begin with "ttl-" are made by the store'
 FULL_MESSAGE = "the store is full: delete keys, or raise its quota"
+PREFIX_FULL_MESSAGE = "the prefix is at its quota: delete keys, or raise it"
 LEASES_FULL_MESSAGE = "there are as many leases as there may be: revoke some"
 TOO_MANY_DELETED_MESSAGE = "it would delete too many keys at once: use several, with a limit"
 TOO_MANY_COMPARED_MESSAGE = "it compares too many keys or too large values: compare fewer"
@@ -218,21 +226,49 @@ class Renewed(Row, frozen=True, tag=3):
     ttls_ms: tuple[int, ...]
 
 
+_SHOWN_BYTES_MAX: Final = 200
+
+
+class Consumer(Row, frozen=True):
+    """A user of the store's space: a folder, or else the leases of a user ("" for no user)."""
+
+    folder: bytes = b""
+    lease_owner: str | None = None
+
+    def describe(self, size_bytes: int) -> str:
+        folder = self.folder[:_SHOWN_BYTES_MAX].decode(errors="backslashreplace")
+        name = folder_text(folder) if self.lease_owner is None else leases_text(self.lease_owner)
+        return f"{name} ({size_text(size_bytes)})"
+
+
 class Exceeded(Row, frozen=True, tag=4):
     """The limit that rejected a write for lack of space, as it was then (format level 12).
 
-    ``growth_bytes`` is what the write needed. ``budgets_bytes`` is the part of ``used_bytes`` that
-    retention budgets reserve.
+    ``growth_bytes`` is what the write needed. ``prefix`` is set for the quota of a prefix, and the
+    rest for the store's: the size of the retention budgets, and the largest consumer.
     """
 
     limit: Limit
     used_bytes: int
     max_bytes: int
     growth_bytes: int
-    budgets_bytes: int
+    prefix: bytes = b""
+    budgets_bytes: int = 0
+    largest: Consumer | None = None
+    largest_bytes: int = 0
 
     def describe(self) -> str:
-        return describe_limit(**asdict(self))
+        sizes = {
+            "used_bytes": self.used_bytes,
+            "max_bytes": self.max_bytes,
+            "growth_bytes": self.growth_bytes,
+        }
+        if self.limit is Limit.PREFIX:
+            return describe_prefix_limit(self.prefix.decode(errors="backslashreplace"), **sizes)
+        largest = "" if self.largest is None else self.largest.describe(self.largest_bytes)
+        return describe_store_limit(
+            self.limit, **sizes, budgets_bytes=self.budgets_bytes, largest=largest
+        )
 
 
 class CommandRejected(Exception):

@@ -3,6 +3,9 @@
 from collections.abc import Sequence
 
 from kvorum.mvcc.commands import Put, PutOp
+from kvorum.mvcc.declarations import Declarations
+from kvorum.mvcc.folder_sizes import FolderSizes
+from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.types import Record, is_implicit
 from kvorum.schemas.space import charge
 
@@ -28,12 +31,18 @@ def charge_of_put(put: Put | PutOp) -> int:
 
 
 class Usage:
-    """The size of a store's keys. It is derived from them, so no snapshot contains it."""
+    """The size of a store's keys: in total, by folder, and by each prefix in ``declarations``.
 
-    __slots__ = ("size_bytes",)
+    ``top_keys`` is the number of keys in the top folder, which no range of keys can count.
+    """
+
+    __slots__ = ("declarations", "folders", "size_bytes", "top_keys")
 
     def __init__(self) -> None:
         self.size_bytes = 0
+        self.folders = FolderSizes()
+        self.top_keys = 0
+        self.declarations = Declarations()
 
     def account(self, key: bytes, old: Record | None, new: Record | None) -> None:
         """Count the change of a key's record, where None is a missing key.
@@ -46,4 +55,14 @@ class Usage:
             growth_bytes = len(new.value) - len(old.value)
         else:
             growth_bytes = charge_of(key, new) - charge_of(key, old)
+        if not growth_bytes:
+            return
         self.size_bytes += growth_bytes
+        folder = folder_of(key)
+        self.folders.add(folder, growth_bytes)
+        if not folder:
+            self.top_keys += (old is None) - (new is None)
+        if self.declarations.by_prefix:
+            for declared in self.declarations.covering(key):
+                if declared.has_counted(key):
+                    declared.size_bytes += growth_bytes

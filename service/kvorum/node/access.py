@@ -33,10 +33,13 @@ from kvorum.mvcc.commands import (
     LeaseKeepAlives,
     LeaseRevoke,
     PinChangeset,
+    QuotaCommand,
+    RemoveQuota,
     RetentionCommand,
     RevokeAllTokens,
     RevokePermission,
     SetPassword,
+    SetQuota,
     SetRetention,
     Txn,
     WriteOp,
@@ -164,8 +167,8 @@ def needs_of(command: KeyCommand) -> Iterator[Need]:
             yield _WRITE, single_key(command.key)
 
 
-def retention_action(command: RetentionCommand) -> Action:
-    """Describe a change of retained history for the audit log."""
+def limits_action(command: RetentionCommand | QuotaCommand) -> Action:
+    """Describe a change of retained history or of a quota for the audit log."""
     if isinstance(command, ForgetKey):
         return Action("forgetKey", keys=single_key(command.key))
     keys = prefix_range(command.prefix)
@@ -173,7 +176,10 @@ def retention_action(command: RetentionCommand) -> Action:
         age = f"{command.age_s_max} s" if command.age_s_max else "any age"
         bound = "at least " if command.only_raises else ""
         return Action("setRetention", f"{bound}{command.bytes_max} bytes, {age}", keys)
-    return Action("removeRetention", keys=keys)
+    if isinstance(command, SetQuota):
+        return Action("setQuota", f"{command.quota_bytes} bytes", keys)
+    is_quota = isinstance(command, RemoveQuota)
+    return Action("removeQuota" if is_quota else "removeRetention", keys=keys)
 
 
 def _keys(one: Compare | WriteOp) -> KeyRange:

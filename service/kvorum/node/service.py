@@ -18,6 +18,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.locks import LockService
+from kvorum.node.kv.quotas import QuotaAdmin
 from kvorum.node.kv.retention import RetentionAdmin
 from kvorum.node.kv.reverts import Reverts
 from kvorum.node.kv.verdicts import find_verdicts
@@ -102,6 +103,10 @@ class KvService(ReadWriteService):
     @property
     def elections(self) -> LockService:
         return LockService(b"_elections/", self, self._lock_queues)
+
+    @property
+    def quotas(self) -> QuotaAdmin:
+        return QuotaAdmin(self._context, self._permissions, self)
 
     @property
     def retention(self) -> RetentionAdmin:

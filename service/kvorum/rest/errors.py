@@ -72,6 +72,7 @@ UNKNOWN_HOST = _define(
 UNKNOWN_ROUTE = _define(404, "unknown-route", "No route matches the path.")
 KEY_NOT_FOUND = _define(404, "key-not-found", "The key does not exist.")
 LEASE_NOT_FOUND = _define(404, "lease-not-found", "The lease does not exist or has expired.")
+QUOTA_NOT_FOUND = _define(404, "quota-not-found", "Exactly this prefix has no quota.")
 RETENTION_NOT_FOUND = _define(
     404, "retention-not-found", "No retention is declared for exactly this prefix."
 )
@@ -129,7 +130,7 @@ CHANGE_UNCONFIRMED = _define(
     "The change timed out and may still take effect. Check `/cluster/members` before retrying.",
     "Change not confirmed",
 )
-FULL = _define(507, "full", "The write would exceed the quota or the lease limit.", "Store full")
+FULL = _define(507, "full", "The write would exceed a quota or the lease limit.", "Store full")
 
 
 class ForeignPage(InvalidRequest):
@@ -145,6 +146,7 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     errors.Forbidden: INTERNAL_KEY,
     errors.PermissionDenied: PERMISSION_DENIED,
     errors.LeaseNotFound: LEASE_NOT_FOUND,
+    errors.QuotaNotFound: QUOTA_NOT_FOUND,
     errors.RetentionNotFound: RETENTION_NOT_FOUND,
     errors.Conflict: CONFLICT,
     errors.UserChangeRefused: USER_CHANGE_REJECTED,

@@ -28,6 +28,7 @@ _DATA_ROUTES: Final = (
     "/batch",
     "/leases",
     "/compact",
+    "/quotas",
     "/retention",
     "/verdicts",
 )

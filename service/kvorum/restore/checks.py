@@ -189,7 +189,7 @@ def describe_declarations(backup: Backup) -> Iterator[str]:
         has_rows = backup.machine.level >= TEAMS_LEVEL
         state = "is restored with the keys" if has_rows else "starts empty"
         yield f"These prefixes retain their history, which {state}: {names}."
-    if backup.full_revision is not None:
+    if backup.full_revision is not None and backup.machine.level < TEAMS_LEVEL:
         state = "Retention is" if declarations else "No prefix retains its history,"
         yield (
             f"{state} as in the full backup at revision {backup.full_revision}. "

@@ -20,7 +20,7 @@ from kvorum.util.sizes import duration_text, size_text
 
 LAG_MAX: Final = 64
 """A member that is more entries behind than this is lagging. /readyz uses the same limit."""
-_NEARLY_FULL = 0.8
+NEARLY_FULL_MIN: Final = 0.8
 DISK_LOW: Final = 0.15
 _DISK_FULL = 0.05
 """The free shares of a disk at which the alert KvorumDiskSpaceLow warns, and becomes critical."""
@@ -230,6 +230,8 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
         return
     store = max(stores, key=lambda candidate: (candidate.is_full, _fill(candidate)))
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
+    if largest := max(candidate.largest for candidate in stores):
+        used += f", the most by {largest}"
     reserved_bytes = store.reserved_bytes
     if store.is_full and (
         not store.quota_bytes or is_relieved(store.size_bytes, store.quota_bytes)
@@ -243,7 +245,7 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
         usual = "delete keys, or raise QUOTA_BYTES on all nodes"
         advice = advice_for_space(usual, reserved_bytes, store.quota_bytes)
         yield HealthIssue(IssueKind.FULL, f"the store is full ({used}): {advice}")
-    elif _fill(store) > _NEARLY_FULL:
+    elif _fill(store) > NEARLY_FULL_MIN:
         if reserved_bytes:
             used += f", of which retention budgets reserve {size_text(reserved_bytes)}"
         yield HealthIssue(IssueKind.NEARLY_FULL, f"the store is nearly full: {used}")

@@ -64,6 +64,9 @@ class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
     quota_bytes: QuotaBytes
     is_full: IsFull
     reserved_bytes: Annotated[int, doc(RESERVED_BYTES, 0)]
+    largest: Annotated[
+        str, doc("What takes the most space, if the store is full or nearly so.", "")
+    ] = ""
 
 
 class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=True):

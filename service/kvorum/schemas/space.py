@@ -14,6 +14,12 @@ LEASE_BYTES: Final = 320
 """The cost of a granted lease, and of a key's own TTL."""
 RELIEF_PERCENT: Final = 90
 """A full store accepts growth again once its size is at or below this share of the quota."""
+RESERVE_PERCENT: Final = 5
+"""How far all but the largest folder may grow beyond the store's quota."""
+QUOTAS_MAX: Final = 256
+"""The most prefixes that can have a quota."""
+QUOTA_BYTES_MIN: Final = 1 << 10
+QUOTA_BYTES_MAX: Final = 1 << 40
 
 
 def charge(key: bytes, value_bytes: int, content_type: str, *, has_ttl: bool) -> int:
@@ -30,12 +36,34 @@ def is_relieved(used_bytes: int, quota_bytes: int) -> bool:
     return used_bytes * 100 <= quota_bytes * RELIEF_PERCENT
 
 
+def reserve_bytes(quota_bytes: int) -> int:
+    """Return the size of the reserve above a store's quota."""
+    return quota_bytes * RESERVE_PERCENT // 100
+
+
+def folder_name(key: str) -> str:
+    """Return the folder of a key that is text, as :mod:`kvorum.mvcc.folders` defines it."""
+    return key[: key.find("/", 1) + 1]
+
+
+def folder_text(folder: str) -> str:
+    """Name a folder in a message. The one without a name has the keys that are in no other."""
+    return f"the folder {folder!r}" if folder else "the keys outside of folders"
+
+
+def leases_text(owner: str) -> str:
+    """Name the leases of a user, or of anonymous clients, in a message."""
+    return f"the leases of user {owner!r}" if owner else "the leases without an owner"
+
+
 class Limit(IntEnum):
     """The limit that rejected a write. The numbers are stored in snapshots."""
 
     ALARM = 0  # An operator has raised the NOSPACE alarm.
     STORE = 1  # The write alone would exceed QUOTA_BYTES, but smaller ones still fit.
     FULL = 2  # The store is full until it is relieved.
+    RESERVE = 3  # The store is full, and the write exceeds its folder's share of the reserve.
+    PREFIX = 4  # The write would exceed the quota of a prefix.
 
 
 LOWER_A_BUDGET: Final = "lower a budget with `kvorum retention set PREFIX --bytes SIZE`"
@@ -45,20 +73,41 @@ ALARM_RAISED: Final = (
 )
 
 
-def describe_limit(
-    limit: Limit, *, used_bytes: int, max_bytes: int, growth_bytes: int, budgets_bytes: int
+def describe_prefix_limit(
+    prefix: str, *, used_bytes: int, max_bytes: int, growth_bytes: int
 ) -> str:
-    """Say why a write that needs ``growth_bytes`` is rejected, and what to do.
+    """Say that a write exceeds the quota of a prefix, and what to do."""
+    return (
+        f"the prefix {prefix!r} has no room for {size_text(growth_bytes)} more: "
+        f"{_usage(used_bytes, max_bytes)} of its quota are used; delete keys there, or raise the "
+        "quota with `kvorum quota set`"
+    )
 
-    ``budgets_bytes`` is the part of ``used_bytes`` that retention budgets reserve.
+
+def describe_store_limit(
+    limit: Limit,
+    *,
+    used_bytes: int,
+    max_bytes: int,
+    growth_bytes: int,
+    budgets_bytes: int,
+    largest: str,
+) -> str:
+    """Say why the store rejects a write that needs ``growth_bytes``, and what to do.
+
+    ``budgets_bytes`` is the part of ``used_bytes`` that retention budgets reserve. ``largest``
+    describes the largest consumer of space, or is "".
     """
     if limit is Limit.ALARM:
         return ALARM_RAISED
     used = f"{_usage(used_bytes, max_bytes)} are used (the leader's QUOTA_BYTES)"
-    if limit is Limit.FULL:
-        problem = "the store is full"
-        usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or raise the quota"
-    else:
+    if largest:
+        used += f", the most by {largest}"
+    problem = "the store is full"
+    usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or raise the quota"
+    if limit is Limit.RESERVE:
+        problem += f", and {size_text(growth_bytes)} more exceed this write's share of the reserve"
+    elif limit is Limit.STORE:
         problem = f"a write that needs {size_text(growth_bytes)} does not fit"
         usual = "write less, delete keys, or raise the quota"
     return f"{problem}: {used}; {advice_for_space(usual, budgets_bytes, max_bytes)}"

@@ -159,8 +159,8 @@ class LocalCluster:
     def reset(self) -> None:
         """Start all nodes that are down, and delete all keys, leases and history.
 
-        If users, roles, tokens, retention or members were changed, the cluster is created again.
-        That takes longer, and replaces the tokens.
+        If users, roles, tokens, retention, quotas or members were changed, the cluster is created
+        again. That takes longer, and replaces the tokens.
         """
         if len(self._processes) < self._size:
             self.restart()
@@ -251,10 +251,12 @@ class LocalCluster:
                 (kept.prefix, kept.bytes_max, kept.age_seconds_max)
                 for kept in client.retention.list()
             ]
+            quotas = [(quota.prefix, quota.bytes_max) for quota in client.quotas.list()]
             members = client.cluster.members().index
-            return users.list(), users.roles.list(), users.mode().mode, tokens, retained, members
+            auth = users.list(), users.roles.list(), users.mode().mode, tokens
         except ClientError:  # Usually because a test has enabled authentication.
             return None
+        return auth, retained, quotas, members
 
 
 def reserve_address(stack: ExitStack) -> str:

@@ -147,6 +147,18 @@ def compact_as_etcd(node: NodeProcess, revision: int) -> None:
     ).raise_for_status()
 
 
+def use_quotas(node: NodeProcess, name: str) -> None:
+    """Store quotas, one of them beside a retained history, and a write that one has rejected."""
+    for prefix in ("kept/", "limited/", "limited/inner/", "removed/"):
+        path = f"/quotas?prefix={name}-{prefix}"
+        body = {"bytesMax": 1 << 20 if prefix == "kept/" else 1024}
+        node.request("PUT", path, json=body, auth=ADMIN).raise_for_status()
+    node.request("DELETE", f"/quotas?prefix={name}-removed/", auth=ADMIN).raise_for_status()
+    for value, status in (("fits", 200), ("x" * 1024, 507)):
+        response = node.request("PUT", f"/key/{name}-limited/inner/a", json={"value": value})
+        assert response.status_code == status, response.text
+
+
 def use_reverts(node: NodeProcess, name: str) -> None:
     """Store ended leases, a revived TTL, and the pins of a finished and an unfinished revert."""
     with Client(node.url) as client:
@@ -273,6 +285,7 @@ def write(node: NodeProcess, directory: Path) -> None:
         use_format_10(node, "snapshot")
         use_format_11(node, "snapshot")
         use_reverts(node, "snapshot")
+        use_quotas(node, "snapshot")
         use_owners(node, "snapshot")
         for number in range(30):  # Make a snapshot follow.
             client.put("filler", number)
@@ -291,6 +304,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     use_format_10(node, "log")
     use_format_11(node, "log")
     use_reverts(node, "log")
+    use_quotas(node, "log")
     use_owners(node, "log")
     compact_as_etcd(node, compacted + 1)
     raise_alarm(node.environ["ETCD_ADDRESS"])

@@ -34,12 +34,14 @@ from kvorum.mvcc.commands import (
     PinChangeset,
     Put,
     PutOp,
+    RemoveQuota,
     RevertTxn,
     RevokeAllTokens,
     RevokeRole,
     RotateToken,
     SetMode,
     SetPassword,
+    SetQuota,
     SetRetention,
     Stamp,
     Txn,
@@ -97,6 +99,9 @@ def _command(random: Random, request_id: str) -> Command:
         return SetRetention(request_id, random.choice(KEYS), random.choice((700, 5000)))
     if random.random() < 0.12:
         return _folder_command(random, request_id)
+    if random.random() < 0.04:
+        prefix = random.choice(KEYS)
+        return random.choice((SetQuota(request_id, prefix, 300), RemoveQuota(request_id, prefix)))
     if random.random() < 0.04:
         return PinChangeset(request_id, random.randrange(1, 80), random.random() < 0.3)
     command = _plain_command(random, request_id)

@@ -16,6 +16,7 @@ from tests.faults.mutants.requests import REQUESTS
 from tests.faults.mutants.retention import RETENTION
 from tests.faults.mutants.rollbacks import ROLLBACKS
 from tests.faults.mutants.sharing import SHARING
+from tests.faults.mutants.space import SPACE
 from tests.faults.mutants.timing import TIMING
 from tests.faults.mutants.workloads import WORKLOADS
 
@@ -35,6 +36,7 @@ _ALL = (
     *COPIES,
     *CORRUPTION,
     *COORDINATION,
+    *SPACE,
     *CONNECTIONS,
     *RECORDS,
     *WORKLOADS,

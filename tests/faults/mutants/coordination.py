@@ -38,8 +38,8 @@ STATES = (
             Edit(
                 Leases,
                 "load",
-                "Lease(*row)",
-                "Lease(row[0], row[1], row[2] + row[1])",
+                "row[2], intern",
+                "row[2] + row[1], intern",
             ),
         ),
     ),

@@ -16,6 +16,7 @@ from tests.faults.mutants.rollbacks import check_rollbacks
 from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
 from tests.faults.mutants.sharing import share
 from tests.faults.mutants.soak_kit import abandon, find_leak
+from tests.faults.mutants.space_kit import compare_teams
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
@@ -133,6 +134,7 @@ KITS: Mapping[str, Kit] = {
     "slow records": play_slow_cluster,
     "disk": cut_power,
     "twin": compare,
+    "shared space": compare_teams,
     "rules": keep_to,
     "rollbacks": check_rollbacks,
     "sharing": share,

@@ -1,8 +1,10 @@
 """Mutants of the write and read paths of a node, and of their cleanup."""
 
+from kvorum.mvcc import snapshot
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
+from kvorum.mvcc.tables.outcomes import OUTCOMES
 from kvorum.node.consensus.applier import Applier
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.linearizable import LinearizableReads
@@ -177,7 +179,7 @@ REQUESTS = (
                 "_execute_one",
                 "outcome = self._earlier_outcome(command)",
                 "outcome = None\n    if self._outcomes.get(command.request_id) is not None:\n"
-                "        outcome = execution.execute(command, time_ms, index)",
+                "        outcome = self._execute_new(command)",
             ),
         ),
     ),
@@ -213,8 +215,8 @@ REQUESTS = (
             Edit(
                 StateMachine,
                 "freeze",
-                "store, outcomes = self._store, self._outcomes",
-                "store, outcomes = self._store, self._outcomes\n"
+                "state = self._state()",
+                "state, outcomes = self._state(), self._outcomes\n"
                 "    from kvorum.mvcc.commands import Stamp\n"
                 "    outcomes.evict(Stamp(outcomes.now_ms, len(outcomes) // 2, 1 << 30))",
             ),
@@ -245,18 +247,8 @@ REQUESTS = (
         "a snapshot omits the outcomes of executed requests",
         ("simulator",),
         (
-            Edit(
-                StateMachine,
-                "freeze",
-                "outcome_count=len(outcomes),",
-                "outcome_count=0,",
-            ),
-            Edit(
-                StateMachine,
-                "freeze",
-                "outcomes.view(),",
-                "iter(()),",
-            ),
+            Edit(snapshot, "_head_of", "outcome_count=len(outcomes),", "outcome_count=0,"),
+            Edit(type(OUTCOMES), "freeze", "past=map(_outcome_block, batches)", ""),
         ),
     ),
     Mutant(
@@ -284,7 +276,14 @@ REQUESTS = (
         "install-keeps-old-data",
         "installing a snapshot advances the applied index but does not replace the data",
         ("simulator",),
-        (Edit(StateMachine, "adopt", "for name in _CONTENTS:", "for name in _CONTENTS[:1]:"),),
+        (
+            Edit(
+                StateMachine,
+                "adopt",
+                "= other._contents, self._contents",
+                "= self._contents, other._contents",
+            ),
+        ),
     ),
     Mutant(
         "applied-before-committed",

@@ -14,6 +14,7 @@ from tests.simulator.workloads.etcd_locks import EtcdLocks
 from tests.simulator.workloads.late_starts import LateStarts
 from tests.simulator.workloads.members import Moves, ReadReplicas, Upgrade
 from tests.simulator.workloads.quorum_loss import QuorumLoss
+from tests.simulator.workloads.quotas import Quotas
 from tests.simulator.workloads.retention import Retention
 from tests.simulator.workloads.reverts import RevertedChanges
 from tests.simulator.workloads.stale_age import StaleAge
@@ -26,6 +27,7 @@ WORKLOADS: tuple[type[Workload], ...] = (
     EtcdLocks,
     Bulk,
     Retention,
+    Quotas,
     Changesets,
     RevertedChanges,
     Values,

@@ -20,6 +20,7 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         delete_keys_max=draw(THRESHOLDS.delete_keys_max, 4, 8, 16),
         compared_keys_max=draw(THRESHOLDS.compared_keys_max, 12, 30),
         expire_keys_max=draw(THRESHOLDS.expire_keys_max, 1, 5),
+        counted_keys_max=draw(THRESHOLDS.counted_keys_max, 1, 3),
         leases_max=draw(THRESHOLDS.leases_max, 100, 12),
         folder_histories_max=draw(THRESHOLDS.folder_histories_max, 3, 8),
         step_keys=draw(THRESHOLDS.step_keys, 2, 3, 7),

@@ -72,7 +72,7 @@ def test_another_folders_traffic_leaves_the_history_but_not_the_watches() -> Non
     assert (revisions(log), has_changeset(log, 3)) == ([3, 1], True)
     page = log.machine.history_of(SHOP).keys_at(2, NO_LIMITS)
     assert [(key, record.value) for key, record in page.items] == [(b"shop/rate", b"50")]
-    assert log.machine.folder_reach(b"shop/") == (0, 0)
+    assert log.machine.history_of(prefix_range(b"shop/")).oldest_revision == 0
     with pytest.raises(Compacted):
         log.machine.events(2, 1)
 
@@ -82,7 +82,10 @@ def test_a_busy_folder_copies_nothing() -> None:
     flood(log)
     busy = log.machine.folder_histories.tables[b"busy/"]
     assert busy._size == 0
-    assert log.machine.folder_reach(b"busy/")[0] == log.machine.compacted_revision
+    assert (
+        log.machine.history_of(prefix_range(b"busy/")).oldest_revision
+        == log.machine.compacted_revision
+    )
 
 
 def test_a_folder_that_is_no_longer_busy_keeps_its_last_changes() -> None:
@@ -151,7 +154,10 @@ def test_further_folders_use_the_shared_history_until_a_place_is_free() -> None:
     log.apply(*(Put("", b"%d/a" % number, b"1") for number in range(4)))
     flood(log)
     assert (revisions(log, b"2/"), revisions(log, b"3/")) == ([3], [])
-    assert log.machine.folder_reach(b"3/")[0] == log.machine.compacted_revision
+    assert (
+        log.machine.history_of(prefix_range(b"3/")).oldest_revision
+        == log.machine.compacted_revision
+    )
     log.apply(ForgetKey("", b"0/a"))
     [outcome] = log.apply(Put("", b"3/a", b"2"))
     flood(log)

@@ -33,6 +33,7 @@ from typing import NamedTuple
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.key_changes import KeyChange, Sameness, is_same
 from kvorum.bulk.planning.lookups import stored_keys
+from kvorum.bulk.planning.room import read_space
 from kvorum.bulk.planning.space import Space, growth_bytes
 from kvorum.bulk.selection import Selection
 from kvorum.bulk.writing.batching import (
@@ -45,12 +46,11 @@ from kvorum.bulk.writing.journal import (
     StepRejected,
     current_revision,
 )
-from kvorum.client.errors import ClientError, Full, TooLarge
+from kvorum.client.errors import Full, TooLarge
 from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, key, keys
-from kvorum.client.wire import calls
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
@@ -276,24 +276,16 @@ class Reconciler:
 
     def _space_for(self, changes: list[KeyChange]) -> Space:
         """Return the store's space. Raise ``Full`` if the changes do not fit it."""
-        space = self._space()
+        space = read_space(self._client)
         if not (space.has_alarm or _fits(space, changes)):
-            advice = "Delete other keys, or raise QUOTA_BYTES on all nodes"
-            effect = "" if self._journal.may_have_changed else " Nothing was changed."
-            raise Full(f"{space.shortage(changes)}.{effect} {advice}")
+            effect = "" if self._journal.may_have_changed else ". Nothing was changed"
+            raise Full(space.shortage(changes) + effect)
         return space
 
     def shortage(self, plan: Plan) -> str:
         """Describe why the store has no room for a plan, or return "" if it has."""
-        space = self._space()
+        space = read_space(self._client)
         return "" if _fits(space, plan.changes) else space.shortage(plan.changes)
-
-    def _space(self) -> Space:
-        try:
-            store = self._client.executor.run(calls.node_status()).store
-        except ClientError:  # The quota is unknown. A proxy may pass only the routes for keys.
-            return Space()
-        return Space(store["sizeBytes"], store["quotaBytes"], store["isFull"])
 
     def _in_fitting_order(self, changes: list[KeyChange], space: Space) -> list[KeyChange]:
         """Return ``changes``, whose largest value is first, in an order that the quota allows."""

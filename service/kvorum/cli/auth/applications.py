@@ -54,6 +54,7 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
     read: tuple[str, ...] = ()
     locks: bool = False
     retention: dict[str, RetentionLimits] = {}
+    quota: dict[str, str | int] = {}
 
     @property
     def oidc_role(self) -> str:
@@ -159,12 +160,13 @@ def _problems(
         yield "locks requires readWrite, whose prefixes select the names of the locks"
     yield from _prefix_problems(application)
     yield from _retention_problems(application, others)
+    yield from _quota_problems(application, others)
 
 
 def _prefix_problems(application: Application) -> Iterator[str]:
     if "" in application.prefixes:
         yield f'a prefix is empty; to select every key, write "{ALL_KEYS}"'
-    for prefix in filter(None, (*application.prefixes, *application.retention)):
+    for prefix in filter(None, (*application.prefixes, *application.retention, *application.quota)):
         if re.search(r"/[\s,;]", prefix):
             yield f"{prefix!r} would be one prefix; write a list as [a/, b/]"
         elif re.search(r"\$[\w{(]|\{\{", prefix):
@@ -173,6 +175,18 @@ def _prefix_problems(application: Application) -> Iterator[str]:
             yield pattern_problem(prefix)
         elif prefix in application.prefixes and (problem := prefix_problem(prefix)):
             yield problem
+
+
+def _quota_problems(application: Application, others: Mapping[str, Application]) -> Iterator[str]:
+    for prefix, size in application.quota.items():
+        if prefix in ("", ALL_KEYS):
+            yield "quota requires a prefix; QUOTA_BYTES limits the whole store"
+        if any(other.quota.get(prefix, size) != size for other in others.values()):
+            yield f"another application gives {prefix!r} a different quota; keep only one"
+        try:
+            budget_bytes(str(size))
+        except ArgumentTypeError as error:
+            yield f"quota of {prefix!r}: {error}"
 
 
 def _retention_problems(

@@ -9,7 +9,8 @@ To move a user to another file, an operator grants it that file's role. The next
 the user deletes the other file's role. Until then, neither file removes the user.
 
 A file can also declare retained prefixes. It only adds them and raises their limits, so applying an
-older file, as a Helm rollback does, discards no history.
+older file, as a Helm rollback does, discards no history. It sets quotas to its sizes, and removes
+none.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -25,6 +26,7 @@ from kvorum.cli.changes.retention import Limits, budget_warnings, retained_prefi
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.auth import ApplyArguments
+from kvorum.cli.parsers.retention import budget_bytes
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
 from kvorum.client import Users
@@ -42,9 +44,11 @@ from kvorum.schemas.conventions import (
     applied_role,
     is_applied_role,
 )
+from kvorum.schemas.space import QUOTAS_MAX
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import read_at_most
 from kvorum.util.shell import positionals, shell_line
+from kvorum.util.sizes import size_text
 from kvorum.util.text import json_line
 
 _PASSWORD_CHARACTERS_MIN = 12
@@ -315,6 +319,20 @@ class _ApplyRun(MultiWrite):
         return {"changes": self._made}
 
 
+def _quota_steps(client: ToolClient, wanted: Mapping[str, Application]) -> list[Step]:
+    sizes = {prefix: size for each in wanted.values() for prefix, size in each.quota.items()}
+    stored = {item.prefix: item.bytes_max for item in client.quotas.list()} if sizes else {}
+    _check_limit(len(stored.keys() | sizes.keys()), QUOTAS_MAX, "quotas")
+    steps = []
+    for prefix, size in sizes.items():
+        bytes_max = budget_bytes(str(size))
+        if stored.get(prefix) != bytes_max:
+            text = f"{'~' if prefix in stored else '+'} quota {prefix}: {size_text(bytes_max)}"
+            write = partial(client.quotas.set, prefix, bytes_max=bytes_max)
+            steps.append(Step(text, write, check=partial(write, dry_run=True)))
+    return steps
+
+
 def _retention_steps(
     client: ToolClient, wanted: Mapping[str, Application], warn: Callable[[str], None]
 ) -> list[Step]:
@@ -359,6 +377,7 @@ def run_apply(client: ToolClient, arguments: ApplyArguments, console: Console) -
         mode = client.users.mode().mode
         steps = Planner(client.users, file_name).plan(wanted, passwords)
         steps += _retention_steps(client, wanted, warn)
+        steps += _quota_steps(client, wanted)
         if not arguments.remove_unlisted:
             _reject_removals(steps)
         for step in steps:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from kvorum.bulk.caller import end_of_prefix
 from kvorum.cli.keys.commands import own_ranges
-from kvorum.cli.output import columns, printable, printable_key
+from kvorum.cli.output import columns, point_text, printable, printable_key
 from kvorum.cli.parsers.keys import DuArguments
 from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console
@@ -25,6 +25,9 @@ class _Item(Struct, rename="camel"):
     keys: int
     size_bytes: int
     history_bytes: int
+    quota_bytes: int | None = None
+    oldest_revision: int | None = None
+    oldest_time_ms: int | None = None
 
 
 class _Usage(Struct):
@@ -50,11 +53,11 @@ def run_du(client: ToolClient, arguments: DuArguments, console: Console) -> None
         console.say(json.dumps(to_builtins(usage)))  # Unlike msgspec, it escapes C1 controls.
         return
     table = [
-        ("SIZE", "HISTORY", "KEYS", "NAME"),
+        ("SIZE", "QUOTA", "HISTORY", "SINCE", "KEYS", "NAME"),
         *(_cells(row, printable_key(row.name)) for row in usage.items),
     ]
     if usage.more:
-        table.append(("", "", "", "(smaller ones are not shown; see --limit)"))
+        table.append(("", "", "", "", "", "(smaller ones are not shown; see --limit)"))
     console.say_lines(columns([*table, _cells(usage.total, "(total)")]))
 
 
@@ -88,5 +91,16 @@ def _combine(rows: list[_Item], prefix: str, limit: int) -> _Usage:
     return _Usage(total, rows[:limit], more=len(rows) > limit)
 
 
-def _cells(row: _Item, name: str) -> tuple[str, str, str, str]:
-    return size_text(row.size_bytes), size_text(row.history_bytes), str(row.keys), name
+def _cells(row: _Item, name: str) -> tuple[str, ...]:
+    quota = "-" if row.quota_bytes is None else size_text(row.quota_bytes)
+    since = (
+        "-" if row.oldest_revision is None else point_text(row.oldest_revision, row.oldest_time_ms)
+    )
+    return (
+        size_text(row.size_bytes),
+        quota,
+        size_text(row.history_bytes),
+        since,
+        str(row.keys),
+        name,
+    )

@@ -58,6 +58,7 @@ lazy from kvorum.client.aio.cluster import Cluster
 lazy from kvorum.client.aio.lease import Lease, OnLost
 lazy from kvorum.client.aio.leases import Leases
 lazy from kvorum.client.aio.mirror import Mirror
+lazy from kvorum.client.aio.quotas import Quotas
 lazy from kvorum.client.aio.recipes import LeaderJob, Registration
 lazy from kvorum.client.aio.retention import Retention
 lazy from kvorum.client.aio.streams import PastChanges, RangeItems, Watch
@@ -179,6 +180,13 @@ class AsyncClient:
         from kvorum.client.aio.cluster import Cluster
 
         return Cluster(self._executor)
+
+    @imported_property
+    def quotas(self) -> Quotas:
+        """The limits on the size of prefixes."""
+        from kvorum.client.aio.quotas import Quotas
+
+        return Quotas(self._executor)
 
     @imported_property
     def retention(self) -> Retention:

@@ -59,6 +59,7 @@ lazy from kvorum.client.sync.cluster import Cluster
 lazy from kvorum.client.sync.lease import Lease, OnLost
 lazy from kvorum.client.sync.leases import Leases
 lazy from kvorum.client.sync.mirror import Mirror
+lazy from kvorum.client.sync.quotas import Quotas
 lazy from kvorum.client.sync.recipes import LeaderJob, Registration
 lazy from kvorum.client.sync.retention import Retention
 lazy from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
@@ -180,6 +181,13 @@ class Client:
         from kvorum.client.sync.cluster import Cluster
 
         return Cluster(self._executor)
+
+    @imported_property
+    def quotas(self) -> Quotas:
+        """The limits on the size of prefixes."""
+        from kvorum.client.sync.quotas import Quotas
+
+        return Quotas(self._executor)
 
     @imported_property
     def retention(self) -> Retention:

@@ -239,6 +239,7 @@ def classify(response: Response, *, is_write: bool) -> RetryDecision:
 
 _BY_KIND: Mapping[str, type[ClientError]] = {
     "key-not-found": errors.NotFound,
+    "quota-not-found": errors.NotFound,
     "lease-not-found": errors.LeaseNotFound,
     "value-mismatch": errors.ValueMismatch,
     "unauthenticated": errors.NotSignedIn,

@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
 from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
 from kvorum.mvcc.tables.folder_histories import FOLDER_HISTORIES
 from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
@@ -28,6 +29,7 @@ TABLES: Final[tuple[Table[Any], ...]] = (
     RETENTION,
     FULLNESS,
     CLUSTER_RECORDS,
+    DECLARATIONS,
     PINS,
     ENDED_LEASES,
     FOLDER_HISTORIES,

@@ -2,11 +2,13 @@
 
 from collections.abc import Sequence
 from typing import Final
+from zlib import crc32
 
-from msgspec import Struct
+from msgspec import Struct, field, msgpack
 
 from kvorum.mvcc.commands import SetAlarm
-from kvorum.mvcc.format_level import ALARMS_LEVEL
+from kvorum.mvcc.format_level import ALARMS_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.reserve import Reserve, Share
 from kvorum.mvcc.tables.interface import (
     AdmitBudget,
     Count,
@@ -21,31 +23,45 @@ from kvorum.mvcc.types import Row
 
 
 class Fullness(Struct):
-    """Whether the quota has rejected a write, and the store has not been relieved since."""
+    """Whether a write has reached the quota, and the store has not been relieved since."""
 
     is_full: bool = False
+    reserve: Reserve = field(default_factory=Reserve)
 
     def relieve(self) -> None:
         self.is_full = False
+        self.reserve = Reserve()
+
+
+class ReserveBlock(Row, frozen=True, tag=21):
+    """The shares of the reserve. It is present only if there are any."""
+
+    shares: Sequence[Share]
 
 
 class _Fullness(Table[Fullness]):
     """The snapshot's head has the flag."""
 
+    blocks = frozendict({ReserveBlock: TEAMS_LEVEL})
     hash_position = 3
 
     def create(self) -> Fullness:
         return Fullness()
 
     def digests(self, state: State) -> Sequence[int]:
-        return [state[self].is_full]
+        is_full, shares = state[self].is_full, state[self].reserve.shares
+        return [is_full, crc32(msgpack.encode(shares))] if shares else [is_full]
 
     def freeze(self, state: State) -> Frozen:
-        return Frozen()
+        shares = state[self].reserve.shares
+        return Frozen([ReserveBlock(shares)] if shares else ())
 
     def load(self, state: State, head: Head) -> Loader:
+        def add(block: ReserveBlock) -> None:
+            state[self].reserve = Reserve(block.shares)
+
         state[self].is_full = head.is_full
-        return EachBlock(lambda _block: None)
+        return EachBlock(add)
 
 
 class AlarmBlock(Row, frozen=True, tag=6):

@@ -14,6 +14,7 @@ from kvorum.mvcc.members import declarations_in
 from kvorum.mvcc.retention import Retention, restored_retention
 from kvorum.mvcc.retention_table import RetentionTable, TableView
 from kvorum.mvcc.tables.attributions import LabelBlock
+from kvorum.mvcc.tables.declarations import declare_histories
 from kvorum.mvcc.tables.interface import (
     BLOCK_ITEMS,
     AdmitBudget,
@@ -99,6 +100,7 @@ class _Retention(Table[Retention]):
     def for_new_cluster(self, state: State) -> Retention:
         if state[self].tables:
             state.level = max(state.level, RETENTION_LEVEL)
+        declare_histories(state, state[self].declarations)
         return self.for_backup(state)
 
     def execute(self, state: State, command: RetentionCommand, admit_budget: AdmitBudget) -> int:
@@ -109,11 +111,13 @@ class _Retention(Table[Retention]):
             declaration = retention.declaration_after(command)
             admit_budget(retention.growth_bytes(declaration), NO_ROOM_FOR_BUDGET_MESSAGE)
             retention.declare(declaration, store.revision, state.time_ms)
+            declare_histories(state, retention.declarations)
         elif isinstance(command, RemoveRetention):
             table = retention.named(command.prefix)
             if table is None:
                 raise CommandRejected(Status.KEY_NOT_FOUND, PREFIX_MISSING_MESSAGE)
             retention.remove(table)
+            declare_histories(state, retention.declarations)
         else:
             retention.forget(command.key)
             state[PINS].clear()
@@ -124,6 +128,7 @@ class _Retention(Table[Retention]):
     def upgrade(self, state: State, former_level: int) -> None:
         if former_level < CHANGESETS_LEVEL <= state.level:
             state[self].start_changesets(state[STORE].revision)
+        declare_histories(state, state[self].declarations)
 
     def drain(self, state: State) -> Iterator[None]:
         return state[self].drain()

@@ -40,19 +40,22 @@ from kvorum.mvcc.commands import (
     PinChangeset,
     Put,
     PutOp,
+    QuotaCommand,
+    RemoveQuota,
     RemoveRetention,
     RetentionCommand,
     RevokeTokens,
     RotateToken,
     SetAlarm,
     SetPassword,
+    SetQuota,
     SetRetention,
     Txn,
     parts_of,
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Lease, Record, prefix_range, single_key
-from kvorum.node.access import Need, Permissions, needs_of, retention_action
+from kvorum.node.access import Need, Permissions, limits_action, needs_of
 from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
@@ -219,8 +222,8 @@ class UserPermissions(Permissions):
                 self.check_role(OPERATOR, Action("setAlarm"))
             case ChangeUsers(_, change):
                 self.check_change(change)
-            case SetRetention() | RemoveRetention() | ForgetKey():
-                self.check_root(retention_action(command))
+            case SetRetention() | RemoveRetention() | ForgetKey() | SetQuota() | RemoveQuota():
+                self.check_root(limits_action(command))
             case _:
                 raise Forbidden("this command is internal to the cluster")
 
@@ -490,7 +493,7 @@ class AnonymousPermissions(Permissions):
             self.check_key(b"")
             if isinstance(command, ChangeUsers):
                 self.check_change(command.change)
-            elif isinstance(command, RetentionCommand):
+            elif isinstance(command, RetentionCommand | QuotaCommand):
                 self._reject()
 
     def check_key(self, _key: bytes) -> None:

@@ -17,7 +17,7 @@ from kvorum.errors import OutcomeUnknown, PermissionDenied
 from kvorum.mvcc import commands
 from kvorum.mvcc.commands import Access, Change, Command
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
-from kvorum.node.access import Permissions, needs_of, retention_action
+from kvorum.node.access import Permissions, limits_action, needs_of
 from kvorum.node.kv.txn_results import Get, Transaction, branch_taken
 from kvorum.node.types import ADDRESS, Action
 from kvorum.node.waiters import Waiter, observe
@@ -48,7 +48,11 @@ _OPERATIONS: Final = {
 }
 
 _AdminCommand = (
-    commands.ChangeUsers | commands.Compact | commands.SetAlarm | commands.RetentionCommand
+    commands.ChangeUsers
+    | commands.Compact
+    | commands.SetAlarm
+    | commands.RetentionCommand
+    | commands.QuotaCommand
 )
 _Renewal = commands.LeaseKeepAlive | commands.LeaseKeepAlives
 _LeaseCommand = commands.LeaseGrant | commands.LeaseRevoke | commands.LeaseKeepAlive
@@ -152,8 +156,8 @@ class Auditor:
             )
         if isinstance(command, commands.ChangeUsers):
             event = _with_change(event, command.change)
-        elif isinstance(command, commands.RetentionCommand):
-            event = _with_action(event, retention_action(command))
+        elif isinstance(command, commands.RetentionCommand | commands.QuotaCommand):
+            event = _with_action(event, limits_action(command))
         self._audit.record(event)
         if self.has_reads and txn is not None and outcome is not None:
             branch = branch_taken(outcome, txn.then, txn.orelse)

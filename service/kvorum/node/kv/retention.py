@@ -21,7 +21,7 @@ from kvorum.mvcc.types import (
     Outcome,
     prefix_range,
 )
-from kvorum.node.access import Permissions, retention_action
+from kvorum.node.access import Permissions, limits_action
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.history_reads import describe_table, prefix_text
 from kvorum.node.kv.writes import ReadWriteService
@@ -103,7 +103,7 @@ class RetentionAdmin:
         """Return what :meth:`change` would discard, or raise what it would raise."""
         self._admit(command)
         await self._service.catch_up()
-        self._permissions.check_root(retention_action(command))  # Again, with the newer state.
+        self._permissions.check_root(limits_action(command))  # Again, with the newer state.
         table, revisions = self._table_of(command), 0
         found = retention_table.Discards()
         if isinstance(command, SetRetention):
@@ -135,7 +135,7 @@ class RetentionAdmin:
         return by_budget if by_budget.changes > by_age.changes else by_age
 
     def _admit(self, command: RetentionCommand) -> None:
-        self._permissions.check_root(retention_action(command))
+        self._permissions.check_root(limits_action(command))
         if isinstance(command, SetRetention):
             _check_declaration(command)
 

@@ -16,6 +16,7 @@ can continue from a position, or start over.
 
 import logging
 from asyncio import sleep
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -23,6 +24,7 @@ from msgspec import Struct
 
 from kvorum.errors import (
     Compacted,
+    Full,
     InvalidRequest,
     OutcomeUnknown,
     Overloaded,
@@ -43,6 +45,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.net_changes import Absence, NetChange, NetChanges, absence_of, last_revision_of
 from kvorum.mvcc.pins import PIN_MS, size_of
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import (
     Attribution,
     AuthorKind,
@@ -52,6 +55,7 @@ from kvorum.mvcc.types import (
     is_implicit,
     single_key,
 )
+from kvorum.mvcc.usage import charge_of
 from kvorum.node.access import Permissions
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.held_changesets import HeldChangesets
@@ -106,7 +110,8 @@ class Reverts:
 
     For the first page, both methods raise ``PermissionDenied`` unless the caller may read and write
     all keys of the changeset. They raise ``Compacted`` if it is neither pinned nor wholly in the
-    history, and ``InvalidRequest`` if there is no such changeset.
+    history, ``InvalidRequest`` if there is no such changeset, and ``Full`` if the quota of a prefix
+    has no room for the revert.
     """
 
     def __init__(
@@ -130,6 +135,7 @@ class Reverts:
         changeset = await self._read(number, start)
         if not start.key:
             await self._check_all(changeset)
+            await self._check_quotas(changeset, start)
         revision = self._machine.complete_revision
         start = RevertPosition(start.key, start.seen_revision or revision)
         page = self._plan(changeset, start, revision)
@@ -153,6 +159,8 @@ class Reverts:
         needs_pin = self._needs_pin(changeset, start)
         if needs_pin or not start.key:
             await self._check_all(changeset)
+        if not start.key:
+            await self._check_quotas(changeset, start)
         if needs_pin:
             changeset = await self._pin(changeset)
         if not start.key:
@@ -227,6 +235,24 @@ class Reverts:
                 await sleep(0)
         for lease in sorted(leases):
             permissions.check_lease(Access.WRITE, self._machine.lease(lease))
+
+    async def _check_quotas(self, changeset: NetChanges, start: RevertPosition) -> None:
+        """Raise ``Full`` if any step would exceed the quota of a prefix."""
+        machine, growths = self._machine, Counter[bytes]()
+        position: RevertPosition | None = start
+        while position is not None and machine.table(DECLARATIONS).with_quota:
+            page = self._plan(changeset, position, machine.complete_revision)
+            declarations = machine.table(DECLARATIONS)
+            step = declarations.growth_by_prefix(
+                (item.key, charge_of(item.key, item.restored) - charge_of(item.key, item.current))
+                for item in page.items
+                if item.action.writes
+            )
+            growths.update(step)
+            if exceeded := declarations.exceeded_by({name: growths[name] for name in +step}):
+                raise Full(exceeded.describe())
+            position = page.rest
+            await sleep(0)
 
     def _check_readable(self, changeset: NetChanges, key: bytes) -> None:
         """Raise ``PermissionDenied`` without naming the key, which the caller may not know."""

@@ -1,7 +1,8 @@
 """Storage use by folder, for ``kvorum du``.
 
-The store keeps no sizes by folder, so a request scans its range, in steps of about a millisecond.
-Writes continue between the steps: each key is counted once, as it was when the scan reached it.
+The store keeps the sizes of top-level folders only, so a request scans its range, in steps of about
+a millisecond. Writes continue between the steps: each key is counted once, as it was when the scan
+reached it.
 
 Memory does not depend on the number of keys. Keys are sorted, so each folder's sum is complete
 before the next begins, and only the largest are kept. The history is in revision order, so it is
@@ -20,7 +21,8 @@ from msgspec import Struct
 from kvorum.errors import Overloaded
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange
+from kvorum.mvcc.tables.declarations import DECLARATIONS
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.mvcc.usage import charge_of
 
 STEP_ITEMS: Final = 256
@@ -33,12 +35,19 @@ _NO_LIMIT: Final = 1 << 62
 
 
 class Usage(Struct):
-    """The keys of a folder, their cost toward the quota, and the size of their history."""
+    """The keys of a folder, their cost toward the quota, and the size of their history.
+
+    ``quota_bytes`` is the folder's own quota, or 0. Its history has all changes after
+    ``oldest_revision``, whose Unix time is ``oldest_unix_ms``, or 0 if that is unknown.
+    """
 
     name: bytes
     keys: int = 0
     size_bytes: int = 0
     history_bytes: int = 0
+    quota_bytes: int = 0
+    oldest_revision: int = 0
+    oldest_unix_ms: int = 0
 
 
 class UsageReport(Struct, frozen=True):
@@ -93,7 +102,19 @@ class UsageScan:
         ordered = sorted(
             rows.values(), key=lambda row: (-row.size_bytes - row.history_bytes, row.name)
         )
+        self._add_limits(self._total, self._keys)
+        for number, row in enumerate(ordered, 1):
+            is_folder = row.name.endswith(b"/")
+            self._add_limits(row, prefix_range(row.name) if is_folder else single_key(row.name))
+            if not number % STEP_ITEMS:
+                yield None
         yield UsageReport(self._total, ordered, self._largest.offered > len(rows))
+
+    def _add_limits(self, row: Usage, keys: KeyRange) -> None:
+        history = self._machine.history_of(keys)
+        row.oldest_revision, row.oldest_unix_ms = history.oldest_revision, history.oldest_unix_ms
+        if keys == prefix_range(row.name):
+            row.quota_bytes = self._machine.table(DECLARATIONS).limits_of(row.name).quota_bytes
 
     def _name_of(self, key: bytes) -> bytes:
         """Return the folder that contains ``key``, or the key if it is directly in the prefix."""

@@ -53,6 +53,7 @@ from kvorum.mvcc.commands import (
     PlainCommand,
     Put,
     PutOp,
+    QuotaCommand,
     RetentionCommand,
     RevertTxn,
     SetAlarm,
@@ -93,6 +94,7 @@ type WriteRequest = (
     | SetAlarm
     | ChangeUsers
     | RetentionCommand
+    | QuotaCommand
     | PinChangeset
 )
 """The writes that a front end may submit."""

@@ -18,6 +18,7 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
@@ -46,6 +47,7 @@ from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
 from kvorum.schemas.health_issues import (
+    NEARLY_FULL_MIN,
     ExpiringCredential,
     HealthIssue,
     IssueKind,
@@ -185,7 +187,9 @@ class OwnReport:
             up_ms=round((context.clock.monotonic_s() - self._started_s) * 1000),
             recent=self._roles.recent(),
             followers=self._followers(),
-            store=MemberStoreItem(*usage, machine.retention.reserved_bytes),
+            store=MemberStoreItem(
+                *usage, machine.retention.reserved_bytes, _largest(machine, options.quota_bytes)
+            ),
             refusal=integrity.quarantine.condition().quarantine
             or context.restrictions.reason
             or "",
@@ -667,3 +671,11 @@ def _with_last_known(
         machine=report.machine or None,
         zone=report.zone or None,
     )
+
+
+def _largest(machine: StateMachine, quota_bytes: int) -> str:
+    """Name what takes the most space, but only once that concerns everyone who sees the status."""
+    if not (machine.is_full or 0 < quota_bytes * NEARLY_FULL_MIN < machine.size_bytes):
+        return ""
+    size_bytes, consumer = machine.largest_consumer
+    return consumer.describe(size_bytes) if size_bytes else ""

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection
 from msgspec import Struct
 
 from kvorum.mvcc.commands import Command, EtcdTxn, Txn, decode_batch, parts_of, unwrapped
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.options import NodeOptions
 from kvorum.raft.membership import Membership, decode_membership
@@ -67,6 +68,7 @@ class StoreInfo(Struct, frozen=True):
     format_level: int  # the format level in use
     format_level_max: int  # the highest level that this release supports
     alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
+    largest_folder: str | None = None  # of a full store that has a reserve
     reserved_bytes: int = 0  # the part of size_bytes that retention budgets reserve
     oldest_revision: int = 0  # the earliest start of the shared history and those of folders
     folder_histories: int = 0  # the folders that have a history of their own
@@ -99,12 +101,20 @@ def cluster_info(
     )
 
 
+def _stopped_folder(machine: StateMachine) -> str | None:
+    if not machine.is_full or machine.level < TEAMS_LEVEL:
+        return None
+    _, consumer = machine.largest_consumer
+    return consumer.folder.decode(errors="backslashreplace")
+
+
 def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) -> StoreInfo:
     return StoreInfo(
         keys=machine.key_count,
         size_bytes=machine.size_bytes,
         quota_bytes=options.quota_bytes,
         is_full=machine.is_full,
+        largest_folder=_stopped_folder(machine),
         revision=machine.revision,
         compacted_revision=machine.compacted_revision,
         history_revisions=machine.history_revisions,

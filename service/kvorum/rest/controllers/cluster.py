@@ -88,6 +88,9 @@ class StoreItem(Model, frozen=True, kw_only=True):
     size_bytes: member_status.StoreBytes
     quota_bytes: member_status.QuotaBytes
     is_full: member_status.IsFull
+    largest_folder: Annotated[
+        str | None, doc("The folder that cannot grow, if the store is full.", None)
+    ] = None
     reserved_bytes: Annotated[int, doc(member_status.RESERVED_BYTES, 0)] = 0
     revision: Revision
     compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 12)]

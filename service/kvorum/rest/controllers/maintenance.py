@@ -290,7 +290,7 @@ def _log_items(entry: LogEntry) -> list[LogItem]:
     ]
 
 
-def _log_command(command: commands.PlainCommand) -> LogCommand:  # noqa: C901, PLR0912 - one case per command
+def _log_command(command: commands.PlainCommand) -> LogCommand:  # noqa: C901, PLR0912, PLR0915 - one case per command
     key, old = "", NULL
     new: object
     match command:
@@ -334,6 +334,8 @@ def _log_command(command: commands.PlainCommand) -> LogCommand:  # noqa: C901, P
             kind, new = "compact", {"revision": revision}
         case commands.SetRetention() | commands.RemoveRetention() | commands.ForgetKey():
             kind, key, new = _retention_details(command)
+        case commands.SetQuota() | commands.RemoveQuota():
+            kind, key, new = _quota_details(command)
         case commands.PinChangeset(_, changeset, is_finished):
             kind, new = "pin_changeset", {"changeset": changeset, "isFinished": is_finished}
         case commands.Begin():
@@ -345,6 +347,12 @@ def _log_command(command: commands.PlainCommand) -> LogCommand:  # noqa: C901, P
     return LogCommand(
         id=command.request_id, key=key, old_value=old, new_value=Raw(encode_json(new)), type=kind
     )
+
+
+def _quota_details(command: commands.QuotaCommand) -> tuple[str, str, dict[str, Any]]:
+    if isinstance(command, commands.RemoveQuota):
+        return "remove_quota", key_text(command.prefix), {}
+    return "set_quota", key_text(command.prefix), {"bytesMax": command.quota_bytes}
 
 
 def _retention_details(command: commands.RetentionCommand) -> tuple[str, str, dict[str, Any]]:

@@ -30,6 +30,9 @@ class UsageItem(Model, frozen=True):
     keys: Annotated[int, doc("Number of keys. It is 0 if only history remains.", 1204)]
     size_bytes: Annotated[int, doc("Their cost toward QUOTA_BYTES, with overhead.", 431032)]
     history_bytes: Annotated[int, doc("The size of their changes in the history.", 18720)]
+    quota_bytes: Annotated[int | None, doc("The folder's own quota, if it has one.", 67108864)]
+    oldest_revision: Annotated[int, doc("Its history has all changes after this revision.", 12)]
+    oldest_time_ms: Annotated[int | None, doc("The Unix time of that, if known.", 1795444269000)]
 
 
 class UsageResponse(IdentifiedResponse, frozen=True, kw_only=True):
@@ -103,4 +106,12 @@ class UsageController(Controller):
 
 
 def _item(usage: Usage) -> UsageItem:
-    return UsageItem(key_text(usage.name), usage.keys, usage.size_bytes, usage.history_bytes)
+    return UsageItem(
+        key_text(usage.name),
+        usage.keys,
+        usage.size_bytes,
+        usage.history_bytes,
+        usage.quota_bytes or None,
+        usage.oldest_revision,
+        usage.oldest_unix_ms or None,
+    )

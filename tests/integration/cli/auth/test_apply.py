@@ -364,6 +364,20 @@ def test_no_warning_precedes_a_json_error(shared: OidcNode) -> None:
     assert json.loads(apply({"a/": {"bytes": "900GiB"}}, 1))["kind"] == "full"
 
 
+def test_a_quota_is_set_to_the_files_size_and_never_removed(shared: OidcNode) -> None:
+    def apply(quota: dict[str, str], *options: str) -> list[str]:
+        done = shared.apply({"limited": {"quota": quota}}, *options, name="limited")
+        return [line for line in done.lines if "quota" in line]
+
+    assert apply({"team/": "2MiB"}, "--dry-run") == ["+ quota team/: 2.0 MiB"]
+    assert shared.root.quotas.list() == ()
+    assert len(apply({"team/": "2MiB"})) == 1
+    assert apply({"team/": "1MiB"}) == ["~ quota team/: 1.0 MiB"]
+    assert apply({"team/": "1MiB"}) == apply({}) == []
+    assert [quota.bytes_max for quota in shared.root.quotas.list()] == [1 << 20]
+    shared.apply({}, "--remove-unlisted", name="limited")
+
+
 def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:
     def apply(limits: dict[str, str] | None, *options: str) -> list[str]:
         retention = {} if limits is None else {"kept/": limits}

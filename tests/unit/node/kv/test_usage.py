@@ -68,7 +68,9 @@ async def test_totals_equal_the_stores_own_after_a_compaction(bench: ServiceBenc
     apply(bench, *puts(b"a/1", b"a/1", b"b/1", b"a/1"), Put("ttl", b"c", b"1", ttl_ms=60_000))
     apply(bench, Compact("compact", 2))
     total, info = (await measure(bench)).total, bench.service.store_info()
-    assert total == Usage(b"", 3, info.size_bytes, bench.machine.store.history_bytes)
+    assert total == Usage(
+        b"", 3, info.size_bytes, bench.machine.store.history_bytes, oldest_revision=2
+    )
 
 
 async def test_history_is_exact_when_its_table_overflows(

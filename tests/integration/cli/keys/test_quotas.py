@@ -1,0 +1,107 @@
+"""Quotas through the command, the Python client and REST, on a real node."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import httpx
+import pytest
+
+from kvorum.client import Client, Full, NotFound
+from kvorum.client.txn import put
+from tests.support.cli.command_line import CommandLine
+from tests.support.processes.nodes import NodeProcess
+
+LARGE = "x" * 900
+
+
+@pytest.fixture
+def client(node: NodeProcess) -> Iterator[Client]:
+    with Client(node.url) as client:
+        yield client
+        for item in client.quotas.list():
+            client.quotas.remove(item.prefix)
+        client.delete_range(prefix="team/")
+
+
+def test_a_quota_is_set_listed_enforced_and_removed(
+    kvorum: CommandLine, client: Client, node: NodeProcess
+) -> None:
+    client.put("team/a", LARGE)
+    assert "cannot grow" in kvorum("quota", "set", "team/", "--bytes", "1KiB").out
+    assert kvorum("quota", "list").out.splitlines()[1].split()[0] == "team/"
+    (quota,) = client.quotas.list()
+    assert (quota.bytes_max, quota.size_bytes, quota.keys) == (1024, 1164, 1)
+
+    with pytest.raises(Full, match=r"'team/'.*1,164 of 1,024 bytes"):
+        client.put("team/b", 1)
+    assert httpx.put(f"{node.url}/key/team/b", json={"value": 1}).status_code == 507
+    client.put("team/a", "smaller")
+
+    assert "would remove" in kvorum("quota", "remove", "team/", "--dry-run").out
+    assert client.quotas.list()
+    kvorum("quota", "remove", "team/")
+    client.put("team/b", LARGE)
+    with pytest.raises(NotFound, match="has no quota"):
+        client.quotas.remove("team/")
+
+
+def test_a_prefix_that_is_probably_a_mistake_gets_no_quota(
+    kvorum: CommandLine, client: Client
+) -> None:
+    kvorum("quota", "set", "team", "--bytes", "1MiB", code=2)
+    with pytest.raises(SystemExit):
+        kvorum("quota", "set", "teams/*/settings/", "--bytes", "1MiB")
+    assert not client.quotas.list()
+
+
+def test_du_shows_a_folders_quota_and_the_reach_of_its_history(
+    kvorum: CommandLine, client: Client
+) -> None:
+    revision = client.put("team/a", 1).revision
+    client.quotas.set("team/", bytes_max=1 << 20)
+    rows = json.loads(kvorum("du", "-o", "json").out)["items"]
+    (row,) = (row for row in rows if row["name"] == "team/")
+    assert row["quotaBytes"] == 1 << 20
+    assert row["oldestRevision"] < revision
+    assert "1.0 MiB" in kvorum("du").out
+
+
+@pytest.mark.parametrize("options", [("--batch", "2"), ("--replace",)])
+def test_an_import_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
+    kvorum: CommandLine, client: Client, tmp_path: Path, options: tuple[str, ...]
+) -> None:
+    client.quotas.set("team/", bytes_max=200_000)
+    file = tmp_path / "settings.json"
+    file.write_text(json.dumps({f"k{number}": "x" * 50 for number in range(700)}))
+    arguments = "import", str(file), "--prefix", "team/", *options
+    revision = client.put("team/k0", 1).revision
+
+    assert "the prefix 'team/' has no room" in kvorum(*arguments, "--dry-run").err
+    assert "the prefix 'team/' has no room" in kvorum(*arguments, code=1).err
+    assert client.put("team/k0", 2).revision == revision + 1
+
+
+def test_an_import_that_needs_no_more_space_works_at_the_quota(
+    kvorum: CommandLine, client: Client, tmp_path: Path
+) -> None:
+    client.put("team/a", LARGE)
+    client.quotas.set("team/", bytes_max=1200)
+    file = tmp_path / "settings.json"
+    file.write_text(json.dumps({"a": LARGE.upper()}))
+    kvorum("import", str(file), "--prefix", "team/")
+    assert client.get("team/a").value == LARGE.upper()
+
+
+def test_a_revert_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
+    kvorum: CommandLine, client: Client
+) -> None:
+    for first in range(0, 1200, 400):
+        client.txn(then=[put(f"team/{number}", 1) for number in range(first, first + 400)])
+    deleted = client.delete_range(prefix="team/").revision
+    client.quotas.set("team/", bytes_max=200_000)
+
+    for options in (("--dry-run",), ("--yes",)):
+        result = kvorum("revert", str(deleted), *options, code=1)
+        assert "the prefix 'team/' has no room" in result.err
+    assert client.quotas.list()[0].keys == 0
