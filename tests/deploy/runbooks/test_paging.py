@@ -314,7 +314,8 @@ def test_a_data_directory_is_lost(site: Site) -> None:
     status = leader(runbook("quarantined", "Fix").command("kvorum status"), codes=UNHEALTHY)
     assert re.search(f"{machine.name} .* not serving", status)
     password = site.workstation.directory / "users/root"
-    rescue(machine, f"KVORUM_PASSWORD_FILE={password} {{}} {INDEX.command('--user')}")
+    options = f"{INDEX.command('--user')} {INDEX.command('--endpoint')}"
+    rescue(machine, f"KVORUM_PASSWORD_FILE={password} {{}} {options}")
     machine.systemctl("restart")
     site.await_recovery()
 

@@ -179,7 +179,7 @@ def test_every_writing_command_is_one_changeset_with_its_message(
         line = line.replace(word, str(value))
     entries = "\n".join(json.dumps({"key": own + name, "value": 2}) for name in "ac")
     stdin = f"put {own}a 2" if line == "txn" else entries
-    kvorum(*line.split(), "-m", "why", stdin=stdin.encode())
+    kvorum(*line.split(), "-m", "why", redirected=stdin.encode())
     changes = [change for change in client.history(prefix=own) if change.revision > last]
     assert {(change.changeset, change.message) for change in changes} == {(last + 1, "why")}
 
@@ -220,12 +220,12 @@ def test_the_exit_code_of_a_dry_run_shows_drift(
     kvorum: CommandLine, nobody: CommandLine, own: str, options: tuple[str, ...]
 ) -> None:
     words, file = ("import", "-", "--format", "env", "--prefix", own, *options), b"A=1"
-    kvorum(*words, "--exit-code", stdin=file, code=Exit.USAGE)
+    kvorum(*words, "--exit-code", redirected=file, code=Exit.USAGE)
     check = (*words, "--dry-run", "--exit-code")
-    kvorum(*check, stdin=file, code=Exit.CONFLICT)
-    kvorum(*words, stdin=file)
-    kvorum(*check, stdin=file)
-    nobody(*check, "--timeout", "1s", stdin=file, code=Exit.UNAVAILABLE)
+    kvorum(*check, redirected=file, code=Exit.CONFLICT)
+    kvorum(*words, redirected=file)
+    kvorum(*check, redirected=file)
+    nobody(*check, "--timeout", "1s", redirected=file, code=Exit.UNAVAILABLE)
 
 
 def test_previews_name_other_authors_first(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from tests.support.virtual_time import in_virtual_time
 async def test_renewing_a_lease_requires_write_permission_on_its_keys() -> None:
     async with bench_of(1) as bench:
         ann, root = await bench.service(ANN), await bench.service(ROOT)
-        assert (await ann.grant_lease("g", "l", 60_000)).success
+        assert (await root.grant_lease("g", "l", 60_000)).success
         assert (await ann.put("a", b"jobs/1", b"1", lease="l")).success
         assert (await ann.keep_alive("k", "l")).success
         assert (await root.put("b", b"other", b"1", lease="l")).success
@@ -42,7 +42,7 @@ async def test_a_range_permission_avoids_checking_each_key_of_a_lease(
 
     async with bench_of(1) as bench:
         ann, root = await bench.service(ANN), await bench.service(ROOT)
-        assert (await ann.grant_lease("g", "l", 60_000)).success
+        assert (await root.grant_lease("g", "l", 60_000)).success
         for number in range(count):
             assert (await root.put(f"p{number}", b"jobs/%d" % number, b"1", lease="l")).success
         with monkeypatch.context() as patched:
