@@ -235,6 +235,20 @@ async def test_a_pin_outlives_a_compaction_and_a_restart(
 
 
 @in_virtual_time
+async def test_it_does_not_start_if_only_its_first_step_fits_the_store() -> None:
+    async with api_of(quota_bytes=300_000) as api:
+        await write_many(api, 1000)
+        number = await write(api, DeleteOp(b"s/", b"s0"))
+        await write(api, PutOp(b"other/large", bytes(100_000), content_type="a/b"))
+        for method in ("GET", "POST"):
+            assert (await api.send(f"{method} /changesets/{number}/revert")).status == 507
+        assert list(state(api)) == [b"other/large"]
+        await write(api, DeleteOp(b"other/large"))
+        await pages(api, "POST", number)
+        assert len(state(api)) == 1000
+
+
+@in_virtual_time
 async def test_unfinished_reverts_are_bounded() -> None:
     async with api_of(history_bytes_max=200_000) as api:
         numbers = []

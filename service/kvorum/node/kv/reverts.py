@@ -16,7 +16,6 @@ can continue from a position, or start over.
 
 import logging
 from asyncio import sleep
-from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -24,7 +23,6 @@ from msgspec import Struct
 
 from kvorum.errors import (
     Compacted,
-    Full,
     InvalidRequest,
     OutcomeUnknown,
     Overloaded,
@@ -45,7 +43,6 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.net_changes import Absence, NetChange, NetChanges, absence_of, last_revision_of
 from kvorum.mvcc.pins import PIN_MS, size_of
-from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import (
     Attribution,
     AuthorKind,
@@ -68,6 +65,7 @@ from kvorum.node.kv.revert_rules import (
     is_lock_change,
     page_of,
 )
+from kvorum.node.kv.revert_space import RevertSpace
 from kvorum.node.kv.txn_results import Transaction, revision_before
 from kvorum.node.kv.writes import ReadWriteService, WriteChecks
 from kvorum.util.text import counted
@@ -90,6 +88,10 @@ class RevertItem(Struct, frozen=True, gc=False):
     restored: Record | None
     attribution: Attribution | None = None
 
+    @property
+    def growth_bytes(self) -> int:
+        return charge_of(self.key, self.restored) - charge_of(self.key, self.current)
+
 
 class RevertPage(Struct, frozen=True):
     """A page of a preview, or the result of a step, which has an ``outcome`` if it sent a write.
@@ -110,8 +112,8 @@ class Reverts:
 
     For the first page, both methods raise ``PermissionDenied`` unless the caller may read and write
     all keys of the changeset. They raise ``Compacted`` if it is neither pinned nor wholly in the
-    history, ``InvalidRequest`` if there is no such changeset, and ``Full`` if the quota of a prefix
-    has no room for the revert.
+    history, ``InvalidRequest`` if there is no such changeset, and ``Full`` if a quota has no room
+    for the revert.
     """
 
     def __init__(
@@ -124,6 +126,7 @@ class Reverts:
         self._machine = context.machine
         self._events = context.metrics.store.reverts
         self._checks = WriteChecks(context.options)
+        self._quota_bytes = context.options.quota_bytes
         self._pinned_bytes_max = context.options.history_bytes_max
         self._permissions = permissions
         self._kv = kv
@@ -237,20 +240,14 @@ class Reverts:
             permissions.check_lease(Access.WRITE, self._machine.lease(lease))
 
     async def _check_quotas(self, changeset: NetChanges, start: RevertPosition) -> None:
-        """Raise ``Full`` if any step would exceed the quota of a prefix."""
-        machine, growths = self._machine, Counter[bytes]()
-        position: RevertPosition | None = start
-        while position is not None and machine.table(DECLARATIONS).with_quota:
-            page = self._plan(changeset, position, machine.complete_revision)
-            declarations = machine.table(DECLARATIONS)
-            step = declarations.growth_by_prefix(
-                (item.key, charge_of(item.key, item.restored) - charge_of(item.key, item.current))
-                for item in page.items
-                if item.action.writes
+        """Raise ``Full`` if any step would exceed the quota of a prefix or of the store."""
+        space = RevertSpace(self._machine, self._quota_bytes)
+        position = None if space.certainly_fits(changeset.changes) else start
+        while position is not None:
+            page = self._plan(changeset, position, self._machine.complete_revision)
+            space.add_step(
+                [(item.key, item.growth_bytes) for item in page.items if item.action.writes]
             )
-            growths.update(step)
-            if exceeded := declarations.exceeded_by({name: growths[name] for name in +step}):
-                raise Full(exceeded.describe())
             position = page.rest
             await sleep(0)
 
