@@ -1,6 +1,7 @@
 """Checks of a state machine's histories against the reference model."""
 
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from random import Random
 
 from msgspec.structs import astuple
@@ -105,9 +106,9 @@ class CheckedReplica:
         boundary = min(self.machine.compacted_revision, source.revision)
         newest = self._random.choice((source.revision, min(boundary + 10, source.revision)))
         oldest = max(source.oldest_revision, newest - 30)
-        page_of_changes = source.changes(newest, 0, PageLimits(1000, 1 << 40))
-        found = [change_of(past.event, past.attribution) for past in page_of_changes.events]
-        check_changes(keys, oldest, newest, [c for c in found if c[0] > oldest], self._oracle)
+        examined = takewhile(lambda each: each[0][0] > oldest, source.back_from(newest, 0))
+        found = [change_of(past.event, past.attribution) for _, past in examined if past]
+        check_changes(keys, oldest, newest, found, self._oracle)
         if keys == single_key(keys.start):
             changes = source.changes_of_key(0, 1 << 30)
             versions = [(c.revision, kept_of(c.record), c.attribution) for c in changes]

@@ -4,7 +4,9 @@ The rows are derived from the reference store, which keeps every revision.
 """
 
 import re
+from bisect import bisect_right
 from collections.abc import Sequence
+from operator import itemgetter
 
 from tests.simulator.plain_retention import Revision
 
@@ -53,10 +55,11 @@ class PlainFolders:
         """Apply the share to each folder that loses a change from the shared history."""
         before, self._compacted = self._compacted, max(self._compacted, until)
         for folder, changes in list(self._changes.items()):
-            if any(before < number <= until for number, _ in changes):
+            kept = self._kept(folder)
+            if kept and kept[-1][0] > before:
                 size_bytes, start = sum(size for _, size in changes), 0
-                for number, size in changes:
-                    if number <= until and size_bytes > share_bytes:
+                for number, size in kept:
+                    if size_bytes > share_bytes:
                         size_bytes, start = size_bytes - size, number
                 self._cut(folder, start)
 
@@ -97,7 +100,8 @@ class PlainFolders:
             self._cut(folder, self._kept(folder)[0][0])
 
     def _kept(self, folder: bytes) -> list[tuple[int, int]]:
-        return [change for change in self._changes.get(folder, ()) if change[0] <= self._compacted]
+        changes = self._changes.get(folder, [])
+        return changes[: bisect_right(changes, self._compacted, key=itemgetter(0))]
 
     def _cut(self, folder: bytes, start: int) -> None:
         """Move a folder's start forward. A folder without changes gives its history up."""
