@@ -67,6 +67,17 @@ def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Clien
     sign_out(page)
 
 
+def test_a_lease_is_shown_with_its_owner(page: ConsolePage, root: httpx.Client) -> None:
+    lease = {"id": "worker-7", "ttlSeconds": 600}
+    root.post("/leases", json=lease, auth=("ann", PASSWORDS["ann"])).raise_for_status()
+    page.expects_failures = True
+    page.open("locks")
+    sign_in(page, "root", PASSWORDS["root"])
+    page.sees("worker-7 of ann")
+    sign_out(page)
+    root.delete("/leases/worker-7").raise_for_status()
+
+
 def test_a_user_sees_only_permitted_locks(page: ConsolePage, root: httpx.Client) -> None:
     root.put("/auth/roles/locks", json={}).raise_for_status()
     for prefix in ("_locks/jobs%2F", "_elections/jobs%2F"):
