@@ -182,16 +182,18 @@ class Writes:
 
     def put(
         self, revision: int, key: bytes, value: bytes, lease: Lease | None, content_type: str
-    ) -> None:
+    ) -> bool:
+        """Write a key, and return whether that has detached it from a lease."""
         lease_id = "" if lease is None else lease.id  # Share one string among the lease's records.
         old = self._store.put_at(revision, key, value, lease_id, content_type)
         former_id = "" if old is None else old.lease
         if former_id == lease_id:
-            return
+            return False
         if lease is not None:
             attach_key(lease, key)
         if former_id:
             self._detach(former_id, key)
+        return bool(former_id)
 
     def put_together(self, ops: Collection[WriteOp | None]) -> bool:
         """Apply ``ops`` in bulk at one new revision, and return whether that was possible.
@@ -484,14 +486,14 @@ class Execution:
     def execute(self, command: PlainCommand, time_ms: int) -> Outcome:
         """Apply a command at log time ``time_ms``."""
         try:
+            if type(command) is Put:
+                return self._put(command, time_ms)
             return self._execute(command, time_ms)
         except CommandRejected as error:
             return self.rejected(command, error, time_ms)
 
     def _execute(self, command: PlainCommand, time_ms: int) -> Outcome:  # noqa: PLR0911
         match command:
-            case Put():
-                return self._put(command, time_ms)
             case CompareAndSet():
                 return self._compare_and_set(command, time_ms)
             case Delete():
@@ -547,9 +549,9 @@ class Execution:
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
-        self._writes.put(revision, command.key, command.value, lease, command.content_type)
-        self._writes.remove_empty_leases()
-        return self.succeeded(command, time_ms, 1, result)
+        if self._writes.put(revision, command.key, command.value, lease, command.content_type):
+            self._writes.remove_empty_leases()
+        return Outcome(command.request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, 1, result)
 
     def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:
         record = self._store.get(command.key)

@@ -91,11 +91,11 @@ class Leases:
         "_deadlines",
         "_ended",
         "_ended_before",
-        "_granted",
         "_granted_by",
         "_ids",
         "_sum",
         "_view",
+        "granted",
         "newest",
     )
 
@@ -105,7 +105,7 @@ class Leases:
         self._deadlines: OrderedKeys[tuple[int, str]] = OrderedKeys()
         self._view: LeasesView | None = None
         self._sum = 0
-        self._granted = 0  # the leases that are not implicit
+        self.granted = 0  # the leases that are not implicit
         self._granted_by: dict[str, int] = {}
         self._ended: dict[str, LeaseRow] = {}  # not replicated: see last_row
         self._ended_before: dict[str, LeaseRow] = {}
@@ -158,11 +158,6 @@ class Leases:
             if deadline_ms > until_ms:
                 return
             yield self._at(lease_id)
-
-    @property
-    def granted(self) -> int:
-        """The number of leases that are not implicit."""
-        return self._granted
 
     @property
     def granted_by(self) -> Mapping[str, int]:
@@ -264,7 +259,7 @@ class Leases:
     def _count(self, lease: Lease, change: int) -> None:
         if is_implicit(lease.id):
             return
-        self._granted += change
+        self.granted += change
         count = self._granted_by.get(lease.owner, 0) + change
         if count:
             self._granted_by[lease.owner] = count

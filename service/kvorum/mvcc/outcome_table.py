@@ -20,7 +20,7 @@ from msgspec import msgpack
 
 from kvorum.mvcc.commands import UNSTAMPED, Stamp
 from kvorum.mvcc.hashing import PRIME, outcome_digest, success_digests
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Branches, Exceeded, Outcome, Status
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Branches, Exceeded, Outcome, Result, Status
 
 SEGMENT_OUTCOMES: Final = 1024
 """The number of outcomes at which a new segment is started."""
@@ -67,7 +67,7 @@ class OutcomeTable:
         self._segments: deque[_Segment] = deque((_Segment(),))
         self._first = 0  # position of the oldest in the first segment
         self._sum = 0
-        self._text_bytes = 0  # the sum of _variable_bytes
+        self._text_bytes = 0  # of request IDs, messages and results; a character counts as 1
         self.now_ms = now_ms
         self.forgotten_index = forgotten_index
 
@@ -122,7 +122,9 @@ class OutcomeTable:
         digest = outcome_digest(outcome, index)
         segment.digests.append(digest)
         self._sum += digest
-        self._text_bytes += _variable_bytes(outcome)
+        self._text_bytes += len(outcome.request_id) + len(outcome.message)
+        if outcome.result is not None:
+            self._text_bytes += _result_bytes(outcome.result)
 
     def add_puts(
         self, request_ids: Sequence[str], fingerprints: list[int], first_revision: int, index: int
@@ -193,7 +195,9 @@ class OutcomeTable:
         text_bytes = 0
         for outcome in outcomes[first:end]:
             del by_id[outcome.request_id]
-            text_bytes += _variable_bytes(outcome)
+            text_bytes += len(outcome.request_id) + len(outcome.message)
+            if outcome.result is not None:
+                text_bytes += _result_bytes(outcome.result)
         if end > first:
             self._text_bytes -= text_bytes
             self.forgotten_index = segment.indexes[end - 1]
@@ -220,16 +224,11 @@ class OutcomeTable:
             yield
 
 
-def _variable_bytes(outcome: Outcome) -> int:
-    """Return the size of an outcome's request ID, message and result. A character counts as 1."""
-    size_bytes, result = len(outcome.request_id) + len(outcome.message), outcome.result
-    if result is None:
-        return size_bytes
+def _result_bytes(result: Result) -> int:
+    """Return the size of a result, beyond what ``OVERHEAD_BYTES`` covers."""
     if isinstance(result, Branches):
-        size_bytes += 8 * len(result.nested)
-    elif isinstance(result, Exceeded):
-        size_bytes += len(msgpack.encode(result))
-    return size_bytes
+        return 8 * len(result.nested)
+    return len(msgpack.encode(result)) if isinstance(result, Exceeded) else 0
 
 
 def _read(segments: tuple[_Segment, ...], first: int, end: int) -> Iterator[tuple[Outcome, int]]:

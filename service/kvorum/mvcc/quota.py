@@ -114,7 +114,9 @@ class Quota:
         added_bytes = 0
         for put in puts:
             added_bytes += charge_of_put(put)
-        if self.has_room(added_bytes) and not self._may_exceed_a_prefix(puts, added_bytes):
+        if self.has_room(added_bytes) and not (
+            self._declarations.with_quota and self._may_exceed_a_prefix(puts, added_bytes)
+        ):
             return  # This spares most writes the lookups below.
         store = self._store
         growths = [

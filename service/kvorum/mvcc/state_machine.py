@@ -516,7 +516,8 @@ class StateMachine(StateReads):
             next(self._steps)
         except StopIteration as end:
             self._steps, self._sliced = None, ()
-            return cast("list[Outcome]", end.value)
+            outcomes: list[Outcome] = end.value
+            return outcomes
         shadow = self._store.shadow
         self._show(self._store if shadow is None else shadow)
         return None
