@@ -239,6 +239,66 @@ _STORE = (
     ),
 )
 
+_SHARING = (
+    Panel(
+        "Largest folders",
+        "Size of the 20 largest folders. In a full store, the largest gets none of the reserve. "
+        "Prometheus needs the role kvorum:monitor to see them.",
+        by("prefix", "max by (prefix) (kvorum_folder_bytes{@node})"),
+        unit="bytes",
+        width=8,
+        no_data_text="none",
+    ),
+    Panel(
+        "Quota used",
+        "The size of each prefix as a fraction of its quota. At 100%, writes that need space are "
+        "rejected. See docs/runbooks/prefix-quota.md.",
+        by(
+            "prefix",
+            "max by (prefix) (kvorum_prefix_bytes{@node} / kvorum_prefix_quota_bytes{@node})",
+        ),
+        unit="percentunit",
+        width=8,
+        no_data_text="none",
+    ),
+    Panel(
+        "Keys by prefix",
+        "Number of keys in the largest folders, and in each prefix with a quota or a retained "
+        "history.",
+        by("prefix", "max by (prefix) (kvorum_folder_keys{@node} or kvorum_prefix_keys{@node})"),
+        width=8,
+        no_data_text="none",
+    ),
+    Panel(
+        "Leases by user",
+        "Leases by the user that granted them. kvorum lease list shows each.",
+        by("user", "max by (user) (kvorum_user_leases{@node})"),
+        width=6,
+        no_data_text="none",
+    ),
+    Panel(
+        "Watches by user",
+        "Open watches on the selected nodes, by user.",
+        by("user", "sum by (user) (kvorum_user_watches{@node})"),
+        width=6,
+        no_data_text="none",
+    ),
+    Panel(
+        "Folders with a history",
+        "Folders that keep their own history. At 256, further folders have only the shared one.",
+        [Query("max(kvorum_folder_histories{@node})", "folders")],
+        width=6,
+    ),
+    Panel(
+        "Size of the folders' histories",
+        "The folders' changes that the shared history no longer has. At HISTORY_BYTES_MAX, the "
+        "largest history gives way first.",
+        [Query("max(kvorum_folder_history_bytes{@node})", "size")],
+        unit="bytes",
+        width=6,
+    ),
+)
+
 _RETENTION = (
     Panel(
         "Retention budget used",
@@ -313,6 +373,7 @@ STORAGE = Dashboard(
         Row("Log", _LOG),
         Row("Snapshots and backups", _SNAPSHOTS),
         Row("Store", _STORE),
+        Row("Folders, quotas and owners", _SHARING),
         Row("Retained history", _RETENTION),
         Row("Scrubbing and logging", _SCRUBS),
     ),

@@ -94,6 +94,27 @@ RARE = (
         {f"{{{_PUT}}}": 1},
     ),
     Rare(
+        "Storage: Quota used A",
+        "no prefix has a quota unless it is asked for",
+        {
+            _node("kvorum_prefix_bytes", 'prefix="app/"'): "25x9",
+            _node("kvorum_prefix_quota_bytes", 'prefix="app/"'): "100x9",
+        },
+        {'{prefix="app/"}': 0.25},
+    ),
+    Rare(
+        "Storage: Leases by user A",
+        "a user without leases has no series",
+        {_node("kvorum_user_leases", 'user="shop"'): "3x9"},
+        {'{user="shop"}': 3},
+    ),
+    Rare(
+        "Storage: Watches by user A",
+        "a user without watches has no series",
+        {_node("kvorum_user_watches", 'user="shop"'): "2x9"},
+        {'{user="shop"}': 2},
+    ),
+    Rare(
         "Storage: Retention budget used A",
         "no prefix retains its history unless it is asked for",
         {

@@ -89,3 +89,50 @@ tests:
               summary: "kv: the store will reach its quota within 12 hours"
               description: "kv uses 57.1% of its quota. At the growth rate of both the last 6 hours and the last 30 minutes, it will be full within 12 hours."
               runbook_url: "docs/runbooks/store-quota.md"
+
+  - name: "KvorumStoreFull: names the largest folder of its own cluster"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_store_is_full{job="kv", instance="n1"}'
+        values: 1x10
+      - series: 'kvorum_folder_bytes{job="kv", instance="n1", prefix="shop/"}'
+        values: 1024x10
+      - series: 'kvorum_folder_bytes{job="kv", instance="n1", prefix="search/"}'
+        values: 83886080x10
+      - series: 'kvorum_folder_bytes{namespace="other", job="kv", instance="n1", prefix="logs/"}'
+        values: 900000000x10
+    alert_rule_test:
+      - alertname: KvorumStoreFull
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: kv, severity: critical}
+            exp_annotations:
+              summary: "kv: the store is full and rejects writes"
+              description: "kv returns 507 for writes that need space. Deletes still work. Writes resume when 10% of the quota is free and no etcd NOSPACE alarm is active. Retention budgets count in full, and deleting keys does not free them: kvorum status shows the reserved bytes. The largest folder is search/, with 80MiB. Other folders can still use the reserve."
+              runbook_url: "docs/runbooks/store-quota.md"
+
+  - name: "KvorumPrefixQuotaLow: 80 % used; no alert at 79 %, or without a quota"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_prefix_bytes{job="kv", instance="n1", prefix="search/"}'
+        values: 80x30
+      - series: 'kvorum_prefix_quota_bytes{job="kv", instance="n1", prefix="search/"}'
+        values: 100x30
+      - series: 'kvorum_prefix_bytes{job="kv", instance="n1", prefix="shop/"}'
+        values: 79x30
+      - series: 'kvorum_prefix_quota_bytes{job="kv", instance="n1", prefix="shop/"}'
+        values: 100x30
+      - series: 'kvorum_prefix_bytes{job="kv", instance="n1", prefix="settings/"}'
+        values: 500x30
+    alert_rule_test:
+      - alertname: KvorumPrefixQuotaLow
+        eval_time: 4m30s
+        exp_alerts: []
+      - alertname: KvorumPrefixQuotaLow
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: kv, prefix: search/, severity: warning}
+            exp_annotations:
+              summary: "kv: search/ uses 80% of its quota"
+              description: "Writes to search/ that would exceed its quota get 507. Other prefixes are not affected."
+              runbook_url: "docs/runbooks/prefix-quota.md"

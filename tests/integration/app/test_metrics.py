@@ -153,17 +153,21 @@ def test_every_documented_metric_is_there_and_no_other(nodes: ProcessCluster) ->
         "kvorum_token_expires_in_seconds",
         "kvorum_client_certificate_expires_in_seconds",
     }
+    documented -= {"kvorum_settings_rejections"}  # It has series only while settings are rejected.
 
     def own() -> set[str]:
         found = set[str]().union(*(_with_series(_scrape(node)) for node in nodes.nodes))
         return {name for name in found if not name.startswith(_FOREIGN)}
 
-    def declare() -> bool:  # The metrics of retention have series only for declared prefixes.
-        body = {"bytesMax": 1024}
-        return nodes.leader().request("PUT", "/retention?prefix=kept/", json=body).is_success
+    def succeeds(method: str, path: str, **body: int) -> bool:
+        return nodes.leader().request(method, path, json=body).is_success
 
-    eventually("a prefix is declared", declare)
-    eventually("all are shown", lambda: own() >= documented)
+    # Some metrics have series only for declared prefixes, or for users with leases or watches.
+    eventually("a history", lambda: succeeds("PUT", "/retention?prefix=kept/", bytesMax=1024))
+    eventually("a quota", lambda: succeeds("PUT", "/quotas?prefix=kept/", bytesMax=1024))
+    eventually("a lease", lambda: succeeds("POST", "/leases", ttlSeconds=600))
+    with _rest_watch(nodes.leader()):
+        eventually("all are shown", lambda: own() >= documented)
     assert own() <= documented
 
 

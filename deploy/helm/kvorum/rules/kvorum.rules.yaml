@@ -688,7 +688,23 @@ groups:
             {{ $labels.job }} returns 507 for writes that need space. Deletes still work. Writes resume when
             10% of the quota is free and no etcd NOSPACE alarm is active. Retention budgets count in full,
             and deleting keys does not free them: kvorum status shows the reserved bytes.
+            {{- $folders := printf "kvorum_folder_bytes{namespace=%q, job=%q}" $labels.namespace $labels.job }}
+            {{- with printf "topk(1, max by (prefix) (%s))" $folders | query }}
+            The largest folder is {{ . | first | label "prefix" }}, with {{ . | first | value | humanize1024 }}B.
+            Other folders can still use the reserve.{{ end }}
           runbook_url: docs/runbooks/store-quota.md
+
+      - alert: KvorumPrefixQuotaLow
+        expr: |
+          max by (namespace, job, prefix) (kvorum_prefix_bytes / kvorum_prefix_quota_bytes) >= 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota"
+          description: >-
+            Writes to {{ $labels.prefix }} that would exceed its quota get 507. Other prefixes are not affected.
+          runbook_url: docs/runbooks/prefix-quota.md
 
       - alert: KvorumSettingsRejected
         expr: max by (namespace, job, prefix, application) (kvorum_settings_rejections) > 0

@@ -13,6 +13,7 @@ from kvorum.node.kv.held_changesets import HeldChangesets
 from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_tables
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
+from kvorum.node.kv.sharing_sample import sharing_sample
 from kvorum.node.kv.verdicts import count_rejections
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
@@ -55,6 +56,7 @@ class Kv:
         metrics.store.sample_from(
             lambda: _store_sample(machine, options.quota_bytes, context.unix_ms())
         )
+        metrics.sharing.sample_from(partial(sharing_sample, machine, self.hub.watches))
 
     def tick(self) -> None:
         self.isolation.tick()

@@ -2,7 +2,7 @@
 
 Each topic takes its registry as an argument, so one process can run several nodes. Names follow the
 Prometheus conventions: base units, and ``_total`` only for counters. Label values come from fixed
-lists or from the membership, so cardinality is bounded.
+lists, the membership, or the largest few of a kind, so cardinality is bounded.
 
 State that the node has anyway, such as its term, indexes and queue lengths, is read at scrape time.
 Counters are updated on the event loop, without locks.
@@ -22,6 +22,7 @@ from kvorum.telemetry.metrics.process import (
 )
 from kvorum.telemetry.metrics.raft import NodeMetrics, PeerMetrics, RaftMetrics, ReplicationMetrics
 from kvorum.telemetry.metrics.requests import ClientMetrics, GrpcMetrics, RestMetrics, UserMetrics
+from kvorum.telemetry.metrics.sharing import SharingMetrics
 from kvorum.telemetry.metrics.store import (
     DiskMetrics,
     RepairMetrics,
@@ -40,6 +41,7 @@ class MemberMetrics:
         self.raft = RaftMetrics(registry)
         self.replication = ReplicationMetrics(registry)
         self.store = StoreMetrics(registry)
+        self.sharing = SharingMetrics(registry)
         self.watches = WatchMetrics(registry)
         self.limits = LimitMetrics(registry)
         self.users = UserMetrics(registry)
@@ -54,6 +56,7 @@ class MemberMetrics:
             self.raft,
             self.replication,
             self.store,
+            self.sharing,
             self.watches,
             self.users,
             self.state,

@@ -46,6 +46,7 @@ class Family(Struct, frozen=True):
 
 PEER = Label("peer", "the peer's `SELF_ID`, or its member ID until that is known")
 PORT = Label("port", "`rest`, `etcd`")
+ANONYMOUS_USER = "(anonymous)"
 NO_FOLDER = "(no folder)"
 """The value of the label ``prefix`` for the keys that are in no folder."""
 

@@ -5,6 +5,7 @@ from functools import cache
 
 import yaml
 
+from kvorum.mvcc.auth import MONITOR
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.compat.released.kept import unpack_documents, unpack_program
 from tests.deploy.kind.real import cluster
@@ -18,6 +19,7 @@ from tests.deploy.kind.real.release import (
     Shop,
     helm,
     helm_error,
+    kvorum,
     pod_uids,
     pods,
     secret_data,
@@ -111,6 +113,7 @@ def upgrade_default(image):
     assert secret_data().items() > secrets.items(), "the credentials have changed"
     assert not _versions() & old
     wait_for("the new format", lambda: wait_until_healthy()["store"]["formatLevel"] == NEWEST_LEVEL)
+    wait_for("the role for metrics", lambda: MONITOR in kvorum("user", "get", "prometheus"))
     assert not shop.is_served_anonymously()
     helm("test", "kvorum", TIMEOUT)
     start_s, end_s = shop.longest_pause(first)

@@ -1,0 +1,31 @@
+"""Samples who uses the shared space, for the metrics. It reads no keys."""
+
+from collections import Counter
+from collections.abc import Iterable
+
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.declarations import DECLARATIONS
+from kvorum.mvcc.types import prefix_range
+from kvorum.node.kv.history_reads import prefix_text
+from kvorum.node.kv.watches.watch import Watch
+from kvorum.telemetry.metrics.sharing import FOLDERS_MAX, PrefixSample, SharingSample
+
+
+def sharing_sample(machine: StateMachine, watches: Iterable[Watch]) -> SharingSample:
+    return SharingSample(
+        folders=[
+            PrefixSample(prefix_text(folder), size_bytes, keys)
+            for folder, size_bytes, keys in machine.largest_folders(FOLDERS_MAX)
+        ],
+        declared=[
+            PrefixSample(
+                prefix_text(prefix),
+                declared.size_bytes,
+                machine.count(prefix_range(prefix)),
+                declared.limits.quota_bytes or None,
+            )
+            for prefix, declared in machine.table(DECLARATIONS).by_prefix.items()
+        ],
+        leases=machine.leases_by_owner,
+        watches=Counter(watch.permissions.user for watch in watches),
+    )
