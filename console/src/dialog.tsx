@@ -62,15 +62,17 @@ interface FormProperties {
   isBusy: boolean;
   problem: string;
   onClose: () => void;
+  onInput?: () => void;
   onSubmit: (data: FormData) => void;
   children: ComponentChildren;
 }
 
-export function FormDialog({ title, button, isDanger = false, isBusy, problem, onClose, onSubmit, children }: FormProperties) {
+export function FormDialog({ title, button, isDanger = false, isBusy, problem, onClose, onInput, onSubmit, children }: FormProperties) {
   return (
     <Dialog title={title} onClose={onClose}>
       <form
         class="sheet-form"
+        onInput={() => onInput?.()}
         onSubmit={(event) => {
           event.preventDefault();
           onSubmit(new FormData(event.currentTarget));

@@ -2,6 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, InputHTMLAttributes } from "preact";
+import { useEffect, useRef } from "preact/hooks";
 
 import { json, newId, type Options } from "../api.ts";
 import { Dialog, FormDialog } from "../dialog.tsx";
@@ -9,7 +10,7 @@ import { secondsOf, visible } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
 import { encodedName } from "../locks/claims.ts";
 import { isAdmin, me, type Permission } from "../session.ts";
-import { PATTERN_PROBLEM } from "../texts.ts";
+import { failure, PATTERN_PROBLEM, prefixProblem } from "../texts.ts";
 
 export interface User {
   name: string;
@@ -41,6 +42,8 @@ export interface Form {
   fields: ComponentChildren;
   /** Return the requests to send in order. Throws `Error` if the input is invalid. */
   requests: (text: (name: string) => string, data: FormData) => Request[];
+  /** Return the permissions that the requests would replace with narrower ones, as text. */
+  losses?: (requests: Request[]) => Promise<string[]>;
 }
 
 /** Build a path below /auth. A browser would resolve ".." to another resource, so it is rejected. */
@@ -180,6 +183,10 @@ const SCOPES: [string, string][] = [
   ["key", "only this key"],
 ];
 
+/** A grant replaces the role's permission on exactly the same keys. */
+const takesAway = (granted: Permission, held: Permission): boolean =>
+  granted.key === held.key && granted.prefix === held.prefix && ![held.access, "both"].includes(granted.access);
+
 export const grant = ({ name }: Role): Form => ({
   title: `Grant a permission to ${visible(name)}`,
   button: "Grant",
@@ -193,9 +200,17 @@ export const grant = ({ name }: Role): Form => ({
   requests: (text) => {
     const keys = text("keys");
     if (keys.includes("*")) throw new Error(PATTERN_PROBLEM);
+    if (text("scope") !== "key" && prefixProblem(keys)) throw new Error(prefixProblem(keys));
     const locks = text("scope") === "locks" ? ["_locks/", "_elections/"].map((kind) => kind + encodedName(keys)) : [];
     const field = text("scope") === "key" ? "key" : "prefix";
     return [keys, ...locks].map((one) => ["POST", pathOf("roles", name, "permissions"), { access: text("access"), [field]: one }]);
+  },
+  losses: async (requests) => {
+    const { permissions } = await json<Role>("GET", pathOf("roles", name)).catch((error) => {
+      throw new Error(failure(error));
+    });
+    const granted = requests.map(([, , body]) => body as Permission);
+    return permissions.filter((held) => granted.some((one) => takesAway(one, held))).map(describe);
   },
 });
 
@@ -258,8 +273,21 @@ export const revokeToken = ({ id, name, user }: Token): Form =>
 export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange: () => void; onClose: () => void }) {
   const once = useOnce();
   const secret = useSignal("");
+  const isOpen = useRef(true);
+  useEffect(() => () => void (isOpen.current = false), []);
+  /** The losses that the dialog shows. Submitting it again confirms them. */
+  const losses = useSignal<string[]>([]);
+  const isChecking = useSignal(false);
   const submit = async (data: FormData): Promise<void> => {
-    for (const [method, path, body, query = {}] of form.requests((name) => String(data.get(name) ?? ""), data)) {
+    const requests = form.requests((name) => String(data.get(name) ?? ""), data);
+    if (form.losses) {
+      const confirmed = losses.value;
+      once.note.value = "";
+      isChecking.value = true;
+      losses.value = await form.losses(requests).finally(() => (isChecking.value = false));
+      if (!isOpen.current || losses.value.some((loss) => !confirmed.includes(loss))) return;
+    }
+    for (const [method, path, body, query = {}] of requests) {
       const options = { query, headers: { "Idempotency-Key": newId() }, ...(body && { body: JSON.stringify(body) }) };
       const response = await once.until(() => json<{ token?: string }>(method, path, options));
       onChange();
@@ -283,17 +311,31 @@ export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange
       </Dialog>
     );
   }
+  const hasLosses = losses.value.length > 0;
   return (
     <FormDialog
       title={form.title}
-      button={form.button}
-      isDanger={form.isDanger ?? false}
-      isBusy={once.isBusy.value}
+      button={hasLosses ? "Replace" : form.button}
+      isDanger={hasLosses || (form.isDanger ?? false)}
+      isBusy={once.isBusy.value || isChecking.value}
       problem={once.note.value}
       onClose={onClose}
+      onInput={() => (losses.value = [])}
       onSubmit={(data) => void submit(data).catch((error: Error) => (once.note.value = error.message))}
     >
       {form.fields}
+      {hasLosses && (
+        <div role="alert">
+          <p>This takes access away, because it replaces these permissions. To keep it, grant read and write.</p>
+          <ul class="attached">
+            {losses.value.map((loss) => (
+              <li key={loss}>
+                <bdi class="mono">{loss}</bdi>
+              </li>
+            ))}
+          </ul>
+        </div>
+      )}
     </FormDialog>
   );
 }

@@ -9,6 +9,10 @@ import { merge, type Merged } from "../json_text.ts";
 import { type Item, type NewValue, prepare, read, type Write } from "./item.ts";
 import { Once } from "./once.ts";
 import { Source } from "./source.ts";
+import { TTL_NEEDED, ttlOf } from "./ttl.tsx";
+
+/** When a saved value expires: with the key's current lease, never, or after a new time to live. */
+export type Expiry = "lease" | "never" | "ttl";
 
 export class Draft {
   readonly once = new Once();
@@ -19,6 +23,10 @@ export class Draft {
    * The key after a concurrent write: null if it was deleted, undefined if there was no such write.
    */
   readonly theirs = signal<Item | null | undefined>(undefined);
+  /** The user's choice, or null until there is one. */
+  readonly chosenExpiry = signal<Expiry | null>(null);
+  /** The text of the new time to live. */
+  readonly ttl = signal<string | null>(null);
   /** The stored item when editing started. */
   readonly base: Item;
   /**
@@ -37,7 +45,18 @@ export class Draft {
     this.text = this.source.text;
   }
 
-  readonly isDirty = computed(() => this.origin !== this.base || this.source.isChanged());
+  /** The lease of the value that saving replaces. The edited value's own lease may have expired. */
+  readonly currentLease = computed(() => (this.theirs.value === undefined ? this.base : this.theirs.value)?.lease);
+
+  /** By default, a value that was permanent stays so, whichever lease the key has got since. */
+  readonly expiry = computed<Expiry>(() => {
+    const wanted = this.chosenExpiry.value ?? (this.origin.lease ? "lease" : "never");
+    return wanted === "lease" && !this.currentLease.value ? "never" : wanted;
+  });
+
+  readonly isDirty = computed(
+    () => this.origin !== this.base || this.source.isChanged() || this.expiry.value !== (this.base.lease ? "lease" : "never"),
+  );
 
   /** The result of merging the edit with the concurrent write, if both are JSON. */
   readonly merged = computed<Merged | null>(() => {
@@ -61,33 +80,32 @@ export class Draft {
 
   /** Save, if the key has not changed since editing started. */
   save(): Promise<void> {
-    return this.put(this.text.peek(), this.base.modRevision);
+    return this.replace(this.text.peek(), this.base.modRevision);
   }
 
   /** Overwrite the concurrent write that was shown, unless the key has changed again. */
   saveOver(text = this.text.peek()): Promise<void> {
-    return this.put(text, this.theirs.peek()?.modRevision ?? 0);
+    return this.replace(text, this.theirs.peek()?.modRevision ?? 0);
   }
 
   /** Create the key again, unless another client has. */
   recreate(ttlSeconds: number | undefined): Promise<void> {
-    return this.put(this.text.peek(), 0, ttlSeconds);
+    return this.put(this.text.peek(), 0, { ttlSeconds });
   }
 
-  /**
-   * Build the value to save. It takes the key's current lease, because the original lease may have
-   * expired.
-   */
-  private value(edited: string): NewValue {
-    const theirs = this.theirs.peek();
-    return { ...this.source.value(edited), lease: (theirs === undefined ? this.base : theirs)?.lease };
+  private async replace(text: string, seen: number): Promise<void> {
+    const expiry = this.expiry.peek();
+    if (expiry !== "ttl") return this.put(text, seen, { lease: expiry === "lease" ? this.currentLease.peek() : undefined });
+    const ttlSeconds = ttlOf(this.ttl.peek() ?? "");
+    if (ttlSeconds) return this.put(text, seen, { ttlSeconds });
+    this.once.note.value = TTL_NEEDED;
   }
 
-  private async put(text: string, seen: number, ttlSeconds?: number): Promise<void> {
+  private async put(text: string, seen: number, lifetime: Pick<NewValue, "lease" | "ttlSeconds">): Promise<void> {
     if (this.once.isBusy.peek()) return;
     let change: Write;
     try {
-      change = prepare(this.base.key, { ...this.value(text), ttlSeconds }, seen, this.message.peek());
+      change = prepare(this.base.key, { ...this.source.value(text), ...lifetime }, seen, this.message.peek());
     } catch (error) {
       this.once.note.value = `Invalid JSON: ${(error as Error).message}`;
       return;

@@ -7,12 +7,12 @@ import { useEffect, useRef } from "preact/hooks";
 
 import { json } from "../api.ts";
 import { Differences } from "../differences.tsx";
-import { count } from "../format.ts";
+import { count, visible } from "../format.ts";
 import { UNSAVED, useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { isLive, disabledReason } from "../status.ts";
-import type { Draft } from "./draft.ts";
+import type { Draft, Expiry } from "./draft.ts";
 import type { Item } from "./item.ts";
 import type { Stamp } from "./past.ts";
 import { INVALID_TTL, type Lease, TtlField, ttlOf, ttlText } from "./ttl.tsx";
@@ -27,7 +27,7 @@ interface Properties {
 
 function Deleted({ draft, lease, onDiscard }: Properties) {
   const cause = useSignal("This key no longer exists.");
-  const ttl = { typed: useSignal<string | null>(null), original: draft.base.lease ? lease : undefined };
+  const ttl = { typed: draft.ttl, original: draft.base.lease ? lease : undefined };
   useEffect(() => {
     json<{ items: (Stamp & { deleted: boolean })[] }>("GET", "history", { query: { key: draft.base.key, limit: 1, preview: 1 } }).then(
       ({ items: [last] }) => {
@@ -47,7 +47,7 @@ function Deleted({ draft, lease, onDiscard }: Properties) {
       <p>
         <strong>{cause.value}</strong> Your edit is still here and has not been saved.
       </p>
-      {draft.base.lease && <TtlField {...ttl} />}
+      {(draft.base.lease || draft.ttl.value !== null) && <TtlField {...ttl} />}
       <div class="buttons">
         <button type="button" disabled={isBusy || !isLive.value} onClick={recreate}>
           Recreate with my value
@@ -71,6 +71,7 @@ function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { the
         change:
       </p>
       <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />
+      {theirs.lease && !draft.base.lease && <p>They have also made it expire. To keep that, choose its lease under Expires.</p>}
       {merged && (
         <p>
           {both !== undefined
@@ -92,6 +93,35 @@ function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { the
           Keep theirs
         </button>
       </div>
+    </div>
+  );
+}
+
+function ExpiryChoice({ draft }: { draft: Draft }) {
+  const lease = draft.currentLease.value;
+  const expiry = draft.expiry.value;
+  return (
+    <div class="expiry">
+      <label class="field">
+        Expires
+        <select name="expiry" value={expiry} onChange={(event) => (draft.chosenExpiry.value = event.currentTarget.value as Expiry)}>
+          <option value="never">{lease ? "never (detach the key from its lease)" : "never"}</option>
+          {lease && <option value="lease">with its lease {visible(lease)}</option>}
+          <option value="ttl">after a new time to live</option>
+        </select>
+      </label>
+      {expiry === "ttl" && (
+        <label class="field">
+          Time to live
+          <input
+            name="ttl"
+            placeholder="30s, 5m or 2h"
+            autocomplete="off"
+            value={draft.ttl.value ?? ""}
+            onInput={(event) => (draft.ttl.value = event.currentTarget.value)}
+          />
+        </label>
+      )}
     </div>
   );
 }
@@ -120,6 +150,7 @@ export function Editor({ draft, lease, onDiscard }: Properties) {
           if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && canSave) void draft.save();
         }}
       />
+      {theirs !== null && <ExpiryChoice draft={draft} />}
       <MessageField message={draft.message} />
       {theirs && <Changed draft={draft} theirs={theirs} onDiscard={onDiscard} />}
       {theirs === null && <Deleted draft={draft} lease={lease} onDiscard={onDiscard} />}

@@ -7,9 +7,10 @@ import { Dialog } from "../dialog.tsx";
 import { plural, visible } from "../format.ts";
 import { child, joined, parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
+import { to } from "../route.ts";
 import { below, may, mayWriteBelow } from "../session.ts";
 import { consistency, isLive } from "../status.ts";
-import { failure } from "../texts.ts";
+import { failure, prefixProblem } from "../texts.ts";
 import { exported, type ImportFile, importFile } from "./entries.ts";
 import { Import } from "./import.tsx";
 import { save } from "./value.tsx";
@@ -99,11 +100,18 @@ interface Properties {
 export function FolderDialog({ prefix, onDelete, onClose }: Properties) {
   const file = useSignal<ImportFile | null>(null);
   if (file.value) return <Import prefix={prefix} file={file.value} onClose={onClose} />;
+  const problem = prefixProblem(prefix);
   return (
     <Dialog title={<bdi>{visible(prefix) || "All keys"}</bdi>} onClose={onClose}>
       <Export prefix={prefix} />
-      {mayWriteBelow("") && <ChooseFile onChosen={(chosen) => (file.value = chosen)} />}
-      {prefix && may("write", below(prefix)) && (
+      {problem && (
+        <section class="action">
+          <p>Imports and deletes need a folder. {problem}</p>
+          <a href={to("keys", `${prefix}/`)}>Open the folder</a>
+        </section>
+      )}
+      {!problem && mayWriteBelow("") && <ChooseFile onChosen={(chosen) => (file.value = chosen)} />}
+      {!problem && prefix && may("write", below(prefix)) && (
         <section class="action">
           <p>Delete all keys under this folder. The next step shows how many there are and asks for confirmation.</p>
           <button type="button" class="danger" disabled={!isLive.value} onClick={onDelete}>

@@ -20,8 +20,9 @@ import { FolderDialog } from "./folder_dialog.tsx";
 import { FolderHistory } from "./folder_history.tsx";
 import { Opened } from "./opened.ts";
 import { Rows } from "./rows.tsx";
-import { Search, SearchField } from "./search.tsx";
+import { Search, SearchField, searches } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
+import { SizesDialog } from "./sizes_dialog.tsx";
 import { VerdictNotes } from "./verdict_notes.tsx";
 import { followVerdicts, lastWrite, type Note, overlap } from "./verdicts.ts";
 
@@ -30,7 +31,8 @@ const PREVIEW = 160;
 const RETRY_MS = 2000;
 
 function Crumbs({ prefix }: { prefix: string }) {
-  const parts = prefix.split("/").slice(0, -1);
+  const parts = prefix.split("/");
+  const start = parts.pop();
   return (
     <nav class="crumbs" aria-label="Folders">
       <a href={to("keys")}>all keys</a>
@@ -42,6 +44,12 @@ function Crumbs({ prefix }: { prefix: string }) {
           </a>
         </>
       ))}
+      {start && (
+        <span>
+          {" / names that start with "}
+          <bdi>{visible(start)}</bdi>
+        </span>
+      )}
     </nav>
   );
 }
@@ -101,6 +109,8 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
   useEffect(() => {
     if (isSmall) void sizes.measure();
   }, [sizes, isSmall]);
+  const isShown = useSignal(false);
+  useLayoutEffect(() => void (isShown.value = false), [sizes]);
   const total = sizes.found.value?.total;
   return (
     <footer>
@@ -108,9 +118,10 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
         {folder.keys.value === null ? "…" : plural(folder.keys.value, "key", "keys")}
         {folders > 0 && `, ${plural(folders, "folder", "folders")}`}
       </span>
-      <button type="button" class="link" title="Measure this folder's sizes now" onClick={() => void sizes.measure()}>
+      <button type="button" class="link" title="Measure sizes, quotas and histories" onClick={() => (isShown.value = true)}>
         {sizes.isMeasuring.value ? "measuring…" : total ? usageText(total) : "Measure sizes"}
       </button>
+      {isShown.value && <SizesDialog sizes={sizes} onClose={() => (isShown.value = false)} />}
       <span>as of revision {count(folder.revision.value)}</span>
     </footer>
   );
@@ -167,7 +178,7 @@ function Browser({ prefix }: { prefix: string }) {
       <section class="card list" aria-label="Keys">
         <Crumbs prefix={prefix} />
         {folder ? <Toolbar prefix={prefix} /> : <Places address={inKeys} />}
-        {folder && search && <Search key={`${prefix} ${search}`} prefix={prefix} text={search} />}
+        {folder && search && <Search key={`${searches.value} ${prefix} ${search}`} prefix={prefix} text={search} />}
         {folder && !search && (
           <>
             <Problem text={folder.problem.value || sizes.problem.value} />

@@ -7,7 +7,7 @@ import { bytes, count, oneLine, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { go, to } from "../route.ts";
 import type { Folder } from "./folder.ts";
-import { type Sizes, usageText } from "./sizes.ts";
+import { type Sizes, sizeText, usageText } from "./sizes.ts";
 
 const MARGIN = 6;
 /**
@@ -188,7 +188,7 @@ function Entry({ folder, sizes, index, total, top, isActive, chosen, onOpen }: E
       )}
       {row && <bdi class="preview">{row.preview === undefined ? row.contentType : oneLine(row.preview, !row.contentType)}</bdi>}
       <span class="note-right size" title={usage ? usageText(usage) : row && "Size of the value"}>
-        {usage ? bytes(usage.sizeBytes) : row && bytes(row.sizeBytes)}
+        {usage ? sizeText(usage) : row && bytes(row.sizeBytes)}
       </span>
       <span class="note-right">{sub ? count(sub.keys) : row && (row.keyBase64 ? "not UTF-8" : `v${row.version}`)}</span>
     </div>

@@ -1,6 +1,6 @@
 /** Jumps to a key by name, or searches the key names under a folder. */
 
-import { useSignal } from "@preact/signals";
+import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json } from "../api.ts";
@@ -15,6 +15,9 @@ import { folderOf } from "./create.tsx";
 
 const SCANNED_PER_REQUEST = 10_000;
 const SHOWN_MAX = 1000;
+
+/** The number of submitted searches. Repeating one leaves the URL unchanged, but must search again. */
+export const searches = signal(0);
 
 /**
  * Return whether the range contains a key. Return false, without a request, if the user may not
@@ -41,7 +44,9 @@ export function SearchField({ prefix }: { prefix: string }) {
     const wanted = text.value;
     if (!wanted) return;
     try {
-      const found = (await place(wanted)) ?? (prefix ? await place(prefix + wanted) : null);
+      // Only a path leads out of the open folder. A single word is a name to look for in it.
+      const found = (await place(prefix + wanted)) ?? (prefix && wanted.includes("/") ? await place(wanted) : null);
+      searches.value += 1;
       go(found ?? to("keys", prefix, { search: wanted }));
       text.value = problem.value = "";
     } catch (error) {

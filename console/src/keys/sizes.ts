@@ -14,17 +14,26 @@ const TIMEOUT_MS = 300_000;
 
 export interface Usage {
   name: string;
+  keys: number;
   sizeBytes: number;
   historyBytes: number;
+  /** The folder's own quota, if it has one. */
+  quotaBytes: number | null;
+  /** The history has all changes after this revision. */
+  oldestRevision: number;
+  oldestTimeMs: number | null;
 }
 
-export const usageText = (usage: Usage): string => `${bytes(usage.sizeBytes)}, history ${bytes(usage.historyBytes)}`;
+export const sizeText = ({ sizeBytes, quotaBytes }: Usage): string =>
+  quotaBytes ? `${bytes(sizeBytes)} of ${bytes(quotaBytes)}` : bytes(sizeBytes);
+
+export const usageText = (usage: Usage): string => `${sizeText(usage)}, history ${bytes(usage.historyBytes)}`;
 
 export class Sizes {
-  readonly found = signal<{ total: Usage; byName: Map<string, Usage> } | null>(null);
+  readonly found = signal<{ total: Usage; byName: Map<string, Usage>; more: boolean } | null>(null);
   readonly isMeasuring = signal(false);
   readonly problem = signal("");
-  private readonly prefix: string;
+  readonly prefix: string;
 
   constructor(prefix: string) {
     this.prefix = prefix;
@@ -35,8 +44,8 @@ export class Sizes {
     this.isMeasuring.value = true;
     try {
       const query = { prefix: this.prefix, limit: ROWS, ...consistency() };
-      const { total, items } = await json<{ total: Usage; items: Usage[] }>("GET", "usage", { query, timeoutMs: TIMEOUT_MS });
-      this.found.value = { total, byName: new Map(items.map((item) => [item.name, item])) };
+      const { total, items, more } = await json<{ total: Usage; items: Usage[]; more: boolean }>("GET", "usage", { query, timeoutMs: TIMEOUT_MS });
+      this.found.value = { total, byName: new Map(items.map((item) => [item.name, item])), more };
       this.problem.value = "";
     } catch (error) {
       this.problem.value = `Sizes were not measured. ${failure(error)}`;

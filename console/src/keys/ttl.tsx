@@ -9,6 +9,7 @@ import { secondsOf } from "../format.ts";
 const PERIOD_MS = 5000;
 const TTL_S_MAX = 365 * 86_400;
 
+export const TTL_NEEDED = "Enter a time to live from 1s to 365d, such as 30s, 5m or 2h.";
 export const INVALID_TTL = "Enter a time to live from 1s to 365d, such as 30s, 5m or 2h, or leave it empty.";
 
 /** Parse a time to live to seconds. Return undefined if it is empty, and null if it is invalid. */

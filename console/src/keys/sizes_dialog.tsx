@@ -1,0 +1,92 @@
+/** The dialog that compares the sizes, quotas and histories of a folder and its subfolders. */
+
+import { useEffect } from "preact/hooks";
+
+import { Dialog } from "../dialog.tsx";
+import { bytes, count, folderName, stampTime, visible } from "../format.ts";
+import { Problem } from "../problem.tsx";
+import { to } from "../route.ts";
+import type { Sizes, Usage } from "./sizes.ts";
+
+const HEADINGS = ["Name", "Keys", "Size", "Quota", "History", "History since"];
+/** The share of a quota at which its alert fires. */
+const NEARLY_FULL = 0.8;
+
+function Quota({ usage: { sizeBytes, quotaBytes } }: { usage: Usage }) {
+  if (!quotaBytes) return <>–</>;
+  const share = sizeBytes / quotaBytes;
+  return (
+    <span class={share >= NEARLY_FULL ? "nearly-full" : undefined}>
+      {count(Math.floor(100 * share))}&nbsp;% of {bytes(quotaBytes)}
+    </span>
+  );
+}
+
+function since({ oldestRevision, oldestTimeMs }: Usage): string {
+  if (!oldestRevision) return "the first write";
+  return `revision ${count(oldestRevision)}${oldestTimeMs ? ` (${stampTime(oldestTimeMs)})` : ""}`;
+}
+
+function Cells({ usage }: { usage: Usage }) {
+  return (
+    <>
+      <td>{count(usage.keys)}</td>
+      <td>{bytes(usage.sizeBytes)}</td>
+      <td>
+        <Quota usage={usage} />
+      </td>
+      <td>{bytes(usage.historyBytes)}</td>
+      <td>{since(usage)}</td>
+    </>
+  );
+}
+
+export function SizesDialog({ sizes, onClose }: { sizes: Sizes; onClose: () => void }) {
+  useEffect(() => void sizes.measure(), [sizes]);
+  const found = sizes.found.value;
+  return (
+    <Dialog title={<>Sizes in <bdi>{folderName(sizes.prefix)}</bdi></>} isWide onClose={onClose}>
+      <Problem text={sizes.problem.value} />
+      {found && (
+        <div class="sizes" tabIndex={0} role="region" aria-label="Sizes, largest first">
+          <table>
+            <thead>
+              <tr>
+                {HEADINGS.map((title) => (
+                  <th key={title} scope="col">
+                    {title}
+                  </th>
+                ))}
+              </tr>
+            </thead>
+            <tbody>
+              <tr class="total">
+                <th scope="row">Total</th>
+                <Cells usage={found.total} />
+              </tr>
+              {[...found.byName.values()].map((usage) => {
+                const name = <bdi class="mono">{visible(usage.name.slice(sizes.prefix.length) || usage.name)}</bdi>;
+                const isFolder = usage.name.endsWith("/") && usage.name !== sizes.prefix;
+                return (
+                  <tr key={usage.name}>
+                    <th scope="row">{isFolder ? <a href={to("keys", usage.name)}>{name}</a> : name}</th>
+                    <Cells usage={usage} />
+                  </tr>
+                );
+              })}
+            </tbody>
+          </table>
+        </div>
+      )}
+      {found?.more && <p class="muted">Only the {count(found.byName.size)} largest are listed. The total includes the others.</p>}
+      <div class="buttons">
+        <button type="button" disabled={sizes.isMeasuring.value} onClick={() => void sizes.measure()}>
+          {sizes.isMeasuring.value ? "Measuring…" : "Measure again"}
+        </button>
+        <button type="button" onClick={onClose}>
+          Close
+        </button>
+      </div>
+    </Dialog>
+  );
+}

@@ -1,0 +1,122 @@
+"""Actions that do no more than the page says: partial prefixes, grants, expiry and searches."""
+
+import httpx
+from selenium.webdriver.support.ui import Select
+
+from tests.integration.console.console_page import ConsolePage
+from tests.integration.console.editing import put, replace
+
+
+def test_a_prefix_that_ends_within_a_name_is_not_deleted_or_imported_into(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    for key in ("pay/settings/a", "pay/settings-old/a", "pay/settings2"):
+        put(store, key, "1")
+    page.open("keys", "pay/settings")
+    page.sees("names that start with settings")
+    page.click("Export, import, delete…")
+    page.sees("also selects pay/settings-admin/")
+    assert "Delete this folder" not in page.text
+    assert page.all("dialog input[type=file]") == []
+    page.click("Open the folder")
+    page.wait("the dialog closes", lambda: not page.all("dialog"))
+    page.click("Export, import, delete…")
+    page.click("Delete this folder…")
+    page.click("Delete 1 key")
+    page.sees("Done")
+    left = store.get("/keys", params={"prefix": "pay/"}).json()["items"]
+    assert [item["key"] for item in left] == ["pay/settings-old/a", "pay/settings2"]
+
+
+def test_a_grant_asks_before_it_takes_access_away(page: ConsolePage, store: httpx.Client) -> None:
+    def accesses() -> list[str]:
+        return [one["access"] for one in store.get("/auth/roles/narrowed").json()["permissions"]]
+
+    store.put("/auth/roles/narrowed", json={}).raise_for_status()
+    page.open("access", tab="roles")
+    page.button_after("narrowed", "Grant…").click()
+    page.write("dialog [name=keys]", "shop")
+    page.click("Grant")
+    page.sees("also selects shop-admin/")
+    # Another client grants these while the dialog is open.
+    for prefix in ("shop/", "_locks/shop%2F", "other/"):
+        both = {"access": "both", "prefix": prefix}
+        store.post("/auth/roles/narrowed/permissions", json=both).raise_for_status()
+    page.write("dialog [name=keys]", "shop/")
+    Select(page.find("dialog [name=access]")).select_by_visible_text("write")
+    page.click("Grant")
+    page.sees("This takes access away")
+    lost = [item.text for item in page.all("dialog li")]
+    assert lost == ["read and write _locks/shop%2F*", "read and write shop/*"]
+    assert accesses() == ["both"] * 3
+    assert page.violations() == []
+    page.click("Replace")
+    page.wait("the dialog closes", lambda: not page.all("dialog"))
+    assert accesses() == ["write", "write", "both", "write"]
+    store.delete("/auth/roles/narrowed").raise_for_status()
+
+
+def test_a_permanent_value_stays_permanent_unless_the_user_chooses(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    def stored() -> tuple[object, str | None]:
+        page.button("Copy to…")  # The editor has closed.
+        item = store.get("/key/expiry/k").json()
+        return item["value"], item.get("lease")
+
+    def put_expiring(value: object) -> None:
+        store.put("/key/expiry/k", json={"value": value, "ttlSeconds": 600}).raise_for_status()
+
+    page.expects_failures = True  # The page reads leases that have ended.
+    put(store, "expiry/k", '{"a":1,"b":1}')
+    put_expiring("two")
+    page.open("keys", "expiry/", key="expiry/k", tab="history")
+    page.sees("created")
+    page.all(".past > li > button")[-1].click()
+    page.click("Edit this version")
+    page.click("Save")
+    assert stored() == ({"a": 1, "b": 1}, None)
+
+    page.open("keys", "expiry/", key="expiry/k")
+    page.click("Edit")
+    replace(page, '"a": 1', '"a": 2')
+    put_expiring({"a": 1, "b": 2})
+    page.sees("They have also made it expire")
+    assert page.violations() == []
+    page.click("Merge and save")
+    assert stored() == ({"a": 2, "b": 2}, None)
+
+    page.open("keys", "expiry/", key="expiry/k")
+    page.click("Edit")
+    Select(page.find("[name=expiry]")).select_by_value("ttl")
+    page.click("Save")
+    page.sees("Enter a time to live")
+    page.write("[name=ttl]", "5m")
+    page.click("Save")
+    _, lease = stored()
+    assert store.get(f"/leases/{lease}").json()["ttlSeconds"] == 300
+
+    page.sees("expires in 5 min")
+    page.click("Edit")
+    assert page.value("[name=expiry]") == "lease"
+    Select(page.find("[name=expiry]")).select_by_value("never")
+    page.click("Save")
+    assert stored() == ({"a": 2, "b": 2}, None)
+
+
+def test_a_search_stays_in_its_folder_and_can_be_repeated(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    def search(text: str) -> None:
+        page.find("[data-search]").send_keys(f"{text}\n")
+
+    put(store, "cfg/db", "1")
+    put(store, "sought/old-cfg/x", "1")
+    page.open("keys", "sought/")
+    search("cfg")
+    page.sees('1 match for "cfg" under sought/')
+    put(store, "sought/new-cfg", "1")
+    search("cfg")
+    page.sees('2 matches for "cfg" under sought/')
+    search("cfg/db")
+    page.sees("version 1")
