@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from itertools import chain, islice
@@ -95,8 +95,8 @@ class ImportResult(NamedTuple):
     leased: Sequence[str] = ()  # keys that --replace has left alone, because they have a lease
     rewritten: int = 0  # keys that a dry run would write with the value that they have
     kept: Sequence[StoreChange] | None = None  # of a merge
-    # Call this after taking the import back, so that its file does not count as deployed.
-    restore_base: Callable[[ToolClient], None] = lambda _client: None
+    # Take the import back inside this context, so that its file does not count as deployed.
+    taking_back: Callable[[ToolClient], AbstractContextManager[None]] = lambda _: nullcontext()
 
 
 def _written(entries: Mapping[str, Entry]) -> Mapping[str, Entry]:
@@ -382,7 +382,7 @@ class FileImport:
             written=self._sent,
             leased=reconciler.leased,
             kept=deploy.kept if merged else None,
-            restore_base=deploy.restore_base,
+            taking_back=deploy.taking_back,
         )
 
     def _with_authors(

@@ -25,6 +25,19 @@ VERDICT = "verdict/"
 _RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
 _VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}([^/]+)/(?:@([^/]+)/)?")
 _TEXT_CHARACTERS_MAX = 300
+_TAKE_BACK = "take back {}, which an application rejects"
+_TAKE_BACK_PATTERN = re.compile(_TAKE_BACK.format("([0-9]+)"))
+
+
+def take_back_message(changeset: int) -> str:
+    """Return the message with which the CLI and the console revert a rejected changeset."""
+    return _TAKE_BACK.format(changeset)
+
+
+def taken_back_by(message: str | None) -> int:
+    """Return the changeset that a take-back's message names, or 0 for any other message."""
+    match = _TAKE_BACK_PATTERN.fullmatch(message or "")
+    return int(match[1]) if match else 0
 
 
 class Remark(Struct, frozen=True):

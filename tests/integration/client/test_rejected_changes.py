@@ -12,7 +12,7 @@ import pytest
 
 from kvorum.cli.keys import verdicts
 from kvorum.client import Client, Mirror, PermissionDenied, txn
-from tests.support.cli.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine, Ran
 
 
 @dataclass
@@ -38,6 +38,10 @@ class Shop:
 
     def put(self, name: str, value: str, *options: str, code: int = 0) -> str:
         return self.cli("put", f"{self.folder}{name}", value, *options, code=code).err
+
+    def deploy(self, changes: dict[str, object], *options: str, code: int = 0) -> Ran:
+        words = ("import", "-", "--format", "json", "--prefix", self.folder, "--replace")
+        return self.cli(*words, *options, stdin=json.dumps(LIVE | changes).encode(), code=code)
 
     def stored(self) -> dict[str, object]:
         items = self.client.range(prefix=self.folder)
@@ -102,15 +106,61 @@ def test_a_rejected_change_is_taken_back(shop: Shop, command: str, stdin: str) -
 def test_a_deploy_that_is_taken_back_restores_the_base(
     shop: Shop, options: tuple[str, ...]
 ) -> None:
-    def deploy(changes: dict[str, object], *options: str, code: int = 0) -> None:
-        words = ("import", "-", "--format", "json", "--prefix", shop.folder, "--replace")
-        shop.cli(*words, *options, stdin=json.dumps(LIVE | changes).encode(), code=code)
-
-    deploy({}, "--merge")
-    deploy({"rate": "x", "host": "db-2"}, *options, code=1)
+    shop.deploy({}, "--merge")
+    shop.deploy({"rate": "x", "host": "db-2"}, *options, code=1)
     assert shop.stored() == LIVE
-    deploy({"rate": 6, "host": "db-2"}, "--merge")
+    shop.deploy({"rate": 6, "host": "db-2"}, "--merge")
     assert shop.stored() == LIVE | {"rate": 6, "host": "db-2"}
+
+
+@pytest.mark.parametrize("is_undone", [False, True])
+@pytest.mark.parametrize("reverted", [(), ("host",), ("host", "rate")])
+def test_an_interrupted_take_back_says_so_and_the_next_deploy_writes_all_keys(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, reverted: tuple[str, ...], is_undone: bool
+) -> None:
+    def interrupted(*_arguments: object, **_options: object) -> None:
+        for name in reverted:
+            shop.client.put(shop.folder + name, LIVE[name])
+        raise KeyboardInterrupt
+
+    shop.deploy({}, "--merge")
+    with monkeypatch.context() as patch:
+        patch.setattr(Client, "revert", interrupted)
+        said = shop.deploy({"rate": "x", "host": "db-2"}, "--merge", code=130).err
+    assert "take-back was interrupted" in said
+    if is_undone:
+        shop.cli(*reverts_in(said)[0])
+        assert shop.stored() == LIVE
+    shop.deploy({"rate": 6, "host": "db-2"}, "--merge")
+    assert shop.current() == replace(BEFORE, rate=6, host="db-2")
+
+
+@pytest.mark.parametrize("options", [(), ("--merge",)])
+def test_the_retry_of_a_deploy_that_stays_rejected_fails_too(
+    shop: Shop, options: tuple[str, ...]
+) -> None:
+    assert not shop.deploy({}, *options).err
+    shop.deploy({"rate": "x"}, *options, "--keep-rejected")
+    assert "rejects the settings" in shop.deploy({"rate": "x"}, *options, "--keep-rejected").err
+    shop.deploy({"rate": "x"}, *options, "--dry-run")
+    said = shop.deploy({"rate": "x"}, *options, code=7).err
+    assert shop.stored()["rate"] == "x"
+    shop.cli(*reverts_in(said)[0])
+    assert shop.current() == BEFORE
+
+
+def test_a_take_back_does_not_hide_who_has_changed_a_key(shop: Shop) -> None:
+    shop.deploy({}, "--merge")
+    shop.put("maintenance", "false", "-m", "incident 7")
+    shop.deploy({"rate": "x"}, code=1)
+    shop.put("maintenance", "x", code=1)
+    [kept] = shop.deploy({}, "--merge", "-o", "json").json["kept"]
+    assert kept["message"] == "incident 7"
+
+    message = "take back 1, which an application rejects"  # It has not undone the last change.
+    shop.put("maintenance", "0", "-m", message)
+    [kept] = shop.deploy({}, "--merge", "-o", "json").json["kept"]
+    assert kept["message"] == message
 
 
 def test_a_transaction_is_taken_back_as_a_whole_and_each_time(shop: Shop, prefix: str) -> None:
@@ -120,18 +170,6 @@ def test_a_transaction_is_taken_back_as_a_whole_and_each_time(shop: Shop, prefix
         said = shop.cli("txn", "-", "-o", "json", stdin=body.encode(), code=1).err
         assert json.loads(said)["kind"] == "taken-back"
     assert (shop.stored(), shop.client.value(f"{prefix}other", None)) == (LIVE, None)
-
-
-def test_a_deploy_that_is_taken_back_restores_its_base(shop: Shop) -> None:
-    def deploy(values: dict[str, object], code: int = 0) -> None:
-        words = ("import", "-", "--format", "json", "--prefix", shop.folder, "--replace", "--merge")
-        shop.cli(*words, redirected=json.dumps(values).encode(), code=code)
-
-    deploy(LIVE)
-    deploy(LIVE | {"rate": "x", "host": "db-2"}, code=1)
-    assert shop.stored() == LIVE
-    deploy(LIVE | {"host": "db-2"})  # With the rejected base, the host would count as kept.
-    assert shop.current() == replace(BEFORE, host="db-2")
 
 
 def test_a_change_after_another_writers_typo_stays(shop: Shop, url: str) -> None:

@@ -11,6 +11,10 @@ The keys and the base therefore cannot change together. A deploy writes the base
 3. It makes the file the base.
 
 If it stops before step 3, the next deploy finds out from the stored keys how far it got.
+
+A take-back is the same in reverse: it records the file as rejected, beside the earlier base, then
+reverts the keys, and then drops the file. Until then, only the keys that still have the file's
+value count as deployed.
 """
 
 from collections.abc import Mapping
@@ -40,11 +44,15 @@ KEYS_MAX = 20_000
 
 
 class _Record(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """Packed digests. A deploy of ``unfinished`` has started after ``started_revision``."""
+    """Packed digests. A deploy of ``unfinished`` has started after ``started_revision``.
+
+    If that file ``is_rejected``, its take-back has started instead.
+    """
 
     base: bytes
     unfinished: bytes | None = None
     started_revision: int = 0
+    is_rejected: bool = False
 
 
 def _packed(digests: Digests) -> bytes:
@@ -99,7 +107,11 @@ class StoredBase:
         stored = dict(file)
         for change in (*plan.changes, *plan.leased_changes):
             with_digest(stored, name_digest(change.key), value_digest(change.old))
-        touched = _written_after(plan.mod_revisions, record.started_revision)
+        touched = (
+            []
+            if record.is_rejected
+            else _written_after(plan.mod_revisions, record.started_revision)
+        )
         return after_interruption(
             _unpacked(record.base), _unpacked(record.unfinished), stored, touched
         )
@@ -107,6 +119,10 @@ class StoredBase:
     def start(self, base: Digests | None, file: Digests, revision: int) -> bool:
         """Record that ``file`` is about to be written to the keys as of ``revision``."""
         return self._write(_Record(_packed(base or {}), _packed(file), revision))
+
+    def start_take_back(self, base: Digests | None, file: Digests) -> bool:
+        """Record that the keys of ``file`` are about to be reverted to those of ``base``."""
+        return self._write(_Record(_packed(base or {}), _packed(file), is_rejected=True))
 
     def set(self, base: Digests | None) -> bool:
         """Store a base, or delete it. This writes nothing if it is stored already."""

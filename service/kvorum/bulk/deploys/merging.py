@@ -1,7 +1,7 @@
 """One deploy: merging a file into a prefix, or replacing its keys, and updating the base."""
 
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from functools import cached_property
 from typing import NamedTuple
 
@@ -29,6 +29,9 @@ _RESOLUTION = (
     "Give each of these keys the same value in the file and in the store, and deploy again. To "
     "overwrite all changes in the store, omit --merge."
 )
+_LEASE_RESOLUTION = (
+    "No deploy writes a key that has a lease or a TTL, so first put such a key without one."
+)
 
 
 class StoreChange(NamedTuple):
@@ -37,13 +40,17 @@ class StoreChange(NamedTuple):
     key: str
     kind: ChangeKind
     last: DatedChange | None
+    has_lease: bool
 
 
 class MergeConflict(StepRejected):
     """The file and the store have both changed ``keys``, or a write has raced with the deploy."""
 
     def __init__(self, summary: str, keys: Sequence[StoreChange] = ()) -> None:
-        super().__init__(summary, hint=_RESOLUTION if keys else "Deploy again.")
+        hint = _RESOLUTION if keys else "Deploy again."
+        if any(change.has_lease for change in keys):
+            hint = f"{_LEASE_RESOLUTION} {hint}"
+        super().__init__(summary, hint=hint)
         self.keys = keys
 
 
@@ -63,6 +70,7 @@ class Deploy:
         self._warn = warn
         self._base: Digests | None = None
         self._restored: Digests | None = None  # the base after a revert of this changeset
+        self._deployed: Digests = {}  # the base after this deploy
         self._is_started = False
         self.kept: list[StoreChange] = []
         """The keys that a merge leaves as they are, although they differ from the file."""
@@ -92,14 +100,15 @@ class Deploy:
             summary = f"both the file and the store have changed {keys} since the last deploy"
             if self._base is None:
                 summary = f"{self._scope} has no deploy yet, and differs from the file in {keys}"
-            raise MergeConflict(summary, self._described(merged.conflicts))
-        self.kept = self._described(merged.kept)
+            raise MergeConflict(summary, self._described(merged.conflicts, plan))
+        self.kept = self._described(merged.kept, plan)
+        self._deployed = self._file
         return plan._replace(changes=merged.written)
 
     def write_merge(self, reconciler: Reconciler, plan: Plan) -> int:
         """Write a merge, and return its last revision. Raises :class:`MergeConflict`."""
         if not plan.changes:
-            if not self._stored.set(self._file):
+            if not self._stored.set(self._deployed):
                 raise self._overtaken()
             return plan.revision
 
@@ -127,12 +136,15 @@ class Deploy:
             if change.key in planned and now.mod_revisions.get(change.key, 0) != planned[change.key]
         ]
         summary = f"another client has written below {self._scope} during this deploy"
-        return MergeConflict(summary, self._described(raced))
+        return MergeConflict(summary, self._described(raced, now))
 
-    def _described(self, differences: Sequence[KeyChange]) -> list[StoreChange]:
+    def _described(self, differences: Sequence[KeyChange], plan: Plan) -> list[StoreChange]:
         found = last_changes(self._client, self._scope, {change.key for change in differences})
+        leased = set(plan.leased)
         return [
-            StoreChange(change.key, self._kind_of(change), found.get(change.key))
+            StoreChange(
+                change.key, self._kind_of(change), found.get(change.key), change.key in leased
+            )
             for change in differences
         ]
 
@@ -150,16 +162,24 @@ class Deploy:
         if self._is_started or not self._has_base():
             return
         self._base = self._stored.current(plan, self._file)
+        self._deployed = self._without_leased(plan)
         with suppress(Full, TooLarge):  # A replacement may be what makes room.
             if len(self._entries) <= KEYS_MAX:
                 if plan.changes:
                     self._start(reconciler, plan)
-                elif not self._stored.set(self._file):
+                elif not self._stored.set(self._deployed):
                     raise self._overtaken()
                 return
         if not self._stored.set(None):
             raise self._overtaken()
         self._warn(f"the new base of {self._scope} does not fit, so the next --merge has none")
+
+    def _without_leased(self, plan: Plan) -> Digests:
+        """Return the file, with the earlier base for the keys that the plan leaves alone."""
+        deployed, base = dict(self._file), self._base or {}
+        for name in deployed.keys() & map(name_digest, plan.leased):
+            with_digest(deployed, name, base.get(name))
+        return deployed
 
     def _has_base(self) -> bool:
         try:
@@ -172,7 +192,7 @@ class Deploy:
     def _start(self, reconciler: Reconciler, plan: Plan) -> None:
         stored = self._stored
         self._restored = stored.before_interruption if reconciler.is_resumed else self._base
-        if not stored.start(self._base, self._file, plan.revision):
+        if not stored.start(self._base, self._deployed, plan.revision):
             raise self._overtaken()
         self._is_started = True
 
@@ -180,21 +200,29 @@ class Deploy:
         """Make the file the base, once its keys are written."""
         if self._is_started:
             try:
-                self._stored.set(self._file)  # A later deploy that has begun does so itself.
+                self._stored.set(self._deployed)  # A later deploy that has begun does so itself.
             except ClientError as error:
                 self._warn(f"the next deploy must complete the base of {self._scope}: {error}")
 
-    def restore_base(self, client: ToolClient) -> None:
-        """Restore the earlier base, after this deploy was taken back."""
+    @contextmanager
+    def taking_back(self, client: ToolClient) -> Iterator[None]:
+        """Restore the earlier base, as far as the block reverts this deploy's keys."""
         if not self._is_started:
+            yield
             return
-        self._stored.client = client  # That of the import is closed.
+        stored = self._stored
+        stored.client = client  # That of the import is closed.
+        with suppress(ClientError):  # The keys matter more, and the next write can make up for it.
+            stored.start_take_back(self._restored, self._deployed)
+        yield
         try:
-            self._stored.set(self._restored)
+            reason = "" if stored.set(self._restored) else self._overtaken().summary
         except ClientError as error:  # It must not hide that the keys were taken back.
+            reason = str(error)
+        if reason:
             self._warn(
                 f"the rejected file may still be the base of {self._scope}, so that the next "
-                f"--merge keeps the restored values ({error}). Deploy once without --merge"
+                f"--merge keeps the restored values ({reason}). Deploy once without --merge"
             )
 
     def _overtaken(self) -> MergeConflict:

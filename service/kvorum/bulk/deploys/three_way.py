@@ -86,7 +86,8 @@ def merge(
 ) -> Merged:
     """Decide on each difference. Those in ``leased`` have a lease, and are never written.
 
-    Without a base, only a missing key is known to have no change of its own.
+    Without a base, only a missing key is known to have no change of its own. A key with a lease
+    never counts as equal to the file, because it would lose the file's value with that lease.
     """
     merged = Merged([], [], [])
     for change in differences:
@@ -99,8 +100,10 @@ def merge(
             merged.conflicts.append(change)
     for change in leased:
         wanted = value_digest(change.new)
-        if wanted not in (None, value_digest(change.old)):
-            (merged.kept if wanted == _base_of(change, base) else merged.conflicts).append(change)
+        if wanted not in (None, _base_of(change, base)):
+            merged.conflicts.append(change)
+        elif wanted not in (None, value_digest(change.old)):
+            merged.kept.append(change)
     return merged
 
 

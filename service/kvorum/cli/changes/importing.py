@@ -18,7 +18,7 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.verdicts import check_verdicts
+from kvorum.cli.keys.verdicts import check_deployed, check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options
@@ -131,7 +131,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
             _print_undo(run, is_replacement=options.replace)
-        _check_verdicts(result, arguments, run)
+        _check_verdicts(result, source.folder, arguments, run)
     if result.failed:
         return Exit.FAILED
     return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
@@ -148,20 +148,25 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
             console.warn(line)
 
 
-def _check_verdicts(result: ImportResult, arguments: ImportArguments, run: MultiWrite) -> None:
+def _check_verdicts(
+    result: ImportResult, folder: str, arguments: ImportArguments, run: MultiWrite
+) -> None:
     sent = result.written
-    if sent is None or not sent.keys:
-        return
-    with _connect(arguments) as client:
-        check_verdicts(
-            client,
-            arguments,
-            run.console,
-            keys=sent.keys,
-            prefix=sent.rest_prefix,
-            run=run,
-            on_taken_back=partial(result.restore_base, client),
-        )
+    if sent is not None and sent.keys:
+        with _connect(arguments) as client:
+            check_verdicts(
+                client,
+                arguments,
+                run.console,
+                keys=sent.keys,
+                prefix=sent.rest_prefix,
+                run=run,
+                taking_back=partial(result.taking_back, client),
+            )
+    elif result.replaced and not arguments.dry_run:
+        with _connect(arguments) as client:
+            revision = result.replaced.revision
+            check_deployed(client, arguments, run.console, prefix=folder, revision=revision)
 
 
 def _needs_cluster(arguments: ImportArguments) -> bool:

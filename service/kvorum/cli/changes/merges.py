@@ -37,10 +37,12 @@ def store_change_fields(change: StoreChange) -> dict[str, object]:
 
 
 def _lines(changes: Sequence[StoreChange], template: str) -> Iterator[str]:
-    for key, kind, last in changes[:LISTED_MAX]:
+    for key, kind, last, has_lease in changes[:LISTED_MAX]:
         line = f"! {printable_key(key)}: {template.format(kind)}"
         if last and (author := author_name(last.author, last.user)):
             line += f" by {printable(author)}"
-        yield f"{line} ({printable(last.message)})" if last and last.message else line
+        if last and last.message:
+            line += f" ({printable(last.message)})"
+        yield f"{line}; it has a lease" if has_lease else line
     if len(changes) > LISTED_MAX:
         yield f"! {ELLIPSIS} {len(changes) - LISTED_MAX} more; -o json lists all"

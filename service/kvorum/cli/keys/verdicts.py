@@ -6,7 +6,7 @@ settings that it rejects. With any other write in between, the cause could be ei
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -15,12 +15,13 @@ from kvorum.cli.errors import SettingsRejected
 from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.shell_commands import Invocation, option
+from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError, OutcomeUnknown
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import read_call, reader
-from kvorum.schemas.verdicts import ListedChangeset, Remark, Verdict
+from kvorum.schemas.verdicts import ListedChangeset, Remark, Verdict, take_back_message
 from kvorum.util.text import ELLIPSIS, common_prefix, printable
 lazy from kvorum.cli.multi_write import MultiWrite
 
@@ -78,13 +79,13 @@ def check_verdicts(
     revision: int = 0,
     run: MultiWrite | None = None,
     is_undo: bool = False,
-    on_taken_back: Callable[[], object] = lambda: None,
+    taking_back: Callable[[], AbstractContextManager[None]] = nullcontext,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
     Give the ``revision`` of a single write, or the ``run`` of a command that can have several.
     Without --keep-rejected, a rejection raises ``SettingsRejected``. If the write has caused it,
-    that is reverted first, unless it ``is_undo`` itself.
+    that is reverted first, unless it ``is_undo`` itself. The revert runs inside ``taking_back``.
     """
     if not keys and prefix is None:
         return
@@ -98,12 +99,38 @@ def check_verdicts(
     verdicts = _wait(client, write, console, until_caused=takes_back)
     invocation = _pinned(arguments.invocation, client)
     if takes_back and any(map(write.has_caused, verdicts)):
-        raise _take_back(client, write, verdicts, invocation, console, on_taken_back=on_taken_back)
+        raise _take_back(client, write, verdicts, invocation, console, taking_back=taking_back)
     for release in _by_release(verdicts):
         for line in _describe_release(release, write, invocation):
             console.warn(printable(line))
     if not arguments.keep_rejected and any(map(write.is_rejected_by, verdicts)):
         text = "the change is stored, but an application rejects its settings"
+        raise SettingsRejected(Exit.REJECTED, text)
+
+
+def check_deployed(
+    client: ToolClient, arguments: CommandArguments, console: Console, *, prefix: str, revision: int
+) -> None:
+    """Report the rejections of a prefix that had nothing to change at ``revision``.
+
+    Otherwise the retry of a rejected or interrupted deploy would succeed, although it has no effect
+    on the application. Without --keep-rejected, a rejection raises ``SettingsRejected``.
+    """
+    with suppress(BrokenPipeError):  # It must not replace the command's exit code.
+        console.flush()
+    write = _Write((), prefix, 0, revision, 0)
+    rejections = [
+        verdict
+        for verdict in _wait(client, write, console)
+        if write.is_covered_by(verdict) and not verdict.is_accepted
+    ]
+    invocation = _pinned(arguments.invocation, client)
+    for release in _by_release(rejections):
+        for verdict in release:
+            for line in _describe_rejection(verdict, _name(verdict, release), write, invocation):
+                console.warn(printable(line))
+    if rejections and not arguments.keep_rejected:
+        text = "nothing has changed, and an application still rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
 
 
@@ -114,7 +141,7 @@ def _take_back(
     invocation: Invocation,
     console: Console,
     *,
-    on_taken_back: Callable[[], object],
+    taking_back: Callable[[], AbstractContextManager[None]],
 ) -> SettingsRejected:
     """Revert a write that has caused a rejection, and return the error that ends the command."""
     text = "; ".join(
@@ -123,16 +150,20 @@ def _take_back(
         for verdict in release
         if write.has_caused(verdict)
     )
+    undo = f"To undo it: {invocation.revert(write.changeset)}"
     try:
-        message = f"take back {write.changeset}, which an application rejects"
-        done = client.revert(write.changeset, message=message)
+        with graceful_termination(), taking_back():
+            done = client.revert(write.changeset, message=take_back_message(write.changeset))
+    except KeyboardInterrupt as interrupt:
+        hint = f"Its take-back was interrupted, so all or a part of it may remain.\n  {undo}"
+        code = getattr(interrupt, "code", Exit.INTERRUPTED)
+        return SettingsRejected(code, text, hint=hint, kind="interrupted")
     except ClientError as error:
         is_unknown = isinstance(error, OutcomeUnknown)
         outcome = "It may not have been" if is_unknown else "It could not be"
-        hint = f"{outcome} taken back: {error}\n  To undo it: {invocation.revert(write.changeset)}"
+        hint = f"{outcome} taken back: {error}\n  {undo}"
         code = Exit.UNKNOWN if is_unknown else Exit.REJECTED
         return SettingsRejected(code, text, hint=hint)
-    on_taken_back()
     # A worker that saw the next write together with the revert could not name that as a cause.
     _wait(client, replace(write, revision=0), console)
     if done.lease_ended:

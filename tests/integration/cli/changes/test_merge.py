@@ -65,9 +65,8 @@ class Team:
             ConsoleReporter(Console(stream, stream, stream)),
             journal,
         ).run()
-        with connect() as client:
+        with connect() as client, result.taking_back(client):
             client.revert(journal.changeset.number)
-            result.restore_base(client)
 
     @property
     def stored(self) -> Values:
@@ -180,6 +179,28 @@ def test_a_key_with_a_lease_is_never_written(team: Team) -> None:
     assert "on: kept" in team.merge({"on": True, "a": 1}).out
     team.merge({"on": "yes", "a": 1}, code=Exit.CONFLICT)
     assert team.stored == {"a": 1, "on": False, "worker": 1}
+
+
+def test_a_value_that_only_a_lease_holds_is_not_deployed(team: Team) -> None:
+    team.merge({"a": 1})
+    team.client.put(f"{team.prefix}b", 2, ttl_s=600)
+    error = team.merge({"a": 1, "b": 2}, code=Exit.CONFLICT).err
+    assert ("; it has a lease" in error, "put such a key without one" in error) == (True, True)
+    team.edit("b", 2)
+    team.merge({"a": 1, "b": 2})
+
+
+@pytest.mark.parametrize("other", [1, 2])
+def test_a_key_that_a_replacement_leaves_alone_does_not_count_as_deployed(
+    team: Team, other: int
+) -> None:
+    team.merge({"a": 1})
+    team.client.put(f"{team.prefix}b", 1, ttl_s=600)
+    file: Values = {"a": other, "b": 2}
+    team.replace(file)
+    team.edit("b", None)  # as when it expires
+    team.merge(file)
+    assert team.stored == file
 
 
 @pytest.mark.parametrize("edited", [5, None])
@@ -335,7 +356,13 @@ def test_the_base_has_the_permissions_of_its_prefix_and_authors_are_named(tmp_pa
 # --- A model ---------------------------------------------------------------------------------
 
 NAMES = "abcde"
+STEPS = ("edit", "ttl", "interrupt", "take back", "replace", *("revert", "merge") * 2)
 UNSURE = object()
+
+type States = dict[str, tuple[object, int]]
+"""The value of each key, and the revision that gave it its TTL, or 0."""
+type Changeset = tuple[int, States, States]
+"""A changeset's number, and the states before and after it."""
 
 
 class Model:
@@ -343,13 +370,24 @@ class Model:
 
     def __init__(self) -> None:
         self.stored = dict.fromkeys(NAMES)
+        self.ttls = dict.fromkeys(NAMES, 0)
         self.base: dict[str, object] = dict.fromkeys(NAMES)
         self.unfinished: Values | None = None
         self.touched: set[str] = set()
 
-    def edit(self, name: str, value: object) -> None:
+    @property
+    def states(self) -> States:
+        return {name: (self.stored[name], self.ttls[name]) for name in NAMES}
+
+    def edit(self, name: str, value: object, ttl: int = 0) -> None:
         self.stored[name] = value
+        self.ttls[name] = ttl
         self.touched.add(name)
+
+    def revert(self, old: States, new: States) -> None:
+        for name, state in self.states.items():
+            if state == new[name] != old[name]:
+                self.edit(name, *old[name])
 
     def settled_base(self) -> dict[str, object]:
         base = dict(self.base)
@@ -363,12 +401,19 @@ class Model:
     def plan(self, file: Values) -> list[str] | None:
         """Return the keys to write, or None for a conflict."""
         base = self.settled_base()
-        changed = [name for name in NAMES if file[name] not in (base[name], self.stored[name])]
+        if any(self.ttls[name] and file[name] not in (None, base[name]) for name in NAMES):
+            return None
+        changed = [name for name in self.differing(file) if file[name] != base[name]]
         return changed if all(self.stored[name] == base[name] for name in changed) else None
 
+    def differing(self, file: Values) -> list[str]:
+        return [name for name in NAMES if file[name] != self.stored[name] and not self.ttls[name]]
+
     def finish(self, file: Values, written: list[str]) -> None:
+        base = self.settled_base()
+        left_alone = {name: base[name] for name in NAMES if self.ttls[name] and file[name]}
         self.stored |= {name: file[name] for name in written}
-        self.base, self.unfinished = dict(file), None
+        self.base, self.unfinished = file | left_alone, None
 
 
 def present(values: Values) -> Values:
@@ -376,7 +421,7 @@ def present(values: Values) -> Values:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_merges_match_a_model_through_edits_reverts_and_interruptions(
+def test_merges_match_a_model_through_edits_ttls_locks_reverts_and_interruptions(
     team: Team, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(reconciling, "CHANGES_MAX", 2)  # Most deploys take several transactions.
@@ -384,13 +429,18 @@ def test_merges_match_a_model_through_edits_reverts_and_interruptions(
     file: Values = dict.fromkeys(NAMES, 1)
     team.merge(file)
     model.finish(file, list(NAMES))
-    last: tuple[int, Values, Values] | None = None  # a deploy's changeset, old and new values
-    for _ in range(50):
-        step = chance.choice(
-            ["edit", "revert", "merge", "merge", "interrupt", "take back", "replace"]
-        )
-        if step == "edit":
-            name = chance.choice(NAMES)
+    lease = team.client.leases.grant(600).id
+    lock = team.client.put(f"{team.prefix}lock/{lease}", 0, lease=lease).revision
+    last: Changeset | None = None
+    for _ in range(60):
+        step, name = chance.choice(STEPS), chance.choice(NAMES)
+        if step == "ttl":
+            old, value = model.states, chance.choice([1, 2, 3])
+            revision = team.client.put(team.prefix + name, value, ttl_s=600).revision
+            model.edit(name, value, revision)
+            last = revision, old, model.states
+        elif step == "edit":
+            name = max(NAMES, key=lambda each: (model.ttls[each], each == name))  # It ends a TTL.
             value = chance.choice([1, 2, 3] if model.stored[name] is None else [1, 2, 3, None])
             team.edit(name, value)
             model.edit(name, value)
@@ -398,22 +448,21 @@ def test_merges_match_a_model_through_edits_reverts_and_interruptions(
             (changeset, old, new), last = last, None
             with suppress(Conflict):  # All of its keys have changed since.
                 team.client.revert(changeset)
-            for name in new:
-                if model.stored[name] == new[name]:
-                    model.edit(name, old[name])
+            model.revert(old, new)
         elif step != "revert":
             changed = chance.sample(NAMES, chance.randrange(5))
             file = file | {name: chance.choice([1, 2, 3, None]) for name in changed}
             file["a"] = file["a"] or 1  # An empty file is rejected.
             last = deploy(team, model, step, file, chance) or last
-        assert team.stored == present(model.stored), step
+        assert team.stored == present(model.stored) | {f"lock/{lease}": 0}, step
+    assert team.client.get(f"{team.prefix}lock/{lease}").mod_revision == lock
 
 
 def deploy(
     team: Team, model: Model, step: str, file: Values, chance: random.Random
-) -> tuple[int, Values, Values] | None:
+) -> Changeset | None:
     """Run one kind of deploy on the node and the model. Describe its changeset if it finishes."""
-    written = list(NAMES) if step == "replace" else model.plan(file)
+    written = model.differing(file) if step == "replace" else model.plan(file)
     if written is None:
         team.merge(present(file), code=Exit.CONFLICT)
     elif step == "take back" and written:
@@ -429,10 +478,9 @@ def deploy(
         assert len(done) == min(2 * batches, len(written))
         model.stored |= {name: file[name] for name in done}
     else:
-        new = {name: file[name] for name in written if file[name] != model.stored[name]}
-        old = dict(model.stored)
+        old = model.states
         run = team.replace if step == "replace" else team.merge
         undo = run(present(file), "--again", "-o", "json").json["undo"]
         model.finish(file, written)
-        return (int(pasted(undo)[1]), old, new) if new else None
+        return (int(pasted(undo)[1]), old, model.states) if written else None
     return None
