@@ -108,7 +108,7 @@ def takes_argument(function: Callable[..., object]) -> bool:
 
 # --- update ----------------------------------------------------------------------------------
 
-_PLAIN = (dict, list, tuple, str, bytes, int, float, bool, type(None), object)
+_PLAIN = (dict, list, tuple, str, bytes, int, float, bool, type(None), object, type(MISSING))
 
 
 class Update:
