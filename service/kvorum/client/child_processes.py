@@ -4,24 +4,33 @@ A forked child inherits the context of the thread that forked it. A child of ``s
 ``forkserver`` inherits nothing, and starts the application's recipes by importing its modules
 again. So its parent adds a mark to the data that ``multiprocessing`` sends it before any import.
 The mark is an attribute of ``sys``, because the child cannot import this package at that point.
+
+A pool replaces its workers from a thread of its own, which lacks the job's context. So the pools
+whose workers a job has started are recorded, by their task queues.
 """
 
 import sys
+from contextvars import ContextVar
 from functools import cache
 from importlib import import_module
 from traceback import walk_stack
 from typing import Any
+from weakref import WeakSet
 
 from kvorum.client.fork_locks import import_lock
 from kvorum.client.recipes import current_campaign, current_worker
 
 _MARK = "kvorum_is_child_of_job"
+_POOL_MODULES = ("multiprocessing.pool", "concurrent.futures.process")
+
+_queues_of_jobs: WeakSet[object] = WeakSet()
+_is_for_pool_of_job = ContextVar("is_for_pool_of_job", default=False)
 
 
 def is_in_job() -> bool:
     """Return whether this code runs for a job or callback, in its process or in a descendant."""
     is_called_by_one = current_worker.get() is not None or current_campaign.get() is not None
-    return is_called_by_one or is_child_of_job()
+    return is_called_by_one or _is_for_pool_of_job.get() or is_child_of_job()
 
 
 def is_child_of_job() -> bool:
@@ -58,8 +67,32 @@ class _PickledCall:
 
 
 @cache
-def mark_spawned_children() -> None:
-    """From now on, mark the processes that a job creates with ``spawn`` or ``forkserver``."""
+def mark_children() -> None:
+    """From now on, mark the processes that a job or its pool creates with ``multiprocessing``."""
+    _mark_spawned_children()
+    _mark_workers_of_pools()
+
+
+def _mark_workers_of_pools() -> None:
+    with import_lock:
+        base: Any = import_module("multiprocessing.process").BaseProcess
+    original = base.start
+
+    def start(process: Any) -> None:
+        # A process that was started before has no target, and the original reports that.
+        if getattr(vars(process).get("_target"), "__module__", None) not in _POOL_MODULES:
+            original(process)
+            return
+        queue = process._args[0]  # noqa: SLF001  # A worker's first argument, in both pools.
+        if is_in_job():
+            _queues_of_jobs.add(queue)
+        with _is_for_pool_of_job.set(queue in _queues_of_jobs):
+            original(process)
+
+    base.start = start
+
+
+def _mark_spawned_children() -> None:
     with import_lock:
         spawn: Any = import_module("multiprocessing.spawn")
     original = spawn.get_preparation_data

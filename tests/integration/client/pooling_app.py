@@ -15,7 +15,7 @@ kv = Client(URL)
 has_reported = Event()
 
 
-def task() -> tuple[bool, bool, object]:
+def task(_number: int) -> tuple[bool, bool, object]:
     settings.catch_up()
     is_started = any(each._runner.own_worker() for each in (registration, job))
     with kv.register(f"{PREFIX}/task", "up") as own:
@@ -23,8 +23,12 @@ def task() -> tuple[bool, bool, object]:
 
 
 def report(leadership: Leadership) -> None:
-    with ProcessPoolExecutor(1, context) as pool:
-        kv.put(f"{PREFIX}/report", pool.submit(task).result())
+    with context.Pool(1, maxtasksperchild=1) as recycling:  # Its own thread replaces the worker.
+        results = recycling.map(task, range(2), chunksize=1)
+    tasks_max = None if METHOD == "fork" else 1  # With fork, this pool cannot replace workers.
+    with ProcessPoolExecutor(1, context, max_tasks_per_child=tasks_max) as pool:
+        results += pool.map(task, range(2))
+    kv.put(f"{PREFIX}/report", results)
     has_reported.set()
     leadership.lost.wait()
 

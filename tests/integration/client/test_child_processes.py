@@ -18,4 +18,4 @@ def test_only_children_of_the_application_take_part_until_they_exit(url: str, me
         client.put(f"{name}/settings/rate", 5)
         command = [sys.executable, Path(__file__).with_name("pooling_app.py"), url, name, method]
         subprocess.run(command, check=True, timeout=100)
-        assert client.value(f"{name}/report") == [False, True, {"rate": 5}]
+        assert client.value(f"{name}/report") == [[False, True, {"rate": 5}]] * 4

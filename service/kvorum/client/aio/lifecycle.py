@@ -31,7 +31,7 @@ from kvorum.client.aio.runtime import (
     started,
     wait_for,
 )
-from kvorum.client.child_processes import is_importing_for_job, mark_spawned_children
+from kvorum.client.child_processes import is_importing_for_job, mark_children
 from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import LeaseNotFound
 from kvorum.client.model import Duration
@@ -165,7 +165,7 @@ class Runner[W: Worker]:
         """Implement :meth:`Recipe.start`."""
         self.executor.check_open()
         limit_s = to_seconds(wait_s)
-        mark_spawned_children()
+        mark_children()
         if self.represents_process and is_importing_for_job():
             _log.info("not starting a %s in a child of a job", type(self.recipe).__name__)
             return
