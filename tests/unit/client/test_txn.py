@@ -150,6 +150,7 @@ def test_accessing_unavailable_results_raises() -> None:
     result = calls.txn((), get("a"), ()).read(Response(200, {}, body))
     assert (result.succeeded, result.revision) == (True, 4)
     looks: tuple[Callable[[Any], object], ...] = (list, tuple, len, bool, lambda one: one[0])
-    for look in looks:
+    for look in (*looks, lambda one: one == (), lambda one: None in one):
         with pytest.raises(ClientError, match=r"was applied, .* read the keys again"):
             look(result.results)
+    assert "results=<unavailable: " in repr(result)

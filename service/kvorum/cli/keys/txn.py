@@ -438,6 +438,11 @@ def _show(
         else:
             console.warn(f"kvorum: {unavailable}")
     pairs = list(zip(operations, results, strict=False))
+    if any(_ends_before_limit(operation, result) for operation, result in pairs):
+        missing = (
+            "the transaction was applied, but a get has stopped before its limit, because the "
+            "values exceed about 8 MiB: list the keys outside the transaction"
+        )
     replayed = note_replay(arguments, console, is_replay=done.replayed)
     if arguments.output == "json":
         head = {"succeeded": done.succeeded, "revision": done.revision, "replayed": replayed}
@@ -455,6 +460,14 @@ def _show(
             for item in result.items:
                 console.say(f"{printable_key(item.key)} = {printable(value_text(item))}")
     return missing
+
+
+def _ends_before_limit(operation: Operation, result: OpResult) -> bool:
+    """Return whether a listing has been cut by its size. One without a limit has no result."""
+    if not (isinstance(operation, Get) and result.more):
+        return False
+    limit = msgspec.json.decode(msgspec.json.encode(operation.fields["limit"]))
+    return limit is None or len(result.items) < limit
 
 
 def _result_fields(operation: Operation, result: OpResult) -> dict[str, object]:

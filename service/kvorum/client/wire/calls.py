@@ -367,7 +367,11 @@ class _UnavailableResults(tuple[OpResult, ...]):
     def _raise(self, *_: object) -> NoReturn:
         raise ClientError(f"the transaction was applied, but {self.reason}")
 
-    __getitem__ = __iter__ = __len__ = _raise
+    __getitem__ = __iter__ = __len__ = __contains__ = __eq__ = __ne__ = __add__ = _raise
+    __hash__ = tuple.__hash__
+
+    def __repr__(self) -> str:
+        return f"<unavailable: {self.reason}>"
 
 
 class _CutResults(_UnavailableResults):
@@ -375,8 +379,8 @@ class _CutResults(_UnavailableResults):
 
     __slots__ = ()
     reason = (
-        "a get without a limit selects more than 100 keys: give it a limit of up to 10,000, or "
-        "list the keys outside the transaction"
+        "a get without a limit selects more than 100 keys or about 8 MiB: give it a limit of up to "
+        "10,000, or list the keys outside the transaction"
     )
 
 

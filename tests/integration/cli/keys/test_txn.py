@@ -122,3 +122,11 @@ def test_a_listing_is_cut_only_by_a_given_limit(kvorum: CommandLine, own: str) -
     for limit, count in ((100, 100), (1000, 101)):
         text = f"{listing} --limit {limit}"
         assert len(kvorum("txn", "-o", "raw", stdin=text.encode()).lines) == count
+
+
+def test_a_listing_that_its_size_cuts_before_its_limit_fails(kvorum: CommandLine, own: str) -> None:
+    for number in range(10):
+        kvorum("put", f"{own}{number}", "x" * (1 << 20))
+    cut = kvorum("txn", "-o", "raw", stdin=f"get --prefix {own} --limit 50".encode(), code=1)
+    assert "stopped before its limit" in cut.err
+    kvorum("del", "--prefix", own)
