@@ -2,7 +2,7 @@
 
 msgspec encodes dataclasses, attrs classes, Structs and the standard library's value types.
 pydantic models encode themselves; they are recognised by attribute, so pydantic is never imported.
-Values are read as a mirror reads its settings, by ``typed_settings``.
+Values are read by ``typed_settings``, which also reads the settings of a mirror.
 
 An object with fields is stored only if it can be read back equal. That is checked on every write,
 because aliases, serializers and annotations allow too many ways to lose a field to rule them out.
@@ -15,13 +15,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import PurePath
-from types import NoneType, UnionType
-from typing import TYPE_CHECKING, Any, get_args, get_origin
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.fork_locks import import_lock
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.model import KeyValue
 from kvorum.util.text import printable
 
@@ -165,17 +165,19 @@ def decode(item: KeyValue, kind: Any) -> Any:
 
 
 def _from_json(text: bytes, kind: Any) -> tuple[Any, Problem | None]:
-    if _is_plain(kind):
-        with suppress(ValueError, RecursionError):  # It needs another reading, or is invalid.
-            return msgspec.json.decode(text, type=kind), None
+    try:
+        if (decoder := _plain_decoder(kind)) is not None:
+            return decoder.decode(text), None
+    except Exception as error:  # noqa: BLE001 - the full conversion below reports it, if it remains
+        raise_interruption(error)
     with import_lock:
         from kvorum.client.typed_settings.single_values import from_json  # noqa: PLC0415  # slow import
     return from_json(text, kind)
 
 
-def _is_plain(kind: Any) -> bool:
-    """Return whether JSON that has this type as it is stored is also read as exactly that."""
-    origin, arguments = get_origin(kind) or kind, get_args(kind)
-    is_optional = origin is UnionType and arguments[1:] == (NoneType,)
-    is_json_type = origin in (int, float, bool, str, NoneType, Any, list, dict)
-    return (is_optional or is_json_type) and all(map(_is_plain, arguments))
+@lru_cache(maxsize=256)
+def _plain_decoder(kind: Any) -> msgspec.json.Decoder[Any] | None:
+    with import_lock:  # It also keeps two threads from preparing one type, which msgspec forbids.
+        from kvorum.client.typed_settings.plain_types import decoder_for  # noqa: PLC0415  # slow import
+
+        return decoder_for(kind)

@@ -1,7 +1,8 @@
 """Build settings from the inside out, with msgspec and the classes' own constructors. No I/O.
 
 msgspec converts each scalar, and each collection once its members are built. It would set the
-fields of a dataclass or an attrs class without calling its constructor, so that is called here.
+fields of a dataclass or an attrs class without calling its constructor, so that is called here,
+except for the value of one key (``restoring``).
 Every invalid field is reported, although msgspec stops at the first.
 """
 
@@ -11,21 +12,22 @@ from functools import reduce
 from operator import or_
 from typing import Any
 
-from msgspec import Raw, Struct, ValidationError, json
+from msgspec import Raw, Struct, ValidationError
 
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.rejections import IS_MISSING, Rejection, rejections_in
-from kvorum.client.typed_settings.exact_json import Number
-from kvorum.client.typed_settings.libraries import convert
+from kvorum.client.typed_settings.libraries import convert, strict_decoder
 from kvorum.client.typed_settings.matching import Node
 from kvorum.client.typed_settings.readings import (
     Invalid,
+    as_json,
     as_stored,
     current_reading,
     form_for,
     members_of,
     readings_of,
 )
+from kvorum.client.typed_settings.restoring import can_restore, converted, restore
 from kvorum.client.typed_settings.shapes import Form, Shape
 from kvorum.client.typed_settings.type_hints import (
     Field,
@@ -48,23 +50,17 @@ def build(node: Node, shape: Shape, validate: Callable[[Any], Any] | None = None
 
         return build_model(node, shape, validate)
     if shape.own_type is Raw:
-        return Raw(json.encode(_with_digits(node)))
+        return Raw(as_json(node))
     members = node.members
     if members is None and type(node.value) is shape.own_type:
         return node.value
     if isinstance(members, dict) and shape.form is not None:
         form = form_for(members, shape.form)
-        return _object(node, members, form) if len(form.classes) == 1 else _whole(node, shape)
+        if len(form.classes) > 1:
+            return _whole(node, shape)
+        is_restored = shape.context.is_one_key and can_restore(form.classes[0].origin)
+        return _object(node, members, form, is_restored=is_restored)
     return _scalar(node, shape) if members is None else _collection(node, shape)
-
-
-def _with_digits(node: Node) -> Any:
-    """Return nested values that are encoded as they were stored, apart from white space."""
-    if isinstance(node.members, dict):
-        return {name: _with_digits(member) for name, member in node.members.items()}
-    if isinstance(node.members, list):
-        return list(map(_with_digits, node.members))
-    return Raw(node.value.text) if isinstance(node.value, Number) else node.value
 
 
 def _collection(node: Node, shape: Shape) -> Any:
@@ -102,6 +98,9 @@ def _scalar(node: Node, shape: Shape) -> Any:
     if "scalar" not in shape.validators:
         shape.validators["scalar"] = reduce(or_, map(_without_members, _defined(shape)))
     annotation = shape.validators["scalar"]
+    if shape.context.is_one_key and not shape.is_text:
+        with suppress(ValueError, TypeError):  # It needs another reading.
+            return strict_decoder(annotation).decode(as_json(node))
     *earlier, last = readings_of(node.value, shape)
     for reading in earlier:
         try:
@@ -146,14 +145,15 @@ def _without_members(variant: Variant) -> Any:
 # --- Classes ---------------------------------------------------------------------------------
 
 
-def _object(node: Node, members: dict[str, Node], form: Form) -> Any:
+def _object(node: Node, members: dict[str, Node], form: Form, *, is_restored: bool) -> Any:
     kind = form.classes[0].origin
+    read = _attribute if is_restored else _argument
     values: dict[str, Any] = {}
     rejections: list[Rejection] = []
     for name, field in form.fields.items():
         try:
             if name in members:
-                values[name] = _argument(members[name], form.shapes[name], field)
+                values[name] = read(members[name], form.shapes[name], field)
             elif field.is_required and name in form.main_names and field.parameter not in members:
                 rejections.append(Rejection((name,), IS_MISSING))
         except Invalid as invalid:
@@ -164,6 +164,8 @@ def _object(node: Node, members: dict[str, Node], form: Form) -> Any:
         return _struct(node, members, form, values)
     if not is_data_class(kind):
         return values  # It is a TypedDict.
+    if is_restored:
+        return _restored(node, form, values)
     instance = _call(node, _instantiate, kind, form, values)
     if form.without_init and (rejections := list(_unset_or_replaced(instance, members, form))):
         raise Invalid(rejections)
@@ -178,6 +180,15 @@ def _struct(node: Node, members: dict[str, Node], form: Form, values: dict[str, 
     arguments = {form.fields[name].parameter or "": value for name, value in values.items()}
     arguments.pop("", None)  # the tag
     return _call(node, lambda: kind(**arguments))
+
+
+def _restored(node: Node, form: Form, values: dict[str, Any]) -> Any:
+    state = {form.fields[name].attribute: value for name, value in values.items()}
+    instance = _call(node, restore, form.classes[0].origin, state)
+    for name, field in form.fields.items():
+        if field.is_compared and not hasattr(instance, field.attribute):
+            raise Invalid([Rejection((name,), IS_MISSING)])
+    return instance
 
 
 def _unset_or_replaced(instance: Any, members: dict[str, Node], form: Form) -> Iterator[Rejection]:
@@ -203,6 +214,22 @@ def _instantiate(kind: Any, form: Form, values: dict[str, Any]) -> Any:
 
 
 # --- The converters of attrs -----------------------------------------------------------------
+
+
+def _attribute(node: Node, shape: Shape, field: Field) -> Any:
+    """Return a field's state. A value that has its type is taken for its converter's result."""
+    if field.definition is None or _is_stored_as(node, field.annotation):
+        return build(node, shape)
+    return _call(node, converted, field.definition, _argument(node, shape, field), None)
+
+
+def _is_stored_as(node: Node, annotation: Any) -> bool:
+    try:
+        strict_decoder(annotation).decode(as_json(node))
+    except Exception as error:  # noqa: BLE001 - a nested class can raise anything
+        raise_interruption(error)
+        return False
+    return True
 
 
 def _argument(node: Node, shape: Shape, field: Field) -> Any:

@@ -23,6 +23,11 @@ def convert(value: object, kind: Any) -> Any:
     return msgspec.convert(value, kind, strict=False, str_keys=True, dec_hook=_load_other)
 
 
+def strict_decoder(kind: Any) -> msgspec.json.Decoder[Any]:
+    """Return a decoder that accepts only JSON which has the type as it is stored."""
+    return msgspec.json.Decoder(kind, dec_hook=_load_other)
+
+
 def _load_other(kind: Any, value: Any) -> object:
     """Build a path, or a pydantic model that is nested in a type which msgspec builds."""
     if isinstance(kind, type) and isinstance(value, kind):

@@ -7,12 +7,14 @@ pydantic-settings would do it:
 - ``__`` in a name leads into a nested field.
 - Text is parsed as JSON for a list, a mapping or a nested class.
 
+The value of one key needs the exact names, and keeps text that its field accepts.
+
 A ``BaseSettings`` class changes these rules with its ``model_config``. If any name has its
 ``env_prefix``, a field is also found with that prefix, and an alias with or without it. With
 another ``env_prefix_target``, the names that pydantic-settings reads win.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from enum import Enum
 from typing import Any, NamedTuple
@@ -22,6 +24,9 @@ from msgspec import Struct
 from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.shapes import Context, Form, Shape
 from kvorum.client.typed_settings.type_hints import Field, Variant, config_of, is_settings
+
+_FOR_KEYS: Mapping[str, Any] = {"env_nested_delimiter": "__"}
+_FOR_ONE_KEY: Mapping[str, Any] = {"case_sensitive": True}
 
 
 class Place(Struct, gc=False):
@@ -85,7 +90,8 @@ class Matched:
         self.conflicts: list[tuple[Place, Place]] = []
         self.unknown: list[tuple[Place, Form]] = []
         self._is_settings = is_settings(kind)
-        self._config = config_of(kind) if self._is_settings else {"env_nested_delimiter": "__"}
+        rules = _FOR_ONE_KEY if context.is_one_key else _FOR_KEYS
+        self._config = config_of(kind) if self._is_settings else rules
         self._ignores_empty = self._config.get("env_ignore_empty")
         self._names: dict[Form, tuple[dict[str, _Spelling], dict[str, _Route | None]]] = {}
         self.env_prefix = self._folded(self._config.get("env_prefix", ""))
@@ -118,7 +124,7 @@ class Matched:
         return Node(parsed, place)
 
     def _parsed(self, text: str, shape: Shape) -> object:
-        if shape.is_untyped:
+        if shape.is_untyped or (shape.context.is_one_key and shape.takes_text):
             return text
         if text == self._config.get("env_parse_none_str"):
             return None

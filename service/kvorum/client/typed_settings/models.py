@@ -8,6 +8,7 @@ Importing this module requires pydantic.
 """
 
 from collections.abc import Callable, Iterator
+from decimal import Decimal
 from functools import partial
 from inspect import Parameter
 from typing import Any, NamedTuple
@@ -16,10 +17,12 @@ from pydantic import TypeAdapter, ValidationError, WrapValidator
 
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.rejections import FieldPath, Rejection, is_from_validator, rejections_in
+from kvorum.client.typed_settings.exact_json import Number
 from kvorum.client.typed_settings.libraries import by_name
 from kvorum.client.typed_settings.matching import Node
 from kvorum.client.typed_settings.readings import (
     Invalid,
+    as_json,
     current_reading,
     member_shapes,
     members_of,
@@ -46,10 +49,22 @@ class _Part(NamedTuple):
 
 def build_model(node: Node, shape: Shape, validate: _Validator | None = None) -> Any:
     """Return what ``validate``, or else the annotation, makes of a value. Raise ``Invalid``."""
-    if validate is None:
-        if "whole" not in shape.validators:
-            shape.validators["whole"] = _validator(TypeAdapter(shape.annotations[0]), shape)
-        validate = shape.validators["whole"]
+    if validate is not None:
+        return _with_readings(node, shape, validate)
+    if "whole" not in shape.validators:
+        shape.validators["whole"] = TypeAdapter(shape.annotations[0])
+    adapter = shape.validators["whole"]
+    if shape.context.is_one_key and not _would_round(node, shape):
+        # Only as JSON does a text select the member of a union that has written it, such as the
+        # Decimal of ``float | Decimal``, or the date of ``datetime | date``.
+        try:
+            return adapter.validate_json(as_json(node), **by_name())
+        except Exception as error:  # noqa: BLE001 - it is reported below, if it remains
+            raise_interruption(error)
+    return _with_readings(node, shape, _validator(adapter, shape))
+
+
+def _with_readings(node: Node, shape: Shape, validate: _Validator) -> Any:
     errors: dict[FieldPath, Exception | None] = {}  # For the scalars whose reading is chosen.
     while True:
         try:
@@ -70,6 +85,13 @@ def build_model(node: Node, shape: Shape, validate: _Validator | None = None) ->
         if not is_located and type(error) in map(type, errors.values()):
             raise Invalid([_at(path, own, values) for path, own in errors.items() if own])
         raise Invalid(_located(rejections_in(error, values), node, shape))
+
+
+def _would_round(node: Node, shape: Shape) -> bool:
+    """Return whether a fraction is meant for a ``Decimal``. In JSON, pydantic reads it as float."""
+    if node.members is None:
+        return isinstance(node.value, Number) and isinstance(current_reading(node, shape), Decimal)
+    return any(_would_round(member, inner) for _, member, inner in members_of(node, shape))
 
 
 def source_values(node: Node, shape: Shape) -> Any:

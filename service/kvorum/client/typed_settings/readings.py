@@ -14,6 +14,8 @@ from decimal import Decimal
 from math import isinf
 from typing import Any, Literal
 
+from msgspec import Raw, json
+
 from kvorum.client.rejections import Rejection
 from kvorum.client.typed_settings.exact_json import Number, text_of
 from kvorum.client.typed_settings.matching import Node
@@ -93,6 +95,19 @@ def as_stored(node: Node) -> Any:
     if isinstance(node.members, list):
         return list(map(as_stored, node.members))
     return node.value.value if isinstance(node.value, Number) else node.value
+
+
+def as_json(node: Node) -> bytes:
+    """Return a value as it was stored, apart from white space and the names that were matched."""
+    return json.encode(_with_digits(node))
+
+
+def _with_digits(node: Node) -> Any:
+    if isinstance(node.members, dict):
+        return {name: _with_digits(member) for name, member in node.members.items()}
+    if isinstance(node.members, list):
+        return list(map(_with_digits, node.members))
+    return Raw(node.value.text) if isinstance(node.value, Number) else node.value
 
 
 def members_of(node: Node, shape: Shape) -> Iterator[tuple[Any, Node, Shape]]:

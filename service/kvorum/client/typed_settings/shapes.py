@@ -29,6 +29,12 @@ class Context(NamedTuple):
     """Whether pydantic is told to convert text, and to take a field's name beside its alias."""
     has_one_attempt: bool = False
     """Whether the value is for a settings source, which never learns of a rejection."""
+    is_one_key: bool = False
+    """Whether the value is that of one key, which holds an object's state as ``put`` writes it.
+
+    A mirror's keys are input that people write. A state is not: its names are exact, and a part
+    that has its field's type is neither parsed nor given to a constructor, which could change it.
+    """
 
     def within(self, kind: Any) -> Context:
         return self._replace(config=config_of(kind)) if is_model(kind) else self
@@ -80,6 +86,11 @@ class Shape:
         """Whether text is the only scalar, apart from None, that it takes."""
         scalars = [variant for variant in self._present if not variant.is_container]
         return bool(scalars) and all(variant.is_text for variant in scalars)
+
+    @cached_property
+    def takes_text(self) -> bool:
+        """Whether one of its variants is stored as text of any form."""
+        return any(variant.is_text or variant.is_a(bytes) for variant in self._present)
 
     @cached_property
     def is_collection(self) -> bool:

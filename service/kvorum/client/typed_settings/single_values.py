@@ -33,7 +33,7 @@ def from_json(text: bytes, kind: Any) -> tuple[Any, Problem | None]:
     except ValueError, RecursionError:
         return None, Problem("is not text" if kind is str else "is not valid JSON")
     try:
-        return _built(Matched(data, kind, Context()))
+        return _built(Matched(data, kind, Context(is_one_key=True)))
     except RecursionError:
         return None, Problem("is nested too deeply")
     except NameError as error:  # msgspec resolves all annotations of a Struct.
