@@ -14,6 +14,7 @@ from bench.comparison.full_store import FollowerRestart, Pauses
 from bench.comparison.go_client import LIMITED, SINGLE, ZONES, GoClient, Kubernetes
 from bench.comparison.grpc_watching import deliver_by_grpc
 from bench.comparison.million import Million, Restart
+from bench.comparison.neighbours import Neighbours
 from bench.comparison.secured import Secured
 from bench.comparison.throughput import Throughput
 from bench.comparison.watching import Watching
@@ -61,6 +62,7 @@ def full_plan() -> Sequence[Step]:
         ),
         *_other_loads(),
         *_followers(),
+        Neighbours(),
         *(Secured(load, BASE) for load in ("put", "get")),
         Watching("watch", keys=1000, puts_per_s=1000),
         Watching("fanout", keys=1, puts_per_s=10),
