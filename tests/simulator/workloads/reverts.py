@@ -17,6 +17,7 @@ from typing import cast
 from kvorum.errors import Compacted, InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Access, DeleteOp, PutOp, WriteOp
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.access import Permissions
 from kvorum.node.kv.revert_rules import RevertAction, RevertPosition
@@ -55,7 +56,9 @@ class RevertedChanges(Workload):
         self._numbers: list[int] = []
         self._lease = ""
         self.add_client(self._change_and_revert, pause_s=0.2)
-        self.add_client(self._change, self._replace_lease, self._revert_any, pause_s=0.6)
+        self.add_client(
+            self._change, self._replace_lease, self._revert_any, self._pin_any, pause_s=0.6
+        )
         self.add_client(self._revert_delete_of_ttl, pause_s=1.0)
 
     def check(self, oracle: Oracle) -> None:
@@ -120,6 +123,16 @@ class RevertedChanges(Workload):
     async def _revert_any(self) -> None:
         if self._numbers:
             await self._revert(self.random.choice(self._numbers[-6:]))
+
+    async def _pin_any(self) -> None:
+        """Pin a changeset and abandon it, as a large revert does if its client is killed."""
+
+        async def pin(service: KvService) -> Outcome:
+            await service.formats.require(TEAMS_LEVEL, "a pin")
+            return await service.pin_changeset(self.random.choice(self._numbers[-6:]))
+
+        if self._numbers:
+            await self.attempt(pin)
 
     async def _revert(self, number: int) -> None:
         """Preview a revert and run it, sometimes while another client writes one of its keys."""
