@@ -756,6 +756,11 @@ class StateMachine(StateReads):
         self._level = state.level
         self._connect()
 
+    def replace_table[T](self, table: Table[T], contents: T) -> None:
+        """Give a table of a loaded backup other contents. Assigning to ``users`` would not."""
+        self._contents[table] = contents
+        self._connect()
+
     def freeze(self, *, with_past: bool = True) -> FrozenState:
         """Return a point-in-time view of the state for a snapshot. Only one may be open.
 

@@ -22,7 +22,7 @@ from kvorum.mvcc.changes import are_same_users, lasting_users
 from kvorum.mvcc.commands import AddRole, AddUser, Change, GrantRole, Mode, SetMode, SetPassword
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.users import UsersBlock
+from kvorum.mvcc.tables.users import USERS, UsersBlock
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Passwords
 from kvorum.raft.types import EntryId, Index
@@ -132,8 +132,8 @@ def with_users_of(backup: Backup, known: KnownUsers) -> Backup:
     # A generation is a log index, which a later change of the password must not repeat.
     users = (replace(user, generation=min(user.generation, index)) for user in block.users)
     table.load(users, block.roles, _moved(block.tokens, known.time_ms, machine.time_ms))
-    machine.users = table
     machine.apply_level(index, table.least_level)
+    machine.replace_table(USERS, table)
     digest = hashlib.sha256(backup.digest.encode() + msgspec.msgpack.encode(table.view()))
     head = replace(backup.head, last=EntryId(backup.head.last.term, Index(index)))
     return replace(backup, head=head, digest=digest.hexdigest())

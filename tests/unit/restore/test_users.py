@@ -103,6 +103,15 @@ def test_tokens_keep_the_time_that_they_had_left() -> None:
     assert ends_ms == {"leaked": 0, "long": machine.time_ms + 4000}
 
 
+def test_the_new_cluster_starts_with_the_newer_users() -> None:
+    later = after_a_revocation()
+    later.do(AddUser("bob", "hash"))
+    machine = with_users_of(backup_of(secured()), known(later)).machine
+    machine.rebase(1000)
+    assert "bob" in machine.users.users
+    assert not machine.users.tokens.by_id
+
+
 def test_the_digest_differs_exactly_if_the_users_do() -> None:
     ahead = after_a_revocation()
     ahead.do(AddToken("login", "ann", b"l", idle_ms=5000))
