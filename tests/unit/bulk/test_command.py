@@ -24,6 +24,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
             ok(items=[], more=False, revision=1),
             problem_response(404, "key-not-found", "the prefix has no base"),
             ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
+            ok(items=[]),  # the quotas of prefixes
             *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks
             first,
             problem_response(507, "full", "the store is full"),
