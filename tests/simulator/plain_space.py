@@ -16,7 +16,7 @@ type Sizes = Mapping[bytes, int]
 type User = bytes | str
 """Whatever uses space: a folder, or the leases of the user with this name."""
 
-_INTERNAL = (b"_locks/", b"_elections/", b"_mirrors/")
+_INTERNAL = (b"_locks/", b"_elections/", b"_mirrors/", b"_backups/", b"_deploy_bases/", b"_moves/")
 
 
 def folder(key: bytes) -> bytes:

@@ -13,8 +13,13 @@ from typing import Final
 
 from kvorum.mvcc.types import Consumer, Row
 
-INTERNAL_FOLDERS: Final = frozenset((b"_locks/", b"_elections/", b"_mirrors/"))
-"""The folders that have an allowance of their own even if they are empty when the store fills."""
+INTERNAL_FOLDERS: Final = frozenset(
+    (b"_backups/", b"_deploy_bases/", b"_elections/", b"_locks/", b"_mirrors/", b"_moves/")
+)
+"""The folders that have an allowance of their own even if they are empty when the store fills.
+
+Changing them needs a new format level.
+"""
 OWN_SHARES_MAX: Final = 1024
 """Once this many consumers have used the reserve, further folders count as new ones."""
 POOLED_MAX: Final = 256
