@@ -289,6 +289,9 @@ class Replay:
         for frame in frames:
             if head.index <= self._index:
                 continue
+            if is_whole and isinstance(frame, LeaseOwners | Declared):
+                # The cluster may have been upgraded since the full backup.
+                self._level = max(self._level, TEAMS_LEVEL)
             if isinstance(frame, Events):
                 newest = self._add_events(frame, head, received, newest)
             elif isinstance(frame, LeaseOwners):
@@ -384,8 +387,6 @@ class Replay:
         users.load(self.users.users, self.users.roles, self.users.tokens)
         store.time_ms = self._log_ms
         outcomes = OutcomeTable(now_ms=self._log_ms)
-        if self._retained.has_declared:
-            self._level = max(self._level, TEAMS_LEVEL)
         if self._level >= TEAMS_LEVEL:
             self._inherited[RETENTION] = self._retained.retention
             # The new cluster adds the limits of its histories, and counts the keys.
@@ -409,4 +410,6 @@ class Replay:
         ttl_ms, deadline_ms, owner = self._leases.get(lease_id, (UNKNOWN_TTL_MS, 0, ""))
         restarted_ms = self._log_ms + ttl_ms
         is_kept = is_implicit(lease_id) and self._log_ms < deadline_ms < restarted_ms
+        if self._level < TEAMS_LEVEL:  # The point is inside the first batch after the upgrade.
+            owner = ""
         return lease_id, ttl_ms, deadline_ms if is_kept else restarted_ms, owner

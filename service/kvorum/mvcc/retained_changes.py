@@ -71,8 +71,6 @@ class RetainedReplay:
     ) -> None:
         self.quotas = quotas
         self.retention = Retention([table.copy() for table in tables])
-        self.has_declared = False
-        """Whether any batch had declarations, which those of format level 11 do not."""
         self._start_batch()
 
     def _start_batch(self) -> None:
@@ -87,7 +85,7 @@ class RetainedReplay:
 
     def add_frame(self, frame: RetainedFrame) -> None:
         if isinstance(frame, Declared):
-            self._declared, self.has_declared = frame, True
+            self._declared = frame
             self._attributions.charged_after = frame.charged_after
         elif isinstance(frame, Authors):
             for run in frame.rows:

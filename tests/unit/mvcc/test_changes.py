@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, FutureRevision
+from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.changes import (
     END,
     UNKNOWN_TTL_MS,
@@ -29,14 +30,18 @@ from kvorum.mvcc.commands import (
     DeleteUser,
     LeaseGrant,
     LeaseRevoke,
+    Mode,
     Put,
     PutOp,
+    SetMode,
+    SetRetention,
     Stamp,
     Txn,
     encode_command,
 )
 from kvorum.mvcc.commands import encode_batch as encode_entry
 from kvorum.mvcc.event_history import NOT_HELD
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.interface import BLOCK_ITEMS
 from tests.support.mvcc.frozen_blocks import copy_of
@@ -60,6 +65,9 @@ class Followed:
         self.stamp = replace(self.stamp, time_ms=self.stamp.time_ms + later_ms)
         entry = encode_entry([encode_command(command)], self.stamp, self.machine.applied_index)
         self.machine.apply(self.machine.applied_index + 1, entry)
+
+    def upgrade(self, level: int) -> None:
+        self.machine.apply_level(self.machine.applied_index + 1, level)
 
     def put(self, key: bytes, later_ms: int = 100, **fields: object) -> None:
         self.apply(Put(next(self.ids), key, b"1", **fields), later_ms)
@@ -251,3 +259,38 @@ def test_changes_outside_the_history_are_rejected() -> None:
         followed.machine.store.timed_events(1)
     with pytest.raises(FutureRevision):
         followed.machine.store.timed_events(5)
+
+
+@pytest.mark.parametrize("is_last_write", [True, False])
+def test_a_lease_with_an_owner_is_restored_on_a_backup_from_before_the_upgrade(
+    *, is_last_write: bool
+) -> None:
+    followed = Followed()
+    followed.apply(ChangeUsers("add", AddUser("root", "", ("root",))))
+    followed.apply(ChangeUsers("enable", SetMode(Mode.ON)))
+    followed.poll()
+    followed.upgrade(TEAMS_LEVEL)
+    followed.apply(LeaseGrant(f"{prefix_of(0)}grant", "held", 60_000))
+    followed.put(b"lock", lease="held")
+    revision = followed.machine.revision
+    if not is_last_write:
+        followed.put(b"later")
+    followed.poll()
+    lease = followed.restored(revision).lease("held")
+    assert lease is not None
+    assert lease.owner == ("root" if is_last_write else "")
+
+
+def test_a_point_just_before_the_upgrade_keeps_the_declarations_of_its_full_backup() -> None:
+    followed = Followed()
+    followed.upgrade(CHANGESETS_LEVEL)
+    followed.apply(SetRetention("retain", b"shop/", 1 << 20, age_s_max=1))
+    followed.base = copy_of(followed.machine, with_past=False)
+    followed.put(b"shop/a")
+    followed.put(b"shop/a", later_ms=60_000)  # The first change leaves the history.
+    followed.poll()
+    revision = followed.machine.revision
+    followed.upgrade(TEAMS_LEVEL)
+    followed.put(b"shop/a")
+    followed.poll()
+    assert followed.restored(revision).declarations == followed.machine.declarations

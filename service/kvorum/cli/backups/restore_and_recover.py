@@ -334,7 +334,8 @@ so that the cluster can never accept a write again.
 
   May be lost        acknowledged writes that {node} had not received
   May be applied     writes that got a 504 response, or no response
-  Ends               the history of keys, also of retained prefixes, and every login
+  Ends               every login, and the history of keys outside retained prefixes
+                     (below format level 12, also inside them)
   Must stay stopped  all other nodes of the old cluster: their data cannot be merged
 
 If several nodes survived, use the one with the most up-to-date log.
