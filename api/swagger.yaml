@@ -3414,6 +3414,217 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /holders:
+    get:
+      tags:
+      - locks
+      summary: List locks, semaphores and elections with their holders
+      description: Returns those that you may read. For the next page, pass `cursor` with the same `prefix`.
+        A page can end before `limit` if it has thousands of holders and waiters.
+      operationId: listHolders
+      parameters:
+      - name: prefix
+        in: query
+        required: false
+        description: List only the names that start with this.
+        schema:
+          type: string
+          minLength: 1
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous page.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A page of elections, followed by locks and semaphores, ordered by percent-encoded
+            name.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/HoldersAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                items:
+                - kind: election
+                  name: reports/daily
+                  holders:
+                  - lease: worker-7
+                    token: 42
+                    preview: '"w7"'
+                  waiters:
+                  - lease: worker-7
+                    token: 42
+                    preview: '"w7"'
+                  waiting: 0
+                cursor: null
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    delete:
+      tags:
+      - locks
+      summary: Release another client's acquisition
+      description: Returns 409, and changes nothing, if the acquisition with this `token` has ended, even
+        if its lease holds the lock again. The lease and its other keys are kept.
+      operationId: releaseHolder
+      parameters:
+      - name: kind
+        in: query
+        required: true
+        description: What is held.
+        example: lock
+        schema:
+          type: string
+          enum:
+          - lock
+          - semaphore
+          - election
+      - name: name
+        in: query
+        required: true
+        description: Its name.
+        example: reports
+        schema:
+          type: string
+          minLength: 1
+      - name: lease
+        in: query
+        required: true
+        description: The lease of the lock waiter or candidate.
+        example: worker-7
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9._-]{1,64}$
+      - name: token
+        in: query
+        required: true
+        description: The fencing token of the acquisition.
+        example: 42
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The acquisition was released.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/HolderReleaseAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, and the write changed a key.
+              schema:
+                type: integer
+                format: int64
+              example: 46
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /auth/login:
     post:
       tags:
@@ -6527,6 +6738,31 @@ components:
       - isLeader
       - leaderId
       - requestId
+    Acquisition:
+      title: Acquisition
+      description: A holder or a waiter.
+      type: object
+      properties:
+        lease:
+          description: Its lease.
+          examples:
+          - worker-7
+          type: string
+        token:
+          description: Its fencing token.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        preview:
+          description: The first 200 characters of its value, as JSON text.
+          examples:
+          - '"w7"'
+          type: string
+      required:
+      - lease
+      - token
+      - preview
     BatchBody:
       title: BatchBody
       description: Writes to apply atomically. The body may have twice VALUE_BYTES_MAX bytes plus 1 MiB.
@@ -7520,6 +7756,41 @@ components:
       - id
       - ttlSeconds
       - revision
+    HeldQueue:
+      title: HeldQueue
+      description: A lock, semaphore or election, with its holders and its first waiters, in order.
+      type: object
+      properties:
+        kind:
+          enum:
+          - election
+          - lock
+          - semaphore
+        name:
+          description: Its name.
+          examples:
+          - reports/daily
+          type: string
+        holders:
+          type: array
+          items:
+            $ref: '#/components/schemas/Acquisition'
+        waiters:
+          type: array
+          items:
+            $ref: '#/components/schemas/Acquisition'
+        waiting:
+          description: Number of waiters, of which at most 20 are listed.
+          examples:
+          - 0
+          type: integer
+          format: int64
+      required:
+      - kind
+      - name
+      - holders
+      - waiters
+      - waiting
     HistoryItem:
       title: HistoryItem
       description: One write or deletion of a key.
@@ -7738,6 +8009,72 @@ components:
       - retainedPrefixes
       - items
       - more
+    HolderReleaseAnswer:
+      title: HolderReleaseAnswer
+      description: The acquisition was released.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - revision
+    HoldersAnswer:
+      title: HoldersAnswer
+      description: A page of elections, followed by locks and semaphores, ordered by percent-encoded name.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/HeldQueue'
+        cursor:
+          description: Continues the listing. It is null on the last page.
+          examples:
+          - null
+          anyOf:
+          - type: string
+          - type: 'null'
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - items
+      - cursor
     IncrementAnswer:
       title: IncrementAnswer
       description: The increment is committed and applied.

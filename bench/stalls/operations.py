@@ -200,6 +200,10 @@ def _rest_queues(sizes: Sizes, kind: str) -> Iterator[Operation]:
     if kind == "Election":
         yield _get("observeElection", f"{path}/observe", is_endless=True)
         yield Operation("proclaim", lambda n: Rest("PUT", path, {"lease": lease_id(1), "value": n}))
+    else:
+        yield _get("listHolders", "/holders")
+        ended = f"/holders?kind=lock&name=crowded&lease={lease_id(1)}&token=1"
+        yield Operation("releaseHolder", lambda _: Rest("DELETE", ended), errors=("409",))
     yield Operation(leave, lambda n: Rest("DELETE", f"{path}?lease={lease(n)}"))
 
 

@@ -43,7 +43,7 @@ TOPICS = {
         "compact",
     ),
     "History": ("history", "revert", "rollback", "retention"),
-    "Leases and locks": ("lease", "lock", "elect"),
+    "Leases and locks": ("lease", "lock", "locks", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
     "Cluster": ("status", "top", "check", "selftest", "member", "transfer"),

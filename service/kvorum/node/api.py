@@ -17,6 +17,7 @@ from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.authenticator import SERVICES_MAX, Authenticator
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.consensus.timeline import Path
+from kvorum.node.kv.holders import QueueName
 from kvorum.node.kv.locks import (
     Item,
     LeaderWatch,

@@ -17,6 +17,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
+from kvorum.node.kv.holders import Holders
 from kvorum.node.kv.locks import LockService
 from kvorum.node.kv.quotas import QuotaAdmin
 from kvorum.node.kv.retention import RetentionAdmin
@@ -90,7 +91,7 @@ class KvService(ReadWriteService):
         self.readiness = status.readiness
         self.accounts = status.accounts
 
-    # These six refer to the service. Stored, they would keep it in memory after its last use.
+    # These refer to the service. Stored, they would keep it in memory after its last use.
 
     @property
     def users(self) -> AuthAdmin:
@@ -103,6 +104,10 @@ class KvService(ReadWriteService):
     @property
     def elections(self) -> LockService:
         return LockService(b"_elections/", self, self._lock_queues)
+
+    @property
+    def holders(self) -> Holders:
+        return Holders(self._machine, self._permissions.may_read, self, self._lock_queues)
 
     @property
     def quotas(self) -> QuotaAdmin:

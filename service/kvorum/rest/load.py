@@ -27,6 +27,7 @@ _DATA_ROUTES: Final = (
     "/txn",
     "/batch",
     "/leases",
+    "/holders",
     "/compact",
     "/quotas",
     "/retention",

@@ -141,6 +141,7 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest(f"POST /changesets/{mistake['revision']}/revert")
     await rest("GET /usage?prefix=r/")
     await rest("GET /verdicts?prefix=r/")
+    await rest("GET /holders")
     await rest.stream("/watch?prefix=r/")
     await rest.stream(f"/watch?prefix=r/&previous=true&fromRevision={page['revision'] - 5}")
     await rest.stream(f"/changes?after={page['revision'] - 5}")

@@ -140,6 +140,7 @@ setTimeout(() => button.click());
 
 
 def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.Client) -> None:
+    page.expects_failures = True
     holder, waiter = (
         store.post(
             "/locks/stuck", json={"ttlSeconds": 600, "value": value, "waitSeconds": 0}
@@ -149,26 +150,63 @@ def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.C
     store.put("/key/services/web-1", json={"value": 1, "lease": holder["lease"]})
     page.open("locks")
     page.button_after("stuck", "Release…").click()
-    page.sees('stuck is held by "web-1"', 'passes to "web-2"', "2 keys are", "services/web-1")
+    page.sees('stuck is held by "web-1"', 'passes to "web-2"')
     assert page.violations() == []
     page.write("[name=message]", "web-1 hangs")
-    store.put("/key/later/web-1", json={"value": 1, "lease": holder["lease"]})
-    page.click("Release")
-    page.sees("More keys were attached", "3 keys are", "later/web-1")
     page.browser.execute_script(_DOUBLE_CLICK, page.button("Release"))
     page.wait("the holder is gone", lambda: "web-1" not in page.text)
     assert page.browser.execute_script("return deletes") == 1
     assert store.get("/locks/stuck").json()["holder"]["value"] == "web-2"
-    assert messages(store, "services/") == ["web-1 hangs", None]
+    assert messages(store, "_locks/stuck/")[0] == "web-1 hangs"
+
+    # The lease has stayed. It gains a key while the dialog that revokes it is open.
+    page.button_after(holder["lease"], "Revoke…").click()
+    page.sees("1 key is deleted", "services/web-1")
+    page.write("[name=message]", "web-1 is gone")
+    store.put("/key/later/web-1", json={"value": 1, "lease": holder["lease"]})
+    page.click("Revoke")
+    page.sees("More keys were attached", "2 keys are", "later/web-1")
+    page.click("Revoke")
+    page.wait("the lease is gone", lambda: holder["lease"] not in page.text)
+    assert messages(store, "services/") == ["web-1 is gone", None]
 
     # The next holder gives up the lock, and acquires it again, while the dialog is open.
     page.button_after("stuck", "Release…").click()
-    page.sees('stuck is held by "web-2"', "1 key is")
+    page.sees('stuck is held by "web-2"')
     store.delete("/locks/stuck", params={"lease": waiter["lease"]}).raise_for_status()
     store.post("/locks/stuck", json={"lease": waiter["lease"]}).raise_for_status()
     page.click("Release")
-    page.sees("has already ended. Nothing was revoked.")
+    page.sees("has already ended, so nothing was released")
+    assert store.get("/locks/stuck").json()["holder"]["lease"] == waiter["lease"]
     store.delete(f"/leases/{waiter['lease']}").raise_for_status()
+
+
+def test_a_lock_beyond_the_first_thousand_entries_shows_its_holder(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    leases = [f"many-{number}" for number in range(8, 0, -1)]  # The holder's key sorts last.
+    for lease in leases:
+        store.post("/leases", json={"id": lease, "ttlSeconds": 600}).raise_for_status()
+        store.post("/locks/many-report", json={"lease": lease, "value": lease}).raise_for_status()
+    keys = [f"_locks/many-a-{number:03}/many-1" for number in range(996)]
+    for batch in (keys[:500], keys[500:]):
+        puts = [{"put": {"key": key, "value": None, "lease": "many-1"}} for key in batch]
+        store.post("/txn", json={"then": puts}).raise_for_status()
+    page.open("locks")
+    page.write("[name=prefix]", "many-")
+    page.sees("many-a-099")
+    page.click("Next page")
+    page.sees("many-a-100", "many-a-199")
+    page.click("Previous page")
+    page.sees("many-a-000")
+    page.write("[name=prefix]", "many-r")
+    page.button_after("many-report", "Release…").click()
+    page.sees("7 waiting", 'is held by "many-8"', 'passes to "many-7"')
+    page.click("Release")
+    page.sees("6 waiting")
+    assert store.get("/locks/many-report").json()["holder"]["lease"] == "many-7"
+    for lease in leases:
+        store.delete(f"/leases/{lease}").raise_for_status()
 
 
 def test_a_semaphore_lists_its_holders_by_process(page: ConsolePage, store: httpx.Client) -> None:

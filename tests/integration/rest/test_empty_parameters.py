@@ -122,6 +122,7 @@ EXAMPLES: dict[str, list[Request]] = {
     "grantLease": bodies({"ttlSeconds": 60}),
     "acquireLock": bodies({"lease": "held"}),
     "releaseLock": queries({"lease": "held"}),
+    "releaseHolder": queries({"kind": "lock", "name": "a", "lease": "held", "token": 4}),
     "campaign": bodies({"lease": "held"}),
     "proclaim": bodies({"lease": "held", "value": 1}),
     "resign": queries({"lease": "held"}),
@@ -253,6 +254,7 @@ LISTINGS = ("listKeys", "listLeases", "listUsers", "listRoles", "listTokens", "l
 NEEDS = {
     "findLock": "acquireLock",
     "releaseLock": "acquireLock",
+    "releaseHolder": "acquireLock",
     "findElection": "campaign",
     "proclaim": "campaign",
     "resign": "campaign",

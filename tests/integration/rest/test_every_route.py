@@ -121,6 +121,8 @@ ROWS = (
     Row("GET", "/locks/a", (READ, LOCK)),
     Row("POST", "/locks/a", (BOTH, LOCK), {"ttlSeconds": 60}),
     Row("DELETE", "/locks/a?lease=free", (WRITE, LOCK)),
+    Row("GET", "/holders"),
+    Row("DELETE", "/holders?kind=lock&name=a&lease=free&token=1", (BOTH, LOCK)),
     Row("GET", "/elections", (READ, prefix_range(b"_elections/"))),
     Row("GET", "/elections/a", (READ, ELECTION)),
     Row("GET", "/elections/a/observe", (READ, ELECTION)),

@@ -69,6 +69,7 @@ ITS_COMMANDS = (
     "lock a -- ls",
     "elect a -- ls",
     "lease list",
+    "locks list",
     "login",
     "logout",
     "whoami",

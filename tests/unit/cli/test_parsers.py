@@ -80,6 +80,7 @@ def test_all_exit_codes_are_listed() -> None:
 ONE_OF_EACH_GROUP = (
     "auth status",
     "lease list",
+    "locks list",
     "member list",
     "retention list",
     "role list",

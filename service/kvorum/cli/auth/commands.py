@@ -6,6 +6,8 @@ from functools import partial
 from math import inf
 from typing import TypedDict
 
+from msgspec.structs import replace
+
 from kvorum.cli.auth.applications import lock_prefixes
 from kvorum.cli.auth.passwords import PasswordReader
 from kvorum.cli.credentials import Connection, Logins, password_file_of
@@ -289,12 +291,24 @@ def run_grant_permission(
         )
     prefixes = _lock_prefixes(arguments)
     grant = partial(client.users.roles.grant, arguments.name, arguments.access)
+    grants = [partial(grant, **_keys(arguments)), *(partial(grant, prefix=one) for one in prefixes)]
     run = _PermissionsRun(arguments, console)
     with run.running(is_enabled=bool(prefixes)):
-        role = run.send(partial(grant, **_keys(arguments)))
-        for prefix in prefixes:
-            role = run.send(partial(grant, prefix=prefix))
+        role = client.users.roles.show(arguments.name)
+        for request in grants:
+            before, role = role, run.send(request)
+            for lost in _narrowed(before, role):
+                console.warn(
+                    f"kvorum: this took access away, because it replaced the permission to "
+                    f"{permission_text(lost)}. To allow reads and writes, grant `both`."
+                )
     return Result(role, role_text(role))
+
+
+def _narrowed(before: Role, after: Role) -> list[Permission]:
+    """Return the permissions that a grant has replaced with ones that do not include them."""
+    kept = set(after.permissions)
+    return [one for one in before.permissions if not {one, replace(one, access="both")} & kept]
 
 
 @with_client

@@ -72,7 +72,8 @@ examples:
 """
 
 ROLE = """\
-Manage roles. A role grants read or write permission on keys, prefixes or ranges.
+Manage roles. A role grants read or write permission on keys, prefixes or ranges. A grant replaces
+the role's permission on exactly the same keys.
 
 examples:
   kvorum role add jobs

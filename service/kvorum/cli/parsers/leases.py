@@ -7,11 +7,12 @@ from kvorum.cli.declarations import (
     duration_s,
     flag,
     may_be_empty,
+    number,
     optional,
     required,
 )
 from kvorum.cli.parsers.common import ClientArguments, Commands
-from kvorum.cli.parsers.keys import REQUEST_ID, TextArguments, WriteArguments
+from kvorum.cli.parsers.keys import MESSAGE, REQUEST_ID, TextArguments, WriteArguments
 
 LEASE = """\
 Manage leases. A lease expires after its time to live (TTL) unless it is renewed. Keys attached to
@@ -86,6 +87,33 @@ examples:
   kvorum lock backup --wait 5m --ttl 30s -- ./backup.sh
   kvorum lock backup                              # hold it until Ctrl-C
   kvorum lock backup --show                       # exit code 3 if the lock is free
+"""
+
+LOCKS = """\
+List and release the locks, semaphores and elections that other clients hold.
+
+examples:
+  kvorum locks list
+  kvorum locks release reports/daily 42
+"""
+
+LIST_LOCKS = """\
+List the holders of the locks, semaphores and elections that you may read. -o json adds the first
+20 waiters of each.
+
+examples:
+  kvorum locks list
+  kvorum locks list reports/
+"""
+
+RELEASE_LOCK = """\
+Release the acquisition of NAME that has the fencing token TOKEN, as `kvorum locks list` shows it.
+If that acquisition has ended, nothing is released. The holder's lease and its other keys stay.
+
+Stop a holder that is still running first. It can overlap with the next one until it notices.
+
+examples:
+  kvorum locks release reports/daily 42 -m "worker 7 hangs"
 """
 
 ELECT = """\
@@ -163,6 +191,21 @@ class LockArguments(ClientArguments):
         default="kill",
     )
     command_line: Argument[list[str]]
+
+
+_locks = COMMANDS.group("locks", "list and release what other clients hold", LOCKS)
+
+
+@_locks.add("list", "list holders", LIST_LOCKS, ".keys.holders:run_list")
+class ListLocksArguments(ClientArguments):
+    prefix = optional("PREFIX", "list only the names that start with PREFIX", default="")
+
+
+@_locks.add("release", "release an acquisition", RELEASE_LOCK, ".keys.holders:run_release")
+class ReleaseLockArguments(ClientArguments):
+    name = required("NAME")
+    fencing_token = required("TOKEN", "fencing token of the holder", type=number("token"))
+    message = MESSAGE
 
 
 @COMMANDS.add(

@@ -323,6 +323,18 @@ def check_no_import_or_export_is_partial(shop: CommandLine, tmp_path: Path) -> N
     assert shop("ls", "shop/", "--keys-only").lines == ["shop/a"]
 
 
+def test_a_grant_reports_the_access_that_it_takes_away(node: NodeProcess) -> None:
+    node.start()
+    run = command_line(node)
+    run("role", "add", "shop")
+    selection = ("--prefix", "shop/", "--with-locks")
+    assert run("role", "grant", "shop", "read", *selection).err == ""
+    narrowed = run("role", "grant", "shop", "write", *selection).err
+    assert "replaced the permission to read shop/*" in narrowed
+    assert narrowed.count("this took access away") == 3
+    assert run("role", "grant", "shop", "both", *selection).err == ""
+
+
 def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)

@@ -108,6 +108,22 @@ class TestLock:
             assert ended(lock) == (code, "", "")
         assert holder_of(kvorum, "locks", name) is None
 
+    def test_is_listed_and_released_by_an_operator(self, kvorum: CommandLine, name: str) -> None:
+        with kvorum.started("lock", name, "--ttl", "3s", "-o", "json") as process:
+            held = json.loads(line_of(process))
+            token = held["token"]
+            _, row = kvorum("locks", "list", name).out.splitlines()
+            assert row.split()[:5] == [name, "lock", str(token), held["lease"], "0"]
+            [listed] = kvorum("locks", "list", name, "-o", "json").json_lines
+            assert listed["holders"][0]["token"] == token
+            wrong = kvorum("locks", "release", name, str(token + 1), code=3)
+            assert "nothing was released" in wrong.err
+            released = kvorum("locks", "release", name, str(token), "-m", "it hangs")
+            assert f"released the lock {name}" in released.out
+            code, _, err = ended(process)
+        assert (code, "lost the lock" in err) == (1, True)
+        assert kvorum("locks", "list", name, "-o", "raw").out == ""
+
     def test_show_prints_the_holder(self, kvorum: CommandLine, name: str) -> None:
         assert f"lock {name} is not held" in kvorum("lock", name, "--show", code=3).err
         with kvorum.started("lock", name, "-o", "json") as process:
