@@ -27,6 +27,7 @@ from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.stdio import EXIT_CODES, Console, Exit
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option
+lazy from kvorum.cli.parsers.changes import ImportArguments, is_cluster_optional
 
 TOPICS = {
     "Keys": (
@@ -221,8 +222,13 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
     given, connection = cast("ConnectionOptions", arguments), None
     if arguments.needs_cluster:
         is_signing_in = arguments.command in _SIGNING_IN
+        is_optional = arguments.command == "import" and is_cluster_optional(
+            cast("ImportArguments", arguments)
+        )
         try:
-            connection = Connection.of(given, environ, is_signing_in=is_signing_in)
+            connection = Connection.of(
+                given, environ, is_signing_in=is_signing_in, is_optional=is_optional
+            )
         except InvalidRequest as error:
             parser.error(str(error))
     invocation = Invocation(words, _connection_words(given))

@@ -88,19 +88,35 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     is_signing_in: bool  # the command is `login` or `logout`
     socket_file: str | None
     admin_socket: Path | None = None  # to use as soon as it exists
+    why_unusable: str = ""  # only for a command that also works without a cluster
 
     @classmethod
     def of(
-        cls, given: ConnectionOptions, environ: Mapping[str, str], *, is_signing_in: bool
+        cls,
+        given: ConnectionOptions,
+        environ: Mapping[str, str],
+        *,
+        is_signing_in: bool,
+        is_optional: bool,
     ) -> Self:
-        """Read from the environment what no option has set. Raises InvalidRequest."""
+        """Read from the environment what no option has set. Raises InvalidRequest.
+
+        If the cluster is optional, an empty variable sets ``why_unusable`` instead. CI systems
+        give empty secrets to a pull request from a fork.
+        """
         environment = Environment(environ)
-        environment.reject_empty(
-            has_endpoints=bool(given.endpoint),
-            has_cluster_uid=bool(given.cluster_uid),
-            has_caller=bool(given.as_user or given.token_file),
-            has_certificate=bool(given.cert_file),
-        )
+        why_unusable = ""
+        try:
+            environment.reject_empty(
+                has_endpoints=bool(given.endpoint),
+                has_cluster_uid=bool(given.cluster_uid),
+                has_caller=bool(given.as_user or given.token_file),
+                has_certificate=bool(given.cert_file),
+            )
+        except InvalidRequest as error:
+            if not is_optional:
+                raise
+            why_unusable = str(error)
         if given.as_user and given.token_file:
             raise InvalidRequest("give --user or --token-file, not both")
         is_named = given.endpoint or environ.get("KVORUM_ENDPOINT")
@@ -120,6 +136,7 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
             password_owner=environment.password_owner,
             is_signing_in=is_signing_in,
             socket_file=socket_in(endpoints),
+            why_unusable=why_unusable,
         )
         if is_named:
             return connection

@@ -119,6 +119,23 @@ class TestProperties:
     def test_errors(self, text: str | bytes, words: str) -> None:
         assert words in error_of(text, "properties")
 
+    @pytest.mark.parametrize("separator", ["#---\n", "!--- \r\n", "\n#---\n# dev\n"])
+    @pytest.mark.parametrize("name", ["port", "debug"])
+    def test_the_profiles_of_spring_are_not_merged(self, separator: str, name: str) -> None:
+        condition = "spring.config.activate.on-profile"
+        text = f"port=1\n{separator}{condition}=dev\n{name}=2\n"
+        error = error_of(text, "properties")
+        assert f"line {2 + separator.count('\n')}: {condition} applies" in error
+        assert "Choose one with --document N" in error
+        assert values(text, "properties", document=1) == {"port": "1"}
+        assert values(text, "properties", document=2) == {condition: "dev", name: "2"}
+        assert "no document 3: the file has 2" in error_of(text, "properties", document=3)
+
+    def test_other_dashes_are_comments(self) -> None:
+        assert values("a=1\n#---\nb=2\n", "properties") == {"a": "1", "b": "2"}
+        text = "#---\na=1\n# title\n#---\nb=2\n#----\n #---\nc=3\n#---\nd=4"
+        assert values(text, "properties", document=1) == {"a": "1", "b": "2", "c": "3"}
+
     @given(st.dictionaries(NAMES | TRICKY.filter(bool), TEXTS))
     def test_round_trip(self, pairs: dict[str, str]) -> None:
         assert values(javaproperties.dumps(pairs, timestamp=False), "properties") == pairs
@@ -138,12 +155,29 @@ class TestIni:
     def test_a_possible_comment_stays_in_the_value_with_a_warning(self) -> None:
         source = source_of("a = 1 ; note\nb = #f80\nc = x;y\nd = 1\t# note\n", "ini")
         assert next(source.entries()) == Entry(0, "a", b'"1 ; note"')
-        assert "the value of a, d. If" in source.warning
+        (warning,) = source.warnings
+        assert "the value of a, d. If" in warning
+
+    def test_quotes_stay_in_the_value_with_a_warning(self) -> None:
+        source = source_of('a = "UTF-8"\nb = "x" or "y"\nc = \'1\'\nd = 5"\ne = ""\n', "ini")
+        assert next(source.entries()) == Entry(0, "a", rb'"\"UTF-8\""')
+        (warning,) = source.warnings
+        assert "the quotes are part of the value of a, c, e. " in warning
+
+    def test_a_comment_is_no_part_of_a_section(self) -> None:
+        assert values("[a] ; as [b]\nx=1\n[c[0]]\ny=2\n", "ini") == {"a/x": "1", "c[0]/y": "2"}
+
+    @pytest.mark.parametrize("value", ["\nA = 1\nB = 2", "A=1\nB=2", "a\nb==1\nc>=2", "a\n[1, 2]"])
+    def test_a_value_may_have_several_lines(self, value: str) -> None:
+        assert values("x = " + value.replace("\n", "\n  "), "ini") == {"x": value}
 
     @pytest.mark.parametrize(
         ("text", "words"),
         [
             ("[a]\nb=1\nb=2", "line 3: b is set twice"),
+            ("[a]\nb=1\n  c=2", "an indented line would become part of the value of a/b."),
+            ("[a]\n\tb=1\n\n  c.d = 2", "part of the value of a/b."),
+            ("b=1\n [a]", "part of the value of b."),
             ("[a]\n[a]", "line 2: [a] appears twice"),
             ("[a]\n\nskip-networking", "line 3: expected [section] or name = value"),
             (
@@ -230,6 +264,9 @@ class TestYamlTabs:
     def test_tabs_matter_only_in_scalars(self, text: str, value: object, end: str) -> None:
         assert values(text.replace("\n", end), "yaml")["a"] == value
 
+    def test_a_tab_before_an_item_is_named(self) -> None:
+        assert "line 2: indent with spaces, not tabs" in error_of("a:\n  -\tb\n", "yaml")
+
     def test_an_error_keeps_its_line(self) -> None:
         assert "line 3: indent with spaces" in error_of("a:\n\t\n\tb: 1\n", "yaml")
 
@@ -255,6 +292,8 @@ class TestEnvVariables:
             (r'"\d+$USER"', r"\d+a$b"),
             ("'${USER}'", "${USER}"),
             ("$2b$12$Abc", "$2b$12$Abc"),
+            ("${USER:?unset}${EMPTY?unset}", "a$b"),
+            ("${USER:+u=$USER}${EMPTY:+x}${EMPTY+y}${PATH+z}", "u=a$by"),
             ("${EMPTY:-x}${EMPTY-y}${PATH-z}${B:-${USER}}", "xza$b"),
         ],
     )
@@ -267,7 +306,8 @@ class TestEnvVariables:
             ("${PATH}", "never reads the environment"),
             ("$B:x", "no earlier line sets"),
             ("$LATER", "before line 3 sets it"),
-            ("${USER:?unset}", "another form"),
+            ("${PATH:?unset}", "never reads the environment"),
+            ("${USER:=x}", "another form"),
             ("${A:-${B:-${USER}}}", "another form"),
             ("$$2y$$05", "has $$"),
             (r"C:\${USER}", "backslash before a variable"),
@@ -277,6 +317,17 @@ class TestEnvVariables:
         error = error_of(f"USER=a\nB={typed}\nLATER=1", "env", expand=True)
         assert "line 2: the value of B " in error
         assert words in error
+
+    def test_a_required_variable_must_not_be_empty(self) -> None:
+        error = error_of("A=\nB=${A:?secret}", "env", expand=True)
+        assert error.endswith("line 2: the value of B requires A, which is empty")
+
+    def test_a_variable_that_is_not_expanded_gets_a_warning(self) -> None:
+        text = "U=a\nURL=db://$U@$DB_HOST\nH=$2b$12$ABC/d\nP=pa$word\nQ='$PWD'\nDIR=\"$PWD/x\"\n"
+        source = source_of(text, "env", expand=True)
+        assert Entry(2, "URL", b'"db://a@$DB_HOST"') in source.entries()
+        (warning,) = source.warnings
+        assert "in the value of URL, DIR, because" in warning
 
     def test_the_expansion_is_limited(self) -> None:
         text = "A0=x\n" + "".join(f"A{n + 1}=${{A{n}}}${{A{n}}}\n" for n in range(60))

@@ -119,6 +119,10 @@ class Unwritable(ToolError):
         )
 
 
+class SeveralDocuments(Unreadable):
+    """The file has several documents, and none was chosen."""
+
+
 def listed(names: Sequence[str]) -> str:
     """Join the first names, and count the rest."""
     more = len(names) - _LISTED_MAX

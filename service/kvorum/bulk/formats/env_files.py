@@ -7,9 +7,10 @@ file with a variable is rejected, unless the user asks for the expansion.
 import re
 from collections.abc import Mapping, Sequence
 
-from kvorum.bulk.formats.entries import Entry, Unreadable, encode
+from kvorum.bulk.formats.entries import Entry, Unreadable, encode, listed
 from kvorum.util.env_files import Assignment, InvalidLine, assignments
 from kvorum.util.sizes import size_text
+from kvorum.util.text import printable
 
 EXPANDED_CHARS_MAX = 16 << 20
 """The limit of the text that all variables of a file insert."""
@@ -23,12 +24,18 @@ _REFERENCE = r"""
 """
 _IN_DOUBLE_QUOTES = re.compile(rf"(?P<escape> \\. ) | {_REFERENCE}", re.VERBOSE | re.DOTALL)
 _WITHOUT_QUOTES = re.compile(rf"(?P<escape> \\ (?=\$) )? (?: {_REFERENCE} )", re.VERBOSE)
-_BRACED = re.compile(r"(?P<name>[\w.]+)(?:(?P<operator>:?-)(?P<default>.*))?", re.DOTALL)
+_BRACED = re.compile(
+    r"(?P<name>[\w.]+)(?:(?P<colon>:?)(?P<operator>[-+?])(?P<word>.*))?", re.DOTALL
+)
+_PASSWORD_HASH = re.compile(r"\$[0-9a-z-]+\$")
 _AS_TYPED = "use single quotes to store it as it is"
 
 
-def read_env(text: str, *, expands: bool = False) -> list[Entry]:
-    """Read an env file, whose values are all strings. Raises :class:`Unreadable`."""
+def read_env(text: str, *, expands: bool = False) -> tuple[list[Entry], list[str]]:
+    """Return an env file's entries, whose values are strings, and warnings about them.
+
+    Raises :class:`Unreadable`.
+    """
     try:
         found = assignments(text)
     except InvalidLine as error:
@@ -44,7 +51,7 @@ def read_env(text: str, *, expands: bool = False) -> list[Entry]:
             _check_no_variable(each, lines)
             value = each.value
         entries.append(Entry(each.line, each.name, encode(value)))
-    return entries
+    return entries, _unexpanded_warnings(found, lines) if expands else []
 
 
 def _lines_by_name(found: Sequence[Assignment]) -> dict[str, int]:
@@ -87,6 +94,26 @@ def _check_no_variable(assignment: Assignment, lines: Mapping[str, int]) -> None
             )
 
 
+def _unexpanded_warnings(found: Sequence[Assignment], lines: Mapping[str, int]) -> list[str]:
+    """Name the values with an unknown ``$NAME``. It stays, since it can be part of a password."""
+    names = [
+        printable(each.name)
+        for each in found
+        if not _PASSWORD_HASH.search(each.typed)
+        and any(
+            (name := reference["bare"]) and name.isupper() and name not in lines
+            for reference in _references(each, each.typed)
+        )
+    ]
+    if not names:
+        return []
+    warning = (
+        f"a $NAME stays in the value of {listed(names)}, because the file does not set it, and "
+        f"--expand never reads the environment. Set it above, or {_AS_TYPED}"
+    )
+    return [warning]
+
+
 class _Expansion:
     """Replaces variables with the values of earlier lines. It never reads the environment."""
 
@@ -123,13 +150,20 @@ class _Expansion:
             return self._value_of(found["bare"], assignment)
         braced = None if found["unclosed"] else _BRACED.fullmatch(found["braced"])
         if braced is None:
-            forms = "$NAME, ${NAME}, ${NAME:-default} or ${NAME-default}"
+            forms = "$NAME, ${NAME}, ${NAME:-default}, ${NAME:+text} or ${NAME:?error}"
             raise _rejected(assignment, f"has a variable in another form than {forms}")
+        return self._braced_value(assignment, braced)
+
+    def _braced_value(self, assignment: Assignment, braced: re.Match[str]) -> str:
+        """Evaluate ``${…}`` as Compose does. After a colon, an empty variable counts as unset."""
         name, operator = braced["name"], braced["operator"]
         is_set = name in self._lines and name != assignment.name
-        value = self._value_of(name, assignment) if is_set or not operator else None
-        if value is None or (operator == ":-" and not value):
-            return self._expanded(assignment, braced["default"])
+        value = self._value_of(name, assignment) if is_set or operator in (None, "?") else ""
+        is_missing = not value if braced["colon"] else not is_set
+        if operator == "?" and is_missing:
+            raise _rejected(assignment, f"requires {name}, which is empty")
+        if operator == ("-" if is_missing else "+"):
+            return self._expanded(assignment, braced["word"])
         return value
 
     def _value_of(self, name: str, assignment: Assignment) -> str:

@@ -1,5 +1,6 @@
 """Readers for TOML, INI and Java's properties."""
 
+import json
 import re
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
@@ -13,6 +14,7 @@ from kvorum.bulk.formats.entries import (
     INCOMPLETE,
     INCOMPLETE_ERROR,
     Entry,
+    SeveralDocuments,
     Unreadable,
     encode,
     listed,
@@ -26,7 +28,14 @@ CONTINUED_LINES_MAX = 2000
 
 _LINE_END = re.compile(r"\r\n?|\n")
 _UNDECODED = re.compile("[\udc80-\udcff]")
-_INLINE_COMMENT = re.compile(rb"(?: |\\t)[;#]")
+_INLINE_COMMENT = re.compile(r"[ \t][;#]")
+_QUOTED = re.compile(r"\"[^\"]*\"|'[^']*'")
+_SECTION = re.compile(r"\[(?P<header>.+?(?=\]\s*[;#])|.+)\]")
+"""A section's header. That of configparser would extend to a bracket in a comment."""
+_SETTING = re.compile(r"[\w.-]+[ \t]*=(?!=)|\[[^\W\d][^],]*\]$")
+"""The start of a line that sets a name or opens a section."""
+_SPRING_SEPARATORS = ("#---", "!---")
+_SPRING_CONDITION = "spring.config.activate."
 
 
 def read_toml(text: str) -> list[Entry]:
@@ -54,12 +63,14 @@ def read_ini(text: str) -> list[Entry]:
     """Read INI, whose sections are folders and whose values are strings. Raises ``Unreadable``."""
     parser = configparser.ConfigParser(interpolation=None, allow_unnamed_section=True)
     parser.optionxform = str  # type: ignore[assignment, method-assign]  # Names keep their case.
+    parser.SECTCRE = _SECTION
     try:
         parser.read_file(StringIO(text, newline=None))
     except configparser.DuplicateSectionError as error:
         raise Unreadable(error.lineno or 0, f"[{error.section}] appears twice; join them") from None
     except configparser.DuplicateOptionError as error:
-        raise Unreadable(error.lineno or 0, f"{error.option} is set twice; keep one") from None
+        reason = f"{error.option} is set twice; keep one, or join their values in one line"
+        raise Unreadable(error.lineno or 0, reason) from None
     except configparser.ParsingError as error:  # It quotes the line.
         raise Unreadable(error.errors[0][0], "expected [section] or name = value") from None
     if len(parser.defaults()) * len(parser.sections()) > INHERITED_KEYS_MAX:
@@ -70,50 +81,94 @@ def read_ini(text: str) -> list[Entry]:
 def _ini_entries(parser: configparser.ConfigParser) -> Iterator[Entry]:
     for section, options in parser.items():
         if isinstance(section, str):
-            yield from (Entry(0, f"{section}/{name}", encode(options[name])) for name in options)
+            yield from (_ini_entry(f"{section}/{name}", options[name]) for name in options)
     if parser.has_section(configparser.UNNAMED_SECTION):
         parser[parser.default_section].clear()  # The lines before the first section inherit none.
         for name, value in parser.items(configparser.UNNAMED_SECTION):
-            yield Entry(0, name, encode(value))
+            yield _ini_entry(name, value)
 
 
-def inline_comment_warning(entries: Sequence[Entry]) -> str:
-    """Name the INI values that other readers, such as PHP's, would cut at a comment."""
-    keys = [printable(entry.key) for entry in entries if _INLINE_COMMENT.search(entry.raw)]
-    if not keys:
-        return ""
-    return (
-        f"the text after a space and ; or # is part of the value of {listed(keys)}. If it is a "
-        "comment, move it to its own line"
-    )
+def _ini_entry(key: str, value: str) -> Entry:
+    """Reject a value that includes the next setting, only because that is indented further."""
+    first, *continued = value.split("\n")
+    if first and not _SETTING.match(first) and any(map(_SETTING.match, continued)):
+        raise Unreadable(
+            0,
+            f"an indented line would become part of the value of {key}. If it is a setting or a "
+            "section, remove its indentation; otherwise start the value below its name",
+        )
+    return Entry(0, key, encode(value))
+
+
+def ini_warnings(entries: Sequence[Entry]) -> list[str]:
+    """Name the values from which other readers, such as PHP's, remove a comment or quotes."""
+    values = {printable(entry.key): json.loads(entry.raw) for entry in entries}
+    warnings = []
+    if commented := [key for key, value in values.items() if _INLINE_COMMENT.search(value)]:
+        warnings.append(
+            f"the text after a space and ; or # is part of the value of {listed(commented)}. If "
+            "it is a comment, move it to its own line"
+        )
+    if quoted := [key for key, value in values.items() if _QUOTED.fullmatch(value)]:
+        warnings.append(
+            f"the quotes are part of the value of {listed(quoted)}. If they only enclose it, as "
+            "for PHP, remove them"
+        )
+    return warnings
 
 
 # --- Properties ------------------------------------------------------------------------------
 
 
-def read_properties(text: str) -> list[Entry]:
+def read_properties(text: str, document: int | None = None) -> list[Entry]:
     """Read Java's properties, whose values are strings. Raises :class:`Unreadable`.
 
     ``text`` has surrogate escapes for the bytes that are not UTF-8. Such a file is read as
-    ISO 8859-1, as by Java's ``PropertyResourceBundle``.
+    ISO 8859-1, as by Java's ``PropertyResourceBundle``. ``document`` counts from 1.
     """
     if _UNDECODED.search(text):
         text = text.encode(errors="surrogateescape").decode("iso-8859-1")
     _check_lines(text)
     entries: dict[str, Entry] = {}
+    for entry in _chosen(_documents(text), document):
+        if (earlier := entries.setdefault(entry.key, entry)).raw != entry.raw:
+            raise Unreadable(entry.line, f"{entry.key} has another value in line {earlier.line}")
+    return list(entries.values())
+
+
+def _documents(text: str) -> list[list[Entry]]:
+    """Split the properties at each `#---` of Spring that is not below another comment."""
+    documents: list[list[Entry]] = [[]]
     line = 1
+    is_below_comment = False
     try:
         for element in javaproperties.parse(text):
+            is_separator = element.source.rstrip() in _SPRING_SEPARATORS and not is_below_comment
+            if is_separator and documents[-1]:
+                documents.append([])
+            is_below_comment = isinstance(element, javaproperties.Comment)
             if isinstance(element, javaproperties.KeyValue):
                 element.key.encode()  # Like the value, it can have half of a surrogate pair.
-                entry = Entry(line, element.key, encode(element.value))
-                if (earlier := entries.setdefault(entry.key, entry)).raw != entry.raw:
-                    raise Unreadable(line, f"{entry.key} has another value in line {earlier.line}")
+                documents[-1].append(Entry(line, element.key, encode(element.value)))
             line += len(_LINE_END.findall(element.source))
     except javaproperties.InvalidUEscapeError, UnicodeEncodeError:
         reason = "\\u does not start a valid character; in a path, double each backslash"
         raise Unreadable(line, reason) from None
-    return list(entries.values())
+    return documents
+
+
+def _chosen(documents: Sequence[list[Entry]], number: int | None) -> list[Entry]:
+    """Return one document, or all of them, as Java does, unless Spring activates only some."""
+    if number is not None:
+        if number > len(documents):
+            raise Unreadable(0, f"there is no document {number}: the file has {len(documents)}")
+        return documents[number - 1]
+    entries = [entry for document in documents for entry in document]
+    condition = next((entry for entry in entries if entry.key.startswith(_SPRING_CONDITION)), None)
+    if condition and len(documents) > 1:
+        reason = f"{condition.key} applies to only one of the {len(documents)} documents"
+        raise SeveralDocuments(condition.line, reason)
+    return entries
 
 
 def _check_lines(text: str) -> None:

@@ -23,20 +23,16 @@ from kvorum.bulk.formats.entries import (
     Entry,
     EtcdEntry,
     InvalidEntry,
+    SeveralDocuments,
     Unreadable,
     flattened,
     is_internal,
 )
 from kvorum.bulk.formats.env_files import read_env
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
-from kvorum.bulk.formats.settings_files import (
-    inline_comment_warning,
-    read_ini,
-    read_properties,
-    read_toml,
-)
+from kvorum.bulk.formats.settings_files import ini_warnings, read_ini, read_properties, read_toml
 from kvorum.bulk.formats.spool import Spool, Spooled
-from kvorum.bulk.formats.yaml_files import SeveralDocuments, read_yaml
+from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -133,7 +129,7 @@ class Source:
         """Whether the input is checked whole, unlike JSON Lines. This is known once it was read."""
         self.is_settings = False
         """Whether it is a mapping of names to values. This is known once it was read."""
-        self.warning = ""
+        self.warnings: list[str] = []
         """What the file may mean otherwise than it was read. This is known once it was read."""
         self._options = options
         self._document: list[Entry] | None = None  # It is parsed whole, and only once.
@@ -146,8 +142,10 @@ class Source:
         self._is_guessed = options.form is None
         self._is_failed_export = False
         self._stdin = stdin
-        if options.document and self.form != "yaml":
-            raise InvalidOption(f"--document requires YAML, but {name} is read as {self.form}")
+        if options.document and self.form not in ("yaml", "properties"):
+            raise InvalidOption(
+                f"--document requires YAML or properties, but {name} is read as {self.form}"
+            )
         if options.expand and self.form != "env":
             raise InvalidOption(f"--expand requires an env file, but {name} is read as {self.form}")
         if self.prefix and not ends_in_separator(self.prefix):
@@ -287,16 +285,17 @@ class Source:
         try:
             match self.form:
                 case "env":
-                    return read_env(text, expands=self._options.expand)
+                    entries, self.warnings = read_env(text, expands=self._options.expand)
+                    return entries
                 case "yaml":
                     return read_yaml(text, self._options.document)
                 case "toml":
                     return read_toml(text)
                 case "properties":
-                    return read_properties(text)
+                    return read_properties(text, self._options.document)
                 case _:
                     entries = read_ini(text)
-                    self.warning = inline_comment_warning(entries)
+                    self.warnings = ini_warnings(entries)
                     return entries
         except SeveralDocuments as error:
             raise Unreadable(0, f"{error}. Choose one with --document N") from None

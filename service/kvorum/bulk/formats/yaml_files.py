@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Raw
 lazy import yaml
 
-from kvorum.bulk.formats.entries import Entry, Unreadable, encode
+from kvorum.bulk.formats.entries import Entry, SeveralDocuments, Unreadable, encode
 from kvorum.bulk.formats.yaml_tabs import without_idle_tabs
 from kvorum.util.sizes import size_text
 from kvorum.util.text import json_text
@@ -30,10 +30,6 @@ _YAML_NUMBER = re.compile(
 _YAML_OTHER_BASE = re.compile("0x[0-9a-fA-F]{1,16}|0o[0-7]{1,22}")
 
 
-class SeveralDocuments(Unreadable):
-    """The file has several documents, and none was chosen."""
-
-
 def read_yaml(
     text: str, document: int | None = None, *, aliased_bytes_max: int = ALIASED_BYTES_MAX
 ) -> list[Entry]:
@@ -43,7 +39,7 @@ def read_yaml(
         return list(reader.document(document).values())
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else reader.line
-        has_tab = re.match(" *\t", "".join(text.splitlines()[line - 1 : line]))
+        has_tab = re.match("[ -]*\t", "".join(text.splitlines()[line - 1 : line]))
         reason = f"{error.problem} {error.context or ''}".strip()
         raise Unreadable(line, "indent with spaces, not tabs" if has_tab else reason) from None
     except (yaml.YAMLError, msgspec.DecodeError) as error:

@@ -21,7 +21,7 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import check_deployed, check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
-from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options
+from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options, is_cluster_optional
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
@@ -100,7 +100,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         merge=arguments.merge,
         dry_run=arguments.dry_run,
         again=arguments.again,
-        must_compare=_needs_cluster(arguments),
+        must_compare=not is_cluster_optional(arguments),
         settings_types={name: load_type(name) for name in arguments.type or ()},
     )
     source = Source(file, reading, console.stdin)
@@ -122,8 +122,8 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             raise conflict_failure(error, has_written=run.journal.may_have_changed) from error
         finally:
             reporter.finish()
-        if source.warning:
-            reporter.warning(source.warning)
+        for warning in source.warnings:
+            reporter.warning(warning)
         if as_json:
             console.say_lines(_json_lines(result, run.undo_fields(), arguments))
         else:
@@ -169,16 +169,12 @@ def _check_verdicts(
             check_deployed(client, arguments, run.console, prefix=folder, revision=revision)
 
 
-def _needs_cluster(arguments: ImportArguments) -> bool:
-    """Return whether the command fails without a cluster, instead of checking only the file."""
-    is_only_comparison = arguments.replace and not arguments.type
-    return not arguments.dry_run or arguments.exit_code or is_only_comparison
-
-
 @contextmanager
 def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
-    is_optional = not _needs_cluster(arguments)
+    is_optional = is_cluster_optional(arguments)
     connection = arguments.connection
+    if connection.why_unusable:
+        raise ToolError(connection.why_unusable)
     user = connection.user
     if is_optional and user and not (connection.token_file or password_file_of(user, connection)):
         raise ToolError(

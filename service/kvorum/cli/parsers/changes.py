@@ -399,7 +399,9 @@ class ImportArguments(MigrationArguments, ValuesArguments):
         "--merge", "with --replace: keep what was changed in the store since the last deploy"
     )
     document = optional(
-        "--document N", "read the Nth of several YAML documents, from 1", type=COUNT
+        "--document N",
+        "read the Nth of several documents of YAML or properties, from 1",
+        type=COUNT,
     )
     dry_run = flag("--dry-run", "validate the file and show its changes, without importing it")
     exit_code = flag("--exit-code", "with --dry-run: exit with 4 if a key would change")
@@ -423,6 +425,12 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     parallel = optional(
         "--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4
     )
+
+
+def is_cluster_optional(arguments: ImportArguments) -> bool:
+    """Return whether an import checks only its file if it cannot use a cluster."""
+    is_only_comparison = arguments.replace and not arguments.type
+    return arguments.dry_run and not (arguments.etcd or arguments.exit_code or is_only_comparison)
 
 
 @COMMANDS.add("export", "export keys to a file or to etcd", EXPORT, ".changes.exporting:run_export")

@@ -69,6 +69,19 @@ def test_a_dry_run_needs_no_cluster(nobody: CommandLine, options: tuple[str, ...
     nobody(*words, "--exit-code", redirected=b"rate=1", code=5)
 
 
+@pytest.mark.parametrize("name", ["KVORUM_ENDPOINT", "KVORUM_USER", "KVORUM_TOKEN_FILE"])
+def test_a_dry_run_accepts_the_empty_secrets_of_a_fork(kvorum: CommandLine, name: str) -> None:
+    fork = CommandLine("")
+    fork.environ = kvorum.environ | {name: ""}
+    words = (*command("app/"), "--replace", "--dry-run")
+    out = fork(*words, redirected=b"rate=1").out
+    assert f"\nnot compared with the cluster: {name} is empty" in out
+    assert "would be invalid" in fork(*words, redirected=b"rate=x", code=1).err
+    for needs_cluster in ((*words, "--exit-code"), command("app/")):
+        with pytest.raises(SystemExit, match="2"):
+            fork(*needs_cluster, redirected=b"rate=1")
+
+
 def test_a_stored_key_of_no_type_gets_a_warning(kvorum: CommandLine, own: str) -> None:
     kvorum("put", f"{own}currency", "EUR")
     assert kvorum(*command(own), stdin=b"rate=1").err == "kvorum: currency matches no field\n"
