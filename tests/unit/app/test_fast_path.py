@@ -12,6 +12,7 @@ from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.web import WebServer
 from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Compact, LeaseGrant, Put
+from kvorum.mvcc.types import Exceeded
 from kvorum.net.listen import bind
 from tests.support.net.http1_wire import connected
 from tests.support.net.memory_network import on_memory_network
@@ -408,7 +409,7 @@ async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
 ) -> None:
     service = FakeService()
     service.quota_bytes, service.held = 1, []
-    monkeypatch.setattr(service, "store_info", lambda: 1 / 0)
+    monkeypatch.setattr(Exceeded, "describe", lambda _: 1 / 0)
     direct = fast_path(service)
     clients = [connected(framework_app(service), direct) for _ in range(2)]
     for (protocol, _), request in zip(clients, (put(b"1"), GET), strict=True):

@@ -64,6 +64,7 @@ ITS_COMMANDS = (
     "export",
     "history a",
     "retention forget a",
+    "quota list",
     "rollback a --to 1",
     "revert 1",
     "lock a -- ls",

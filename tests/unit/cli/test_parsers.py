@@ -83,6 +83,7 @@ ONE_OF_EACH_GROUP = (
     "locks list",
     "member list",
     "retention list",
+    "quota list",
     "role list",
     "rollout after --replicas 3 --members kv-{}:1",
     "snapshot save file",
