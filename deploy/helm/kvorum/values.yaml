@@ -237,13 +237,13 @@ extraManifests: []
 
 # Network ----------------------------------------------------------------------------------------
 
-# -- Allow a NodePort, LoadBalancer, Ingress or HTTPRoute for which these values configure no TLS. Set it if a load
-# balancer or proxy adds TLS, or if the network is trusted.
+# -- Allow a NodePort, LoadBalancer, Ingress or HTTPRoute for which these values do not require TLS. Set it if a load
+# balancer or proxy adds TLS, if the network is trusted, or while clients switch to TLS.
 exposeWithoutTls: false
 
 service:
-  # -- Type of the client Service: ClusterIP, NodePort or LoadBalancer. The last two need tls.mode or
-  # exposeWithoutTls.
+  # -- Type of the client Service: ClusterIP, NodePort or LoadBalancer. The last two need tls.mode with
+  # tls.stage=required, or exposeWithoutTls.
   type: ClusterIP
   # -- Port of the client Service.
   port: 8081

@@ -6,6 +6,8 @@ from tests.deploy.chart.helm import Refused, render
 
 type Values = dict[str, object]
 
+OPTIONAL_TLS: Values = {"tls.mode": "generated", "tls.stage": "optional"}
+
 
 def ingress(*tls: Values) -> Values:
     return {"ingress": {"enabled": True, "hosts": ["a.example", "b.example"], "tls": tls}}
@@ -20,6 +22,8 @@ def route(**listener: object) -> Values:
     [
         ({"service.type": "LoadBalancer"}, "Set tls.mode"),
         ({"service.type": "NodePort"}, "Set tls.mode"),
+        (OPTIONAL_TLS | {"service.type": "LoadBalancer"}, "Set tls.stage=required"),
+        (OPTIONAL_TLS | {"service.type": "NodePort"}, "Set tls.stage=required"),
         (ingress(), "Add a.example, b.example to ingress.tls"),
         (ingress({"hosts": ["a.example"]}) | {"tls.mode": "generated"}, "Add b.example to"),
         (route(), "select the HTTPS listener of edge"),
@@ -36,7 +40,7 @@ def test_exposure_without_tls_needs_a_waiver(values: Values, advice: str) -> Non
     "values",
     [
         {"service.type": "LoadBalancer", "tls.mode": "generated"},
-        {"service.type": "NodePort", "tls.mode": "generated", "tls.stage": "optional"},
+        {"service.type": "NodePort", "tls.mode": "generated"},
         ingress({"secretName": "edge"}),
         ingress({"secretName": "edge", "hosts": ["*.example"]}),
         route(port=443),

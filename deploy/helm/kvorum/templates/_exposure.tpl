@@ -25,8 +25,12 @@
 {{- define "kvorum.exposureProblems" -}}
 {{- $ways := list -}}
 {{- if ne .Values.service.type "ClusterIP" -}}
-{{- if eq (include "kvorum.tlsModeOf" (list (include "kvorum.configData" . | fromYaml) "")) "off" -}}
-{{- $ways = append $ways (list (printf "service.type=%s" .Values.service.type) "Set tls.mode") -}}
+{{- $steps := dict
+  "off" "Set tls.mode"
+  "optional" "Set tls.stage=required once all clients use https://. Until then, the Service also accepts plain HTTP"
+-}}
+{{- with get $steps (include "kvorum.tlsModeOf" (list (include "kvorum.configData" . | fromYaml) "")) -}}
+{{- $ways = append $ways (list (printf "service.type=%s" $.Values.service.type) .) -}}
 {{- end -}}
 {{- end -}}
 {{- with and .Values.ingress.enabled (include "kvorum.plainIngressHosts" . | fromYamlArray) -}}
@@ -41,7 +45,8 @@
 {{- range $ways -}}
 {{- $problems = append $problems (printf (cat
   "%s would carry passwords and data beyond Kubernetes without TLS. %s."
-  "If a load balancer or proxy adds TLS, or the network is trusted, set exposeWithoutTls=true")
+  "If a load balancer or proxy adds TLS, the network is trusted, or clients are still switching to TLS,"
+  "set exposeWithoutTls=true")
   (first .) (last .)) -}}
 {{- end -}}
 {{- toYaml (empty .Values.exposeWithoutTls | ternary $problems list) -}}
