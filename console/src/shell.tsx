@@ -98,7 +98,8 @@ function Announcer() {
   const text = useSignal("");
   useSignalEffect(() => {
     const said = { live: "live", starting: "", silent: "not responding", leaderless: "no leader", left: "not serving" };
-    text.value = said[mode.value] && `${ownName.peek() || "The node"}: ${said[mode.value]}`;
+    // Status polls are rejected until the user signs in, which says nothing about the node.
+    text.value = needsSignIn.value ? "" : said[mode.value] && `${ownName.peek() || "The node"}: ${said[mode.value]}`;
   });
   return (
     <p class="unseen" role="status">

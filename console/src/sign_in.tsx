@@ -8,7 +8,7 @@ import { visible } from "./format.ts";
 import { Problem } from "./problem.tsx";
 import { runbookAddress } from "./runbook.tsx";
 import { isSigningIn, me, needsSignIn, signIn, signInReason, signOut } from "./session.ts";
-import { isLeaderless as hasNoLeader, pollNow } from "./status.ts";
+import { cluster, pollNow } from "./status.ts";
 import { failure } from "./texts.ts";
 
 /** The dialog opens over the current page, so unsaved edits survive an expired session. */
@@ -95,7 +95,7 @@ export function Account() {
   const problem = useSignal("");
   const isBusy = useSignal(false);
   const who = me.value;
-  const isOffered = who ? who.mode !== "off" : hasNoLeader.value;
+  const isOffered = who ? who.mode !== "off" : cluster.value?.leaderId === "";
   if (!isOffered || needsSignIn.value) return null;
   if (who && who.user === undefined) {
     return (

@@ -141,7 +141,7 @@ export function failure(error: unknown): string {
     case 507:
       return `Not enough space: ${error.message}`;
     default:
-      return `${error.title}: ${error.message}${error.requestId ? ` (request ${error.requestId})` : ""}`;
+      return `${error.title}: ${error.message.replace(/^X-Kvorum-Message: /, "")}${error.requestId ? ` (request ${error.requestId})` : ""}`;
   }
 }
 

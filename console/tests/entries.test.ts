@@ -8,8 +8,8 @@ const LINES = '{"key":"a","value":12345678901234567890}\n{"key":"b","valueBase64
 
 test("export and import preserve values exactly", () => {
   const response = `{"items":[{"key":"a","value":12345678901234567890,"version":1},{"key":"b","valueBase64":"AA==","contentType":"image/png"},{"key":"c","value":1,"lease":"l"}]}`;
-  const { lines, binaryKeys } = exported(parse(response), response);
-  equal(binaryKeys, 0);
+  const { lines, binaryKeys, leasedKeys } = exported(parse(response), response);
+  deepEqual([binaryKeys, leasedKeys], [0, 1]);
   equal(lines.join(""), LINES);
   deepEqual(imported(LINES).puts, lines.map((line) => line.trim()));
 });
@@ -93,7 +93,7 @@ test("keys with a lease and internal keys are skipped", () => {
 test("a key that is not UTF-8 is not confused with its escaped name", () => {
   const shown = '{"key":"caf\\\\xe9","keyBase64":"Y2Fm6Q==","value":1}';
   const response = `{"items":[${shown},{"key":"caf\\\\xe9","value":2}]}`;
-  deepEqual(exported(parse(response), response), { lines: ['{"key":"caf\\\\xe9","value":2}\n'], binaryKeys: 1 });
+  deepEqual(exported(parse(response), response), { lines: ['{"key":"caf\\\\xe9","value":2}\n'], binaryKeys: 1, leasedKeys: 0 });
   deepEqual(imported(`${shown}\n{"key":"b","value":2}`), { puts: ['{"key":"b","value":2}'], leftOut: 1 });
   deepEqual(imported(shown), { puts: [], leftOut: 1 });
 });

@@ -48,6 +48,7 @@ export interface Form {
 
 /** Build a path below /auth. A browser would resolve ".." to another resource, so it is rejected. */
 export function pathOf(...parts: string[]): string {
+  if (parts.includes("")) throw new Error("Enter a name.");
   if (parts.some((part) => /^\.\.?$/.test(part))) throw new Error("Use the command line for this name.");
   return ["auth", ...parts.map(encodeURIComponent)].join("/");
 }

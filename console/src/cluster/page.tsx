@@ -204,7 +204,8 @@ function StoreCard({ store }: { store: Store }) {
       </p>
       <div class="buttons">
         {mayBackUp.value && (
-          <a class="button" href={url("snapshot", consistency()).href} download>
+          // A backup is sent as an attachment. With `download`, a browser would hide the node's error.
+          <a class="button" href={url("snapshot", consistency()).href} target="_blank">
             Download a backup
           </a>
         )}

@@ -83,9 +83,9 @@ export function KeptList({ kept }: { kept: Kept[] }) {
     <div class="note kept">
       <p>{plural(kept.length, "key is", "keys are")} not reverted:</p>
       <List items={kept}>
-        {({ key, reason }) => (
+        {({ key, reason, isLost }) => (
           <>
-            <span>kept</span>
+            <span>{isLost ? "lost" : "kept"}</span>
             <bdi class="mono">{visible(key)}</bdi>
             <div>{reason}</div>
           </>

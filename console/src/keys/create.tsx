@@ -52,6 +52,7 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
     const given = value();
     const ttlSeconds = ttlOf(ttlText(ttl));
     if (!key) once.note.value = "Enter a key name.";
+    else if (!like && key === prefix) once.note.value = "Add the key's name after its folder.";
     else if (typeof given === "string") once.note.value = given;
     else if (ttlSeconds === null) once.note.value = INVALID_TTL;
     else {

@@ -50,6 +50,8 @@ export interface Exported {
   lines: string[];
   /** The number of keys skipped because they are not UTF-8. */
   binaryKeys: number;
+  /** The number of keys skipped because they have a lease. */
+  leasedKeys: number;
 }
 
 /**
@@ -58,11 +60,13 @@ export interface Exported {
  */
 export function exported(response: Node, source: string): Exported {
   const items = child(response, "items");
-  const lasting = items?.kind === "array" ? items.items.filter((item) => !child(item, "lease")) : [];
+  const all = items?.kind === "array" ? items.items : [];
+  const lasting = all.filter((item) => !child(item, "lease"));
   const puts = (some: Node[]): string[] => some.map((item) => fieldsOf(item, source)).filter(isPortable);
   return {
     lines: puts(lasting.filter((item) => !hasBinaryKey(item))).map(lineOf),
     binaryKeys: puts(lasting.filter(hasBinaryKey)).length,
+    leasedKeys: all.length - lasting.length,
   };
 }
 

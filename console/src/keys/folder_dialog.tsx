@@ -20,10 +20,11 @@ const PAGE = 1000;
 function Export({ prefix }: { prefix: string }) {
   const done = useSignal<number | null>(null);
   const binaryKeys = useSignal(0);
+  const leasedKeys = useSignal(0);
   const problem = useSignal("");
   const run = async (): Promise<void> => {
     const lines: string[] = [];
-    done.value = binaryKeys.value = 0;
+    done.value = binaryKeys.value = leasedKeys.value = 0;
     problem.value = "";
     try {
       for (let cursor: string | undefined = ""; cursor !== undefined; ) {
@@ -34,6 +35,7 @@ function Export({ prefix }: { prefix: string }) {
         lines.push(...found.lines);
         done.value = lines.length;
         binaryKeys.value += found.binaryKeys;
+        leasedKeys.value += found.leasedKeys;
         const next = child(response, "cursor");
         cursor = next && (JSON.parse(joined(next)) as string);
       }
@@ -52,6 +54,7 @@ function Export({ prefix }: { prefix: string }) {
       {done.value !== null && (
         <p role="status">
           {plural(done.value, "key", "keys")} exported.
+          {leasedKeys.value > 0 && ` ${plural(leasedKeys.value, "key", "keys")} skipped (with a lease).`}
           {binaryKeys.value > 0 && ` ${plural(binaryKeys.value, "key", "keys")} skipped (not UTF-8).`}
         </p>
       )}

@@ -8,7 +8,7 @@ import { Icon } from "../icons.tsx";
 import { inKeys, Places } from "../places.tsx";
 import { Problem } from "../problem.tsx";
 import { route, to } from "../route.ts";
-import { below, may, mayWriteBelow } from "../session.ts";
+import { below, may, mayWriteBelow, single } from "../session.ts";
 import { isLeaderless, isLive, disabledReason } from "../status.ts";
 import { follow } from "../stream.ts";
 import { Revert } from "./bulk.tsx";
@@ -148,7 +148,8 @@ function Browser({ prefix }: { prefix: string }) {
   const isOpen = may("read", below(prefix));
   const folder = useMemo(() => (isOpen ? new Folder(prefix) : null), [prefix, isOpen]);
   const sizes = useMemo(() => new Sizes(prefix), [prefix]);
-  const opened = useMemo(() => (key === undefined ? null : new Opened(key)), [key]);
+  const isDenied = key !== undefined && !may("read", single(key));
+  const opened = useMemo(() => (key === undefined || isDenied ? null : new Opened(key)), [key, isDenied]);
   useEffect(() => void opened?.refresh(), [opened, isLeaderless.value]);
   useEffect(() => void folder?.refresh(), [folder, isLeaderless.value]);
   useEffect(() => {
@@ -177,6 +178,7 @@ function Browser({ prefix }: { prefix: string }) {
     <div class={opened ? "browser has-key" : "browser"}>
       <section class="card list" aria-label="Keys">
         <Crumbs prefix={prefix} />
+        {isDenied && <Problem text={`You do not have permission to read ${visible(key)}.`} />}
         {folder ? <Toolbar prefix={prefix} /> : <Places address={inKeys} />}
         {folder && search && <Search key={`${searches.value} ${prefix} ${search}`} prefix={prefix} text={search} />}
         {folder && !search && (

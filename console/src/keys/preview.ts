@@ -9,6 +9,8 @@ import type { Recording } from "./recording.ts";
 
 /** A key that a revert leaves as it is. */
 export interface Kept {
+  /** Whether its value cannot come back, as opposed to a later change being kept. */
+  isLost: boolean;
   key: string;
   reason: string;
 }

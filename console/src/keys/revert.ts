@@ -42,7 +42,7 @@ function reasonOf(item: RevertedKey): string {
 }
 
 function keptIn({ items }: Page): Kept[] {
-  return items.filter((item) => !isWritten(item)).map((item) => ({ key: item.key, reason: reasonOf(item) }));
+  return items.filter((item) => !isWritten(item)).map((item) => ({ key: item.key, reason: reasonOf(item), isLost: item.action === "leaseEnded" }));
 }
 
 async function revert(changeset: number, start: string | undefined, recording: Recording): Promise<Result> {

@@ -4,8 +4,9 @@ import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 
 import { Differences, type Text } from "../differences.tsx";
-import { clock, count, plural, visible } from "../format.ts";
+import { clock, commonPrefix, count, plural, visible } from "../format.ts";
 import { folderOf } from "../keys/create.tsx";
+import { FolderHistory } from "../keys/folder_history.tsx";
 import { inLive, Places } from "../places.tsx";
 import { go, route, to } from "../route.ts";
 import { below, may } from "../session.ts";
@@ -83,7 +84,16 @@ function One({ change, at }: { change: Change; at: number }) {
   );
 }
 
-function Many({ entry }: { entry: Several }) {
+/** Return the narrowest folder that has all changes of a summary, and lies within the watched prefix. */
+function scopeOf({ keys }: Several): string {
+  const { prefix = "" } = route.value.query;
+  const folder = keys.size < KEYS_MAX ? folderOf(commonPrefix([...keys.keys()])) : "";
+  return folder.startsWith(prefix) ? folder : prefix;
+}
+
+type OnHistory = (prefix: string) => void;
+
+function Many({ entry, onHistory }: { entry: Several; onHistory: OnHistory }) {
   const keys = [...entry.keys].sort((a, b) => b[1] - a[1]);
   const counts = TYPES.filter((type) => entry.counts[type]).map((type) => plural(entry.counts[type], type, `${type}s`));
   return (
@@ -102,6 +112,9 @@ function Many({ entry }: { entry: Several }) {
             {count(times)}×{" "}
           </span>
         ))}
+        <button type="button" class="link" onClick={() => onHistory(scopeOf(entry))}>
+          History…
+        </button>
       </div>
     </li>
   );
@@ -121,9 +134,9 @@ function Skipped({ gap }: { gap: Gap }) {
   );
 }
 
-function Row({ entry }: { entry: Entry }) {
+function Row({ entry, onHistory }: { entry: Entry; onHistory: OnHistory }) {
   if ("change" in entry) return <One change={entry.change} at={entry.at} />;
-  return "keys" in entry ? <Many entry={entry} /> : <Skipped gap={entry} />;
+  return "keys" in entry ? <Many entry={entry} onHistory={onHistory} /> : <Skipped gap={entry} />;
 }
 
 function emptyText(changes: Changes, prefix: string): string {
@@ -190,6 +203,8 @@ function Live() {
   const { prefix = "" } = query;
   const changes = useMemo(() => new Changes(), [prefix]);
   const isAll = useSignal(false);
+  /** The prefix whose history is open. */
+  const history = useSignal<string | null>(null);
   useEffect(
     () =>
       follow(
@@ -219,9 +234,10 @@ function Live() {
       {entries.length === 0 && <p class="empty">{emptyText(changes, prefix)}</p>}
       <ol class="changes">
         {shown.map((entry) => (
-          <Row key={entry.id} entry={entry} />
+          <Row key={entry.id} entry={entry} onHistory={(folder) => (history.value = folder)} />
         ))}
       </ol>
+      {history.value !== null && <FolderHistory prefix={history.value} onClose={() => (history.value = null)} />}
       {shown.length === entries.length && changes.entries.value.length === KEPT && (
         <p class="more muted">Only the newest {count(KEPT)} rows are kept.</p>
       )}

@@ -21,14 +21,15 @@ def test_a_folder_survives_export_and_import(
 ) -> None:
     put(store, "file/exact", EXACT)
     store.put("/key/file/bytes", content=b"\x00\xff", headers={"Content-Type": "image/png"})
+    store.put("/key/file/leased", json={"value": 1, "ttlSeconds": 600}).raise_for_status()
     page.save_downloads(tmp_path)
     page.open("keys", "file/")
     page.click("Export, import, delete…")
     page.click("Export")
-    page.sees("2 keys exported")
+    page.sees("2 keys exported. 1 key skipped (with a lease).")
     exported = tmp_path / "file.jsonl"
     page.wait("the file", exported.is_file)
-    assert store.delete("/keys?prefix=file/").json()["deleted"] == 2
+    assert store.delete("/keys?prefix=file/").json()["deleted"] == 3
     page.find("dialog input[type=file]").send_keys(str(exported))
     page.click("Import")
     page.sees("Done: 2 keys added")

@@ -187,7 +187,10 @@ def test_an_undo_keeps_other_clients_writes_and_covers_an_unknown_outcome(
     put(store, "unknown/unrelated", "1")
     store.delete(f"/leases/{lease}").raise_for_status()
     page.click("Undo…")
-    kept = ("unknown/0\nchanged since by an anonymous client", "unknown/1\nits earlier lease")
+    kept = (
+        "kept\nunknown/0\nchanged since by an anonymous client",
+        "lost\nunknown/1\nit cannot be restored, because its lease has ended",
+    )
     page.sees("Preview: 598 keys deleted", "new rates", *kept)
     assert page.violations() == []
     page.click("Revert")

@@ -1,10 +1,12 @@
-"""Actions that do no more than the page says: partial prefixes, grants, expiry and searches."""
+"""Actions do no more than the page says, and bad input is rejected before any write."""
+
+from pathlib import Path
 
 import httpx
 from selenium.webdriver.support.ui import Select
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import put, replace
+from tests.integration.console.editing import choose_file, fill, put, replace
 
 
 def test_a_prefix_that_ends_within_a_name_is_not_deleted_or_imported_into(
@@ -120,3 +122,46 @@ def test_a_search_stays_in_its_folder_and_can_be_repeated(
     page.sees('2 matches for "cfg" under sought/')
     search("cfg/db")
     page.sees("version 1")
+
+
+def test_an_import_with_an_oversized_value_writes_nothing(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    page.expects_failures = True
+    page.open("keys", "oversized/")
+    choose_file(page, tmp_path, {"a": 1, "huge": "x" * 1_700_000, "z": 2})
+    page.sees("oversized/huge cannot be stored", "its value 1.6 MiB", "Nothing was changed")
+    page.open("keys", "oversized/")
+    choose_file(page, tmp_path, {"large": "x" * 2000})
+    page.sees("Preview: 1 key added")
+    assert store.get("/keys", params={"prefix": "oversized/"}).json()["items"] == []
+
+
+def test_input_that_names_nothing_is_rejected(page: ConsolePage) -> None:
+    page.expects_failures = True
+    page.open("keys", "unnamed/")
+    page.click("New")
+    page.click("Create")
+    page.sees("Add the key's name after its folder")
+    page.write("dialog input", "unnamed/a")
+    page.write("dialog textarea", "1")
+    page.write("[name=message]", "x" * 300)
+    page.click("Create")
+    page.sees("Invalid request: the message has 300 bytes")
+    page.open("access", tab="roles")
+    page.click("Add a role")
+    page.write("dialog [name=name]", "  ")
+    page.click("Add")
+    page.sees("Enter a name.")
+
+
+def test_a_summary_of_live_changes_opens_their_history(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    page.open("live", prefix="summed/")
+    page.sees("No changes under summed/")
+    fill(store, "summed/inner/", 51)
+    page.sees("too many to list")
+    page.click("History…")
+    page.sees("Changeset")
+    assert "summed/inner/" in page.find("dialog h2").text

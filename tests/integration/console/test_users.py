@@ -67,6 +67,35 @@ def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Clien
     sign_out(page)
 
 
+def test_a_user_who_loses_a_role_sees_the_rejection(page: ConsolePage, root: httpx.Client) -> None:
+    root.put("/key/jobs/kept", json={"value": "confidential"}).raise_for_status()
+    user = {"password": PASSWORDS["ben"], "roles": ["jobs", "kvorum:backup"]}
+    root.put("/auth/users/leaver", json=user).raise_for_status()
+    page.expects_failures = True
+    page.open("keys", "jobs/", key="jobs/kept")
+    sign_in(page, "leaver", PASSWORDS["ben"])
+    page.sees("confidential", "version 1")
+    root.delete("/auth/users/leaver/roles/jobs").raise_for_status()
+    page.sees("You do not have permission to read jobs/kept")
+    assert "confidential" not in page.text
+
+    page.open("cluster")
+    link = page.button("Download a backup")
+    root.delete(f"{page.origin}/auth/users/leaver/roles/kvorum:backup").raise_for_status()
+    first = page.browser.current_window_handle
+    link.click()
+    [opened] = page.wait("a tab", lambda: {*page.browser.window_handles} - {first})
+    page.browser.switch_to.window(opened)
+    try:
+        page.sees("lacks the role kvorum:backup")
+    finally:
+        page.browser.close()
+        page.browser.switch_to.window(first)
+    sign_out(page)
+    root.delete("/auth/users/leaver").raise_for_status()
+    root.delete("/key/jobs/kept").raise_for_status()
+
+
 def test_a_lease_is_shown_with_its_owner(page: ConsolePage, root: httpx.Client) -> None:
     lease = {"id": "worker-7", "ttlSeconds": 600}
     root.post("/leases", json=lease, auth=("ann", PASSWORDS["ann"])).raise_for_status()
