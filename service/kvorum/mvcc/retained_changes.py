@@ -102,12 +102,16 @@ class RetainedReplay:
         """Apply the current batch, which leads from ``begin`` to ``revision``.
 
         Unless ``is_whole``, the point to restore is before the batch's end. Its limits and starts
-        may then be the very accident that the restore is to undo, so only erasures are applied.
+        may then be the very accident that the restore is to undo, so only erasures, new
+        declarations and raised quotas are applied.
         """
         retention = self.retention
         declared = () if self._declared is None else self._declared.tables
-        if is_whole:
-            self.quotas = () if self._declared is None else self._declared.quotas
+        quotas = {} if self._declared is None else dict(self._declared.quotas)
+        if not is_whole:
+            for prefix, quota_bytes in self.quotas:
+                quotas[prefix] = max(quota_bytes, quotas.get(prefix, 0))
+        self.quotas = sorted(quotas.items())
         prefixes = {declaration.prefix for declaration, _ in declared}
         for table in retention.tables:
             if is_whole and table.declaration.prefix not in prefixes:

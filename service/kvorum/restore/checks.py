@@ -6,6 +6,7 @@ from pathlib import Path
 from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import Declaration
 from kvorum.restore.load import Backup, Restored, RestoreId
 from kvorum.schemas.retention import set_command
@@ -22,7 +23,7 @@ from kvorum.storage.layout import (
 from kvorum.storage.ownership import check_parts
 from kvorum.storage.repair import read_outdated
 from kvorum.util.reporting import ToolError
-from kvorum.util.shell import option_text, path_word, shell_line
+from kvorum.util.shell import option_text, path_word, positional, shell_line
 from kvorum.util.sizes import duration_text, size_text
 from kvorum.util.text import printable
 
@@ -189,6 +190,9 @@ def describe_declarations(backup: Backup) -> Iterator[str]:
         has_rows = backup.machine.level >= TEAMS_LEVEL
         state = "is restored with the keys" if has_rows else "starts empty"
         yield f"These prefixes retain their history, which {state}: {names}."
+    if quotas := backup.machine.table(DECLARATIONS).quotas:
+        names = ", ".join(f"{_name(prefix)} ({size_text(size)})" for prefix, size in quotas)
+        yield f"These prefixes have a quota: {names}."
     if backup.full_revision is not None and backup.machine.level < TEAMS_LEVEL:
         state = "Retention is" if declarations else "No prefix retains its history,"
         yield (
@@ -202,7 +206,7 @@ def lost_declarations(backup: Backup, replaced: Iterable[Declaration]) -> Iterat
     kept = backup.machine.declarations
     for declaration in replaced:
         if declaration not in kept:
-            prefix = _name(declaration)
+            prefix = _name(declaration.prefix)
             age = f"{declaration.age_s_max}s" if declaration.age_s_max else "unlimited"
             limits = ["--age", age, "--bytes", str(declaration.bytes_max)]
             command = set_command(declaration.prefix.decode(errors="surrogateescape"), limits)
@@ -212,10 +216,24 @@ def lost_declarations(backup: Backup, replaced: Iterable[Declaration]) -> Iterat
             )
 
 
-def _name(declaration: Declaration) -> str:
-    return printable(declaration.prefix.decode(errors="backslashreplace"))
+def lost_quotas(backup: Backup, replaced: Iterable[tuple[bytes, int]]) -> Iterator[str]:
+    """Warn about each quota of the replaced data that the backup lacks or has otherwise."""
+    kept = backup.machine.table(DECLARATIONS).quotas
+    for prefix, quota_bytes in replaced:
+        if (prefix, quota_bytes) not in kept:
+            # A NUL would end the argument, which would then name another prefix.
+            argument = "PREFIX" if b"\0" in prefix else prefix.decode(errors="surrogateescape")
+            words = positional(argument, ["--bytes", str(quota_bytes)])
+            yield (
+                f"the backup lacks the replaced data's quota of {_name(prefix)}. Once the cluster "
+                f"runs, set it again: {shell_line(['kvorum', 'quota', 'set', *words])}"
+            )
+
+
+def _name(prefix: bytes) -> str:
+    return printable(prefix.decode(errors="backslashreplace"))
 
 
 def _with_limits(declaration: Declaration) -> str:
     age = duration_text(declaration.age_s_max) if declaration.age_s_max else "any age"
-    return f"{_name(declaration)} ({age}, {size_text(declaration.bytes_max)})"
+    return f"{_name(declaration.prefix)} ({age}, {size_text(declaration.bytes_max)})"

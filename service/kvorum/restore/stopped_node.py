@@ -13,7 +13,7 @@ ends.
 """
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 
@@ -21,6 +21,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import Declaration
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
@@ -98,11 +99,17 @@ class RestoreRecord(Struct, frozen=True, kw_only=True, rename="camel"):
     replaced: OldData | None = None
 
 
+class Limits(Struct, frozen=True):
+    """The prefixes that retain their history, and those with a quota."""
+
+    retained: Sequence[Declaration] = ()
+    quotas: Sequence[tuple[bytes, int]] = ()
+
+
 class StoppedNode:
     """The locked data directory of a node. ``current`` is its data, or None if it has none.
 
-    ``declarations`` are the prefixes that retain their history in that data, and ``users`` are
-    None if it cannot be read.
+    ``limits`` are those of the prefixes in that data, and ``users`` are None if it cannot be read.
     """
 
     def __init__(
@@ -110,11 +117,11 @@ class StoppedNode:
         fs: FileSystem,
         path: Path,
         current: OldData | None,
-        declarations: list[Declaration],
+        limits: Limits,
         users: KnownUsers | None,
     ) -> None:
         self._users = users
-        self.declarations = declarations
+        self.limits = limits
         self._fs = fs
         self._path = path
         self.current = current
@@ -200,10 +207,10 @@ def _require_log(fs: FileSystem, path: Path) -> None:
 
 def _read_current(
     fs: FileSystem, path: Path, reporter: Reporter
-) -> tuple[OldData | None, list[Declaration], KnownUsers | None]:
+) -> tuple[OldData | None, Limits, KnownUsers | None]:
     """Summarize a directory's data. Damage is no error, since it is a reason for a restore."""
     if not fs.exists(path / IDENTITY) and not any(data_files(fs, path / part) for part in PARTS):
-        return None, [], None
+        return None, Limits(), None
     old = OldData(directory=staging.next_kept(fs, path), cluster_id=staging.cluster_of(fs, path))
     try:
         with reporter.progress("reading the current data", 100) as on_progress:
@@ -211,11 +218,11 @@ def _read_current(
     except ForeignPart:
         raise
     except (DataDirectoryError, SnapshotDamaged) as error:
-        return replace(old, damage=str(error)), [], None
+        return replace(old, damage=str(error)), Limits(), None
     except OSError as error:
         if not is_damage(error):
             raise
-        return replace(old, damage=describe_error(error, path)), [], None
+        return replace(old, damage=describe_error(error, path)), Limits(), None
     summary = replace(
         old,
         keys=data.machine.key_count,
@@ -224,7 +231,8 @@ def _read_current(
         term=data.head.last.term,
         damage=data.damage,
     )
-    return summary, data.machine.declarations, KnownUsers.in_backup(data)
+    limits = Limits(data.machine.declarations, data.machine.table(DECLARATIONS).quotas)
+    return summary, limits, KnownUsers.in_backup(data)
 
 
 def _read_record(fs: FileSystem, path: Path, cluster_id: str) -> RestoreRecord:

@@ -33,7 +33,9 @@ from kvorum.mvcc.commands import (
     Mode,
     Put,
     PutOp,
+    RemoveQuota,
     SetMode,
+    SetQuota,
     SetRetention,
     Stamp,
     Txn,
@@ -43,6 +45,7 @@ from kvorum.mvcc.commands import encode_batch as encode_entry
 from kvorum.mvcc.event_history import NOT_HELD
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.interface import BLOCK_ITEMS
 from tests.support.mvcc.frozen_blocks import copy_of
 
@@ -54,8 +57,8 @@ EPOCH_MS = 1_800_000_000_000
 class Followed:
     """A state machine, a full backup of it, and the batches that a backup process has stored."""
 
-    def __init__(self) -> None:
-        self.machine = StateMachine(level=7)
+    def __init__(self, level: int = 7) -> None:
+        self.machine = StateMachine(level=level)
         self.stamp = Stamp(0, 1000, 3600, 100_000, 3600, 1 << 20)
         self.ids = map(str, count())
         self.base, self.batches = copy_of(self.machine, with_past=False), list[bytes]()
@@ -210,6 +213,24 @@ def test_users_are_those_of_the_restored_revision_without_logins() -> None:
     before = followed.restored(1).users
     assert (list(before.users), list(before.tokens.by_id)) == (["ann"], ["service"])
     assert not followed.restored(2).users.users
+
+
+def test_a_point_inside_a_batch_takes_its_new_and_raised_quotas_only() -> None:
+    followed = Followed(TEAMS_LEVEL)
+    for prefix in (b"lowered/", b"raised/", b"removed/"):
+        followed.apply(SetQuota(next(followed.ids), prefix, 2000))
+    followed.poll()
+    for prefix, quota_bytes in ((b"new/", 1500), (b"raised/", 3000)):
+        followed.apply(SetQuota(next(followed.ids), prefix, quota_bytes))
+    followed.put(b"a")
+    at_the_point = followed.machine.table(DECLARATIONS).quotas
+    followed.apply(SetQuota(next(followed.ids), b"lowered/", 1024))
+    followed.apply(RemoveQuota(next(followed.ids), b"removed/"))
+    followed.put(b"b")
+    followed.poll()
+    assert followed.restored(1).table(DECLARATIONS).quotas == at_the_point
+    at_the_end = followed.machine.table(DECLARATIONS).quotas
+    assert followed.restored().table(DECLARATIONS).quotas == at_the_end
 
 
 def test_a_large_auth_table_is_encoded_in_steps_as_it_was_at_the_start(

@@ -20,7 +20,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Mode
 from kvorum.restore import checks
-from kvorum.restore.checks import describe_declarations, lost_declarations
+from kvorum.restore.checks import describe_declarations, lost_declarations, lost_quotas
 from kvorum.restore.load import (
     Backup,
     Restored,
@@ -101,7 +101,8 @@ def _replace_voter(
             source=printable(str(arguments.source)),
         )
         node.record(staged, record)
-    _warn(console, lost_declarations(restore.backup, node.declarations))
+    _warn(console, lost_declarations(restore.backup, node.limits.retained))
+    _warn(console, lost_quotas(restore.backup, node.limits.quotas))
     return restore.report(replace(restored, data_dir=str(path)), node.last_served)
 
 
