@@ -108,6 +108,10 @@ class FolderHistories:
             return table.start
         return None if folder in WITHOUT_HISTORY else self.floor
 
+    def overlapping(self, keys: KeyRange) -> list[FolderTable]:
+        """Return the tables that cover any part of a range of keys."""
+        return [table for table in self.in_order() if _overlaps(table.folder, keys)]
+
     def covering(self, keys: KeyRange) -> tuple[Start | None, list[FolderTable]]:
         """Return the start after which all changes of ``keys`` are known, and their tables.
 
@@ -120,7 +124,7 @@ class FolderHistories:
         start = self.floor
         if start is None or any(_overlaps(folder, keys) for folder in WITHOUT_HISTORY):
             return None, []
-        tables = [table for table in self.in_order() if _overlaps(table.folder, keys)]
+        tables = self.overlapping(keys)
         for table in tables:
             if table.start.revision > start.revision:
                 start = table.start

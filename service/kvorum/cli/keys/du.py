@@ -74,9 +74,10 @@ def _measure_range(
     client: ToolClient, arguments: DuArguments, start: str, end: str | None
 ) -> _Item:
     """Return one row for a range that the caller may read, named like its permission."""
+    if end == end_of_prefix(start):  # Only a prefix can have a quota.
+        return _measure(client, arguments, prefix=start).total
     row = _measure(client, arguments, start=start, end=end).total
-    is_key_or_prefix = end in (start + "\0", end_of_prefix(start))
-    row.name = start if is_key_or_prefix else f"{start}..{end or ''}"
+    row.name = start if end == start + "\0" else f"{start}..{end or ''}"
     return row
 
 

@@ -12,14 +12,14 @@ only good enough to choose the rows, and a second pass counts the history of tho
 
 import asyncio
 from collections import Counter
-from collections.abc import Container, Generator
+from collections.abc import Container, Generator, Iterator
 from heapq import heappush, heappushpop
 from typing import Final
 
 from msgspec import Struct
 
 from kvorum.errors import Overloaded
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.event_history import event_bytes
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
@@ -124,23 +124,41 @@ class UsageScan:
         self, only: Container[bytes] | None = None
     ) -> Generator[None, None, Counter[bytes]]:
         """Set the total size of the range's history, and return the largest sums by name."""
-        store, sums = self._machine.store, Counter[bytes]()
+        sums = Counter[bytes]()
         self._total.history_bytes = 0
-        for number, (event, _) in enumerate(store.timed_events(store.compacted_revision), 1):
+        for number, (key, size_bytes) in enumerate(self._changes(), 1):
             if not number % STEP_ITEMS:
                 yield None
-            if event.key not in self._keys:
+            if not size_bytes or key not in self._keys:
                 continue
-            replaced = b"" if event.previous is None else event.previous.value
-            size_bytes = EVENT_BYTES + len(event.key) + len(replaced)
             self._total.history_bytes += size_bytes
-            name = self._name_of(event.key)
+            name = self._name_of(key)
             if only is None or name in only:
                 sums[name] += size_bytes
             if len(sums) > HISTORY_NAMES_MAX:
                 sums = Counter(dict(sums.most_common()[: HISTORY_NAMES_MAX // 2]))
                 self._has_dropped = True
         return sums
+
+    def _changes(self) -> Iterator[tuple[bytes, int]]:
+        """Yield the key and size of each change in the histories that overlap the range.
+
+        A change that several histories have counts in the first, and has size 0 in the others.
+        """
+        machine = self._machine
+        compacted = machine.store.compacted_revision
+        retained = [table.view() for table in machine.retention.overlapping(self._keys)]
+        folders = [table.view() for table in machine.folder_histories.overlapping(self._keys)]
+        for event, _ in machine.store.timed_events(compacted):
+            yield event.key, event_bytes(event.key, event.previous)
+        for view in retained:
+            for row in view.rows:
+                yield row.key, 0 if row.revision > compacted else event_bytes(row.key, row.previous)
+        for view in folders:
+            for row in view.rows:
+                table = machine.retention.table_of(row.key)
+                newest = compacted if table is None else min(compacted, table.start.revision)
+                yield row.key, 0 if row.revision > newest else event_bytes(row.key, row.previous)
 
     def _sum_keys(self, history: Counter[bytes]) -> Generator[None]:
         """Offer a row for each name that has keys, and move its sum there from ``history``."""

@@ -305,8 +305,10 @@ def new_token(root: CommandLine, user: str) -> str:
     return root("token", "create", "test", "--for", user).out.strip()
 
 
-def check_du_shows_only_readable_keys(shop: CommandLine) -> None:
+def check_du_shows_only_readable_keys(root: CommandLine, shop: CommandLine) -> None:
+    root("quota", "set", "shop/", "--bytes", "1GiB")
     used = shop("du", "-o", "json").json
+    assert [row["quotaBytes"] for row in used["items"] if row["name"] == "shop/"] == [1 << 30]
     assert [row["name"] for row in used["items"] if row["keys"]] == ["the motd", "shop/"]
     assert used["total"]["keys"] == 2
     assert "only what you may read" in shop("du", "sh").err
@@ -369,7 +371,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
     assert shop("ls", "--folders").lines == ["shop/", "the motd"]
     assert shop("ls", "--folders", "sh", "-o", "json").json == {"prefix": "shop/", "keys": 1}
     shop("ls", "--folders", "x/", code=1)
-    check_du_shows_only_readable_keys(shop)
+    check_du_shows_only_readable_keys(root, shop)
     check_no_import_or_export_is_partial(shop, tmp_path)
     shop("export", "--prefix", "s", code=1)
     for user, key in ((root, "root/web"), (shop, "shop/web")):

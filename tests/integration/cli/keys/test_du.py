@@ -10,16 +10,19 @@ def test_du_lists_the_largest_first(kvorum: CommandLine, own: str) -> None:
         kvorum("put", own + key, "1" * size)
     kvorum("del", f"{own}gone/a")
     assert kvorum("du", own).lines == [
-        "SIZE     HISTORY  KEYS  NAME",
-        f"6.4 KiB  606 B    2     {own}big/",
-        f"0 B      2.5 KiB  0     {own}gone/",
-        f"271 B    302 B    1     {own}small",
-        "6.7 KiB  3.4 KiB  3     (total)",
+        "SIZE     QUOTA  HISTORY  SINCE       KEYS  NAME",
+        f"6.4 KiB  -      606 B    revision 0  2     {own}big/",
+        f"0 B      -      2.5 KiB  revision 0  0     {own}gone/",
+        f"271 B    -      302 B    revision 0  1     {own}small",
+        "6.7 KiB  -      3.4 KiB  revision 0  3     (total)",
     ]
     assert "see --limit" in kvorum("du", own, "--limit", "2").out
+    limits = {"quotaBytes": None, "oldestRevision": 0, "oldestTimeMs": None}
     assert kvorum("du", own, "--limit", "1", "--stale", "-o", "json").json == {
-        "total": {"name": own, "keys": 3, "sizeBytes": 6813, "historyBytes": 3514},
-        "items": [{"name": f"{own}big/", "keys": 2, "sizeBytes": 6542, "historyBytes": 606}],
+        "total": {"name": own, "keys": 3, "sizeBytes": 6813, "historyBytes": 3514, **limits},
+        "items": [
+            {"name": f"{own}big/", "keys": 2, "sizeBytes": 6542, "historyBytes": 606, **limits}
+        ],
         "more": True,
     }
 

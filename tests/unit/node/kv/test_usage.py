@@ -6,14 +6,17 @@ from random import Random
 from uuid import uuid4
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.errors import Overloaded
-from kvorum.mvcc.commands import Command, Compact, Delete, Put
+from kvorum.mvcc.commands import Command, Compact, Delete, Put, SetRetention
 from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv import usage
-from kvorum.node.kv.usage import Usage, UsageReport
+from kvorum.node.kv.usage import Usage, UsageReport, UsageScan
 from kvorum.schemas.space import KEY_BYTES
+from tests.support.mvcc.dated_log import DatedLog
 from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
@@ -71,6 +74,26 @@ async def test_totals_equal_the_stores_own_after_a_compaction(bench: ServiceBenc
     assert total == Usage(
         b"", 3, info.size_bytes, bench.machine.store.history_bytes, oldest_revision=2
     )
+
+
+def test_each_change_counts_once_whichever_histories_have_it() -> None:
+    log = DatedLog(level=TEAMS_LEVEL)
+    log.stamp = replace(log.stamp, history_bytes_max=64_000)
+    log.apply(Put("", b"shop/settings/a", b"1"))  # Only its folder's history keeps this one.
+    log.apply(SetRetention("", b"shop/settings/", 1 << 20))
+    log.apply(Put("", b"shop/settings/b", b"1"), Put("", b"pay/a", b"1"))
+    for _ in range(4):
+        log.apply(*[Put("", b"busy/status", b"1" * 1000)] * 20)
+    assert log.machine.compacted_revision > 3
+    log.apply(Put("", b"shop/settings/c", b"1"))
+
+    def history_bytes(prefix: bytes) -> int:
+        *_, report = UsageScan(log.machine, prefix_range(prefix), prefix, 10).steps()
+        assert report.total.history_bytes == sum(row.history_bytes for row in report.rows)
+        return report.total.history_bytes
+
+    assert history_bytes(b"pay/") == EVENT_BYTES + len(b"pay/a")
+    assert history_bytes(b"shop/") == 3 * (EVENT_BYTES + len(b"shop/settings/a"))
 
 
 async def test_history_is_exact_when_its_table_overflows(
