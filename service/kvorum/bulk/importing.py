@@ -20,8 +20,7 @@ from kvorum.bulk.planning.lookups import first_overlap
 from kvorum.bulk.planning.plain_text import as_stored, plain_types_of_entries
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.planning.revert_limits import RevertLimits
-from kvorum.bulk.planning.room import check_quotas, read_quotas
-from kvorum.bulk.planning.space import Space
+from kvorum.bulk.planning.room import check_quotas, read_space
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import NoKeys, validate_each
@@ -260,8 +259,9 @@ class FileImport:
                 self._reporter.progress("comparing", total) as on_progress,
             ):
                 preview.compare(client, on_progress, partial(self._accepted, ValueLimits(client)))
-                if shortage := Space(quotas=read_quotas(client)).prefix_shortage(preview):
-                    self._warn(shortage)
+                space = read_space(client)
+                if not (space.has_alarm or space.accepts([preview])):
+                    self._warn(space.shortage(preview))
         except (ClientError, ToolError) as error:
             if self._options.must_compare or isinstance(error, StepRejected):
                 raise

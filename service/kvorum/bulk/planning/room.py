@@ -14,7 +14,7 @@ lazy from kvorum.bulk.planning.preview import Preview
 
 def read_space(client: ToolClient) -> Space:
     """Return the use of the store's quota, and of the quotas of prefixes."""
-    quotas = read_quotas(client)
+    quotas = _read_quotas(client)
     try:
         store = client.executor.run(calls.node_status()).store
     except ClientError:  # The quota is unknown. A proxy may pass only the routes for keys.
@@ -23,7 +23,7 @@ def read_space(client: ToolClient) -> Space:
     return Space(*sizes, store["isFull"], store.get("largestFolder"), quotas)
 
 
-def read_quotas(client: ToolClient) -> Sequence[PrefixQuota]:
+def _read_quotas(client: ToolClient) -> Sequence[PrefixQuota]:
     """Return the quotas of prefixes, or none if they are unknown. The nodes enforce them anyway."""
     try:
         return client.quotas.list()
@@ -36,7 +36,7 @@ def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]]) -> 
 
     The stored keys are read only if the entries would not fit as new keys.
     """
-    space = Space(quotas=read_quotas(client))
+    space = Space(quotas=_read_quotas(client))
     if not space.quotas:
         return
     puts = (KeyChange(entry.key, None, entry) for entry in entries() if not entry.is_delete)

@@ -41,8 +41,11 @@ class Space(NamedTuple):
         """Whether the store rejects puts for a reason that deletes do not remove."""
         return self.is_full and is_relieved(self.used_bytes, self.quota_bytes)
 
-    def accepts(self, transactions: Iterable[Sequence[KeyChange]]) -> bool:
-        """Return whether the quotas allow each of these transactions in turn."""
+    def accepts(self, transactions: Iterable[Iterable[KeyChange]]) -> bool:
+        """Return whether the quotas allow each of these transactions in turn.
+
+        Each transaction is read several times.
+        """
         used_bytes, is_full = self.used_bytes, self.is_full
         by_prefix = Counter[PrefixQuota]()
         for changes in transactions:
@@ -69,7 +72,7 @@ class Space(NamedTuple):
                 )
         return ""
 
-    def shortage(self, changes: Sequence[KeyChange]) -> str:
+    def shortage(self, changes: Iterable[KeyChange]) -> str:
         """Describe why these changes are not accepted in any order, and what to do."""
         if text := self.prefix_shortage(changes):
             return text
@@ -82,7 +85,7 @@ class Space(NamedTuple):
             text += f". The store is full until at most {RELIEF_PERCENT} % of that is used"
         return f"{text}. Delete other keys, or raise QUOTA_BYTES on all nodes"
 
-    def _has_room(self, changes: Sequence[KeyChange], used_bytes: int, *, is_full: bool) -> bool:
+    def _has_room(self, changes: Iterable[KeyChange], used_bytes: int, *, is_full: bool) -> bool:
         """Return whether the store may grow to ``used_bytes`` by these changes."""
         if not (self.quota_bytes and is_full):
             return not 0 < self.quota_bytes < used_bytes

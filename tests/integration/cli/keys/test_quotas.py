@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import httpx
@@ -105,3 +106,17 @@ def test_a_revert_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
         result = kvorum("revert", str(deleted), *options, code=1)
         assert "the prefix 'team/' has no room" in result.err
     assert client.quotas.list()[0].keys == 0
+
+
+def test_a_dry_run_in_a_full_store_warns_only_the_largest_folder(tmp_path: Path) -> None:
+    file = tmp_path / "settings.json"
+    file.write_text('{"on": false}')
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start(QUOTA_BYTES=str(1 << 20))
+        with Client(node.url) as client:
+            client.put("search/a", "x" * 1_000_000)
+            with pytest.raises(Full):
+                client.put("search/b", "x" * 100_000)
+        kvorum, arguments = CommandLine(node.url), ("import", str(file), "--dry-run", "--prefix")
+        assert "The store is full" in kvorum(*arguments, "search/").err
+        assert not kvorum(*arguments, "pay/").err
