@@ -88,7 +88,7 @@ class LeaseNotFound(InvalidRequest):
 
 
 class Full(InvalidRequest):
-    """The store has reached its quota or its limit on leases. Deletes are still allowed."""
+    """A quota or the limit on leases has been reached. Deletes are still allowed."""
 
 
 class AttemptTooOld(InvalidRequest):

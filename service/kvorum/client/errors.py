@@ -181,7 +181,7 @@ class Compacted(Refused):
 
 
 class Full(Refused):
-    """The store has reached its quota. Deletes are still allowed, and free space."""
+    """The store or a prefix has reached its quota. Deletes are still allowed, and free space."""
 
 
 class OutcomeUnknown(ClientError):

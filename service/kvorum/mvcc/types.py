@@ -197,7 +197,7 @@ class Status(IntEnum):
     CONFLICT = 4  # A lease ID, member ID or prefix is taken, or an increment is impossible.
     OTHERWISE = 5  # A transaction's comparisons failed, so its else branch ran.
     LEASE_NOT_FOUND = 6  # It never existed, has expired or was revoked.
-    FULL = 7  # The store has reached its quota.
+    FULL = 7  # The store or a prefix has reached its quota.
     TOO_MANY = 8  # It would delete or compare more than one command may.
     COMPACTED = 9  # The compaction target is already compacted.
     FUTURE_REVISION = 10  # The store has not reached the requested revision.

@@ -322,7 +322,7 @@ class Client:
             PreconditionFailed: ``if_revision`` or ``if_absent`` was not met.
             LeaseNotFound: ``lease`` does not exist.
             TooLarge: The key or value exceeds its size limit.
-            Full: The store has reached its quota.
+            Full: The store or a prefix has reached its quota.
             RequestIdReused: A different request has used ``request_id``.
             OutcomeUnknown: The write may or may not have been applied.
         """
