@@ -1,8 +1,20 @@
 """`kvorum du` against a real node."""
 
+from collections.abc import Iterator
+from contextlib import closing
+
 import pytest
 
 from tests.support.cli.command_line import CommandLine
+from tests.support.processes.nodes import NodeProcess
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    """Start a node of its own, because other tests compact the history of the shared one."""
+    with closing(NodeProcess(tmp_path_factory.mktemp("du"))) as node:
+        node.start()
+        yield node
 
 
 def test_du_lists_the_largest_first(kvorum: CommandLine, own: str) -> None:
