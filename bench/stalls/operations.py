@@ -114,6 +114,9 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listPastKeys (compacted)", "/history/keys?revision=1", errors=("410",))
     yield _fixed("setRetention", Rest("PUT", "/retention?prefix=batch/", {"bytesMax": 16 << 20}))
     yield _get("listRetention", "/retention")
+    yield _fixed("setQuota", Rest("PUT", "/quotas?prefix=batch/", {"bytesMax": 1 << 40}))
+    yield _get("listQuotas", "/quotas")
+    yield _fixed("removeQuota", Rest("DELETE", "/quotas?prefix=batch/"), errors=("404",))
     yield _get("listVerdicts", "/verdicts?prefix=keys/")
     yield _get("keyUsage", "/usage?prefix=keys/", 1)
     yield Operation(

@@ -149,6 +149,9 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest(f"PUT /retention?prefix=kept/{unique}/", {"bytesMax": 1024})
     await rest(f"PUT /key/kept/{unique}/a", {"value": 1, "ttlSeconds": 1})
     await rest("GET /retention")
+    await rest("PUT /quotas?prefix=kept/", {"bytesMax": 1 << 30})
+    await rest("GET /quotas")
+    await rest("DELETE /quotas?prefix=kept/&dryRun=true")
     await rest(f"POST /retention/forget?key=kept/{unique}/a&dryRun=true")  # Others read the past.
     await rest(f"DELETE /retention?prefix=kept/{unique}/")
 

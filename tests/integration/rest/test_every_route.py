@@ -79,6 +79,10 @@ ROWS = (
     Row("POST", "/cluster/transfer", OPERATOR),
     Row("POST", "/compact", OPERATOR, {"revision": 1}),
     Row("POST", "/compact", OPERATOR, {"keepRevisions": 1000}),  # Compacts nothing.
+    Row("GET", "/quotas"),
+    Row("PUT", "/quotas?prefix=q", ROOTS, {"bytesMax": 4096}),
+    Row("PUT", "/quotas?prefix=q&dryRun=true", ROOTS, {"bytesMax": 4096}),
+    Row("DELETE", "/quotas?prefix=q", ROOTS),
     Row("GET", "/retention"),
     Row("PUT", "/retention?prefix=k", ROOTS, {"bytesMax": 4096}),
     Row("PUT", "/retention?prefix=k&dryRun=true", ROOTS, {"bytesMax": 4096}),

@@ -178,6 +178,7 @@ class TestIni:
             ("[a]\nb=1\n  c=2", "an indented line would become part of the value of a/b."),
             ("[a]\n\tb=1\n\n  c.d = 2", "part of the value of a/b."),
             ("b=1\n [a]", "part of the value of b."),
+            ("[a]\nLogging:Level=Warn", "line 2: the name could end at : or at =."),
             ("[a]\n[a]", "line 2: [a] appears twice"),
             ("[a]\n\nskip-networking", "line 3: expected [section] or name = value"),
             (

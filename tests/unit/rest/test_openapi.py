@@ -336,7 +336,7 @@ BODIES = [
 @pytest.mark.parametrize(("path", "method", "body", "place"), BODIES)
 async def test_it_is_rejected(app: ASGIApp, path: str, method: str, body: str, place: str) -> None:
     target = path.replace("{", "").replace("}", "").encode()
-    target += b"?prefix=a" if path == "/retention" else b""
+    target += b"?prefix=a" if path in ("/retention", "/quotas") else b""
     reply = await call(app, method.upper(), target, headers=[JSON], body=body.encode())
     assert (reply.status, reply.json["error"]) == (400, f"{place} is given twice; give it once")
 

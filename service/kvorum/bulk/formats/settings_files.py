@@ -32,6 +32,7 @@ _INLINE_COMMENT = re.compile(r"[ \t][;#]")
 _QUOTED = re.compile(r"\"[^\"]*\"|'[^']*'")
 _SECTION = re.compile(r"\[(?P<header>.+?(?=\]\s*[;#])|.+)\]")
 """A section's header. That of configparser would extend to a bracket in a comment."""
+_NAME_WITH_COLON = re.compile(r"[\w.-]+(:[\w.-]+)+[ \t]*=")
 _SETTING = re.compile(r"[\w.-]+[ \t]*=(?!=)|\[[^\W\d][^],]*\]$")
 """The start of a line that sets a name or opens a section."""
 _SPRING_SEPARATORS = ("#---", "!---")
@@ -61,6 +62,10 @@ def _toml_entry(key: str, value: object) -> Entry:
 
 def read_ini(text: str) -> list[Entry]:
     """Read INI, whose sections are folders and whose values are strings. Raises ``Unreadable``."""
+    for number, line in enumerate(_LINE_END.split(text), 1):
+        if _NAME_WITH_COLON.match(line):  # .NET ends the name at =, and configparser at the colon.
+            reason = "the name could end at : or at =. Use a [section] or /, or put a space after :"
+            raise Unreadable(number, reason)
     parser = configparser.ConfigParser(interpolation=None, allow_unnamed_section=True)
     parser.optionxform = str  # type: ignore[assignment, method-assign]  # Names keep their case.
     parser.SECTCRE = _SECTION
