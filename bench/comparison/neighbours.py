@@ -48,7 +48,7 @@ class Neighbours:
         pair.progress.found(", ".join(medians))
         return [Row("put", self.at, "p50 ms", p50_ms), Row("put", self.at, "p99 ms", p99_ms)]
 
-    def _measure(self, system: System, quiet: Path, busy: Path, seconds: int) -> Run:
+    def _measure(self, system: System, quiet: Path, busy: Path, seconds: float) -> Run:
         """Return the quiet team's run. The busy one starts with it, and ends later."""
         url = system.url(system.through("leader"))
         with ThreadPoolExecutor(1) as pool:
