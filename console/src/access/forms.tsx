@@ -168,7 +168,7 @@ export const ACCESS = { both: "read and write", read: "read", write: "write" };
 export function describe({ access, key, prefix, start, end }: Permission): string {
   const range = `from ${visible(start ?? "")}${end === undefined ? "" : ` up to ${visible(end)}`}`;
   const keys = prefix === undefined ? range : prefix ? `${visible(prefix)}*` : "all keys";
-  return `${ACCESS[access]} ${key === undefined ? keys : visible(key)}`;
+  return `${ACCESS[access]} ${key === undefined ? keys : `${key.endsWith("*") ? "the single key " : ""}${visible(key)}`}`;
 }
 
 export const addRole = (): Form => ({

@@ -145,8 +145,10 @@ export function AddMember({ onClose }: { onClose: () => void }) {
   const address = useSignal("");
   const add = async (): Promise<void> => {
     const wanted = address.value.trim();
-    const isThere = (): boolean => cluster.value!.members.some((member) => member.address === wanted);
-    if (await attempt.do("POST", "cluster/members", { address: wanted }, isThere)) onClose();
+    const find = (): MemberStatus | undefined => cluster.value!.members.find((member) => member.address === wanted);
+    const existing = find();
+    if (existing) attempt.problem.value = `${nameOf(existing)} is already a member at this address.`;
+    else if (await attempt.do("POST", "cluster/members", { address: wanted }, () => find() !== undefined)) onClose();
   };
   return (
     <FormDialog

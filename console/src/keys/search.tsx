@@ -118,9 +118,12 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
   }, []);
 
   const where = prefix ? `under ${visible(prefix)}` : "in the store";
+  const isFruitless = isComplete.value && !found.value.length;
+  const name = text.startsWith(prefix) ? text : prefix + text;
+  const folder = name.endsWith("/") ? name : `${name}/`;
   const status = (): string => {
     const matches = `${plural(found.value.length, "match", "matches")} for "${visible(text)}" ${where}`;
-    if (isComplete.value && !found.value.length) return `No key ${where} contains "${visible(text)}" (${count(scanned.value)} searched).`;
+    if (isFruitless) return `No key ${where} contains "${visible(text)}" (${count(scanned.value)} searched).`;
     if (!isComplete.value && found.value.length >= SHOWN_MAX) return `The first ${matches}. To see others, search for a longer text or in a subfolder.`;
     return `${matches} (${count(scanned.value)} of ${count(total.value ?? 0)} keys searched).`;
   };
@@ -136,6 +139,11 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
           </button>
         )}
       </p>
+      {isFruitless && (
+        <p class="found">
+          If <bdi>{visible(folder)}</bdi> was deleted, <a href={to("keys", folder)}>open it</a> and choose History…
+        </p>
+      )}
       <Problem text={problem.value} />
       <ul class="hits">
         {found.value.map(({ key, keyBase64 }) => (

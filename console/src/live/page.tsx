@@ -62,10 +62,10 @@ function earlier(): { fromRevision?: number } {
   return from ? { fromRevision: from } : {};
 }
 
-function textOf(shown: Shown | null | undefined): Text {
-  if (!shown) return undefined;
-  return shown.preview === undefined || shown.preview.length >= PREVIEW ? null : shown.preview;
-}
+/** Return whether the stream has only the start of a value. */
+const isCut = (shown: Shown | null | undefined): boolean => (shown?.preview?.length ?? 0) >= PREVIEW;
+
+const textOf = (shown: Shown | null | undefined): Text => (shown ? (shown.preview ?? null) : undefined);
 
 const timeOf = (at: number): string => (at ? clock(at) : "earlier");
 
@@ -79,7 +79,14 @@ function One({ change, at }: { change: Change; at: number }) {
       <a href={to("keys", folderOf(change.key), { key: change.key })}>
         <bdi>{visible(change.key)}</bdi>
       </a>
-      <div>{isPut && <Differences before={textOf(change.previous)} after={textOf(change)} />}</div>
+      <div>
+        {isPut &&
+          (isCut(change) || isCut(change.previous) ? (
+            <a href={to("keys", folderOf(change.key), { key: change.key, tab: "history" })}>Compare in the key's history</a>
+          ) : (
+            <Differences before={textOf(change.previous)} after={textOf(change)} />
+          ))}
+      </div>
     </li>
   );
 }

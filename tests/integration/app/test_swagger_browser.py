@@ -25,7 +25,7 @@ DEADLINE_S = 60
 
 OUTSIDE = "kv.example"
 """The name at which an ingress serves the node."""
-PASSWORD = "correct horse battery"
+PASSWORD = "correct hörse батарея"
 PUT = "#operations-keys-putKey"
 GET = "#operations-keys-getKey"
 
@@ -113,7 +113,7 @@ def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_pa
     """
     users = tmp_path / "users"
     users.mkdir()
-    (users / "root").write_text(PASSWORD)
+    (users / "root").write_text(PASSWORD, encoding="utf-8")
     node_port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
     with tls_proxy(node_port, *make_certificate(tmp_path)) as port:
         origin = f"https://{OUTSIDE}:{port}"

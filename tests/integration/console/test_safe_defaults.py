@@ -120,8 +120,29 @@ def test_a_search_stays_in_its_folder_and_can_be_repeated(
     put(store, "sought/new-cfg", "1")
     search("cfg")
     page.sees('2 matches for "cfg" under sought/')
+    search("gone")
+    page.sees("If sought/gone/ was deleted, open it")
     search("cfg/db")
     page.sees("version 1")
+
+
+def test_a_key_that_ends_in_a_star_is_not_shown_as_a_prefix(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    store.put("/auth/roles/starred", json={}).raise_for_status()
+    permission = {"access": "read", "key": "team/*"}
+    store.post("/auth/roles/starred/permissions", json=permission).raise_for_status()
+    page.open("access", tab="roles")
+    page.sees("read the single key team/*")
+    store.delete("/auth/roles/starred").raise_for_status()
+
+
+def test_a_long_live_value_links_to_its_history(page: ConsolePage, store: httpx.Client) -> None:
+    page.open("live", prefix="lengthy/")
+    page.sees("No changes under lengthy/")
+    put(store, "lengthy/a", f'["{"x" * 1100}"]')
+    page.click("Compare in the key's history")
+    page.sees("created")
 
 
 def test_an_import_with_an_oversized_value_writes_nothing(
@@ -165,3 +186,14 @@ def test_a_summary_of_live_changes_opens_their_history(
     page.click("History…")
     page.sees("Changeset")
     assert "summed/inner/" in page.find("dialog h2").text
+
+
+def test_adding_an_existing_member_names_it(page: ConsolePage, store: httpx.Client) -> None:
+    members = store.get("/cluster/status").json()["members"]
+    [address] = (member["address"] for member in members if member["name"] == "kv-2")
+    page.open("cluster")
+    page.sees("All 3 members are healthy")
+    page.click("Add a member…")
+    page.write("dialog input", address)
+    page.click("Add")
+    page.sees("kv-2 is already a member at this address")

@@ -272,13 +272,27 @@ const responseBody = (Original, { React, getComponent }) => (props) => {
   );
 };
 
+// Swagger UI encodes a password as Latin-1, so hand it the UTF-8 bytes as characters.
+const asBytes = (text = "") => String.fromCharCode(...new TextEncoder().encode(text));
+const executeRequest = (original) => (request) => {
+  for (const given of Object.values(request.securities?.authorized ?? {})) {
+    if (given.schema?.scheme !== "basic") continue;
+    const { username, password } = given.value;
+    given.value = { username: asBytes(username), password: asBytes(password) };
+  }
+  return original(request);
+};
+
 window.ui = SwaggerUIBundle({
   url: "openapi.json",
   dom_id: "#swagger-ui",
   deepLinking: true,
   displayRequestDuration: true,
   validatorUrl: null,
-  plugins: [{ wrapComponents: { responseBody } }],
+  plugins: [
+    { wrapComponents: { responseBody } },
+    { statePlugins: { spec: { wrapActions: { executeRequest } } } }
+  ],
   // The document names its server "..", because a proxy may add a path prefix. Show the address.
   responseInterceptor(response) {
     if (response.ok && response.url === new URL("openapi.json", location.href).href) {
