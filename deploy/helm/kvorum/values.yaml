@@ -453,11 +453,12 @@ auth:
   # -- Name of an existing Secret that maps user names to passwords: root, jobs (for hooks and
   # backups) and prometheus (for the ServiceMonitor). If empty, the hook generates one.
   existingSecret: ""
-  # -- Applications by user name. Each has readWrite and read (key prefixes), locks, retention
-  # (prefixes that keep their history, each with age and bytes), and a credential: serviceAccount
-  # (NAMESPACE/NAME), subject (of auth.oidc.issuer) or existingSecret (with the key `password`). A
-  # Job applies them as root after every install and upgrade. Removing the value removes them all;
-  # with Argo CD or `helm template`, set `{}` instead. See docs/how-to/connect-an-application.md.
+  # -- Applications by user name. Each has readWrite and read (key prefixes), locks, quota
+  # (prefixes, each with its greatest size), retention (prefixes that keep their history, each with
+  # age and bytes), and a credential: serviceAccount (NAMESPACE/NAME), subject (of auth.oidc.issuer)
+  # or existingSecret (with the key `password`). A Job applies them as root after every install and
+  # upgrade. Removing the value removes them all; with Argo CD or `helm template`, set `{}` instead.
+  # See docs/how-to/connect-an-application.md.
   applications: null
     # shop: {serviceAccount: shop/web, readWrite: [shop/], read: [shared/], locks: true}
   oidc:

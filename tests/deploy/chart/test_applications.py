@@ -94,6 +94,12 @@ def test_retention_reaches_the_job_and_restarts_no_pod() -> None:
     assert one(found, "StatefulSet") == one(render(SHOP), "StatefulSet")
 
 
+def test_quotas_reach_the_job() -> None:
+    shop = {"readWrite": ["shop/"], "quota": {"shop/": "64MiB", "shop/carts/": 1 << 30}}
+    found = render({"auth.enabled": True, "auth.applications.shop": shop})
+    assert applications(found)["shop"].quota == shop["quota"]
+
+
 def test_a_subject_may_name_another_service_account() -> None:
     found = render(SHOP | {"auth.applications.ci": {"subject": "system:serviceaccount:a:b"}})
     assert settings(found) == settings(render(SHOP))
