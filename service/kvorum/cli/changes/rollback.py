@@ -204,6 +204,8 @@ class _Rollback(NamedTuple):
             if name not in known:
                 revision = self.past.revision
                 warnings.append(f"{printable(name)} exists neither now nor at revision {revision}")
+        if self.arguments.dry_run and (shortage := self.reconciler.shortage(plan)):
+            warnings.append(shortage)
         return warnings
 
     def carry_out(self) -> int | None:

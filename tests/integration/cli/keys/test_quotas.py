@@ -108,6 +108,16 @@ def test_a_revert_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
     assert client.quotas.list()[0].keys == 0
 
 
+def test_the_dry_run_of_a_rollback_reports_a_quota(kvorum: CommandLine, client: Client) -> None:
+    revision = client.put("team/a", LARGE).revision
+    client.delete("team/a")
+    client.quotas.set("team/", bytes_max=1024)
+    arguments = "rollback", "--prefix", "team/", "--to", str(revision), "--dry-run"
+    assert "the prefix 'team/' has no room" in kvorum(*arguments).err
+    (warning,) = kvorum(*arguments, "-o", "json").json["warnings"]
+    assert "the prefix 'team/' has no room" in warning
+
+
 def test_a_dry_run_in_a_full_store_warns_only_the_largest_folder(tmp_path: Path) -> None:
     file = tmp_path / "settings.json"
     file.write_text('{"on": false}')
