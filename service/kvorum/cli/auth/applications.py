@@ -160,7 +160,7 @@ def _problems(
         yield "locks requires readWrite, whose prefixes select the names of the locks"
     yield from _prefix_problems(application)
     yield from _retention_problems(application, others)
-    yield from _quota_problems(application, others)
+    yield from _quota_problems(name, application, others)
 
 
 def _prefix_problems(application: Application) -> Iterator[str]:
@@ -177,10 +177,21 @@ def _prefix_problems(application: Application) -> Iterator[str]:
             yield problem
 
 
-def _quota_problems(application: Application, others: Mapping[str, Application]) -> Iterator[str]:
+def _quota_problems(
+    name: str, application: Application, others: Mapping[str, Application]
+) -> Iterator[str]:
+    access = application.access_by_prefix(name)
+    writable = tuple(prefix for prefix in access if access[prefix] == "both")
     for prefix, size in application.quota.items():
         if prefix in ("", ALL_KEYS):
             yield "quota requires a prefix; QUOTA_BYTES limits the whole store"
+        if prefix not in writable and (problem := prefix_problem(prefix)):
+            yield f"quota: {problem}"
+        if application.read_write and not prefix.startswith(writable):  # as in a copied file
+            yield (
+                f"it may not write {prefix!r}, so that quota would limit others; correct the "
+                "prefix, or use `kvorum quota set`"
+            )
         if any(other.quota.get(prefix, size) != size for other in others.values()):
             yield f"another application gives {prefix!r} a different quota; keep only one"
         try:

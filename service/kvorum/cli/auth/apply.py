@@ -327,7 +327,8 @@ def _quota_steps(client: ToolClient, wanted: Mapping[str, Application]) -> list[
     for prefix, size in sizes.items():
         bytes_max = budget_bytes(str(size))
         if stored.get(prefix) != bytes_max:
-            text = f"{'~' if prefix in stored else '+'} quota {prefix}: {size_text(bytes_max)}"
+            former = f"{size_text(stored[prefix])} -> " if prefix in stored else ""
+            text = f"{'~' if former else '+'} quota {prefix}: {former}{size_text(bytes_max)}"
             write = partial(client.quotas.set, prefix, bytes_max=bytes_max)
             steps.append(Step(text, write, check=partial(write, dry_run=True)))
     return steps

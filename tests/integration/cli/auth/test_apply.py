@@ -372,10 +372,26 @@ def test_a_quota_is_set_to_the_files_size_and_never_removed(shared: OidcNode) ->
     assert apply({"team/": "2MiB"}, "--dry-run") == ["+ quota team/: 2.0 MiB"]
     assert shared.root.quotas.list() == ()
     assert len(apply({"team/": "2MiB"})) == 1
-    assert apply({"team/": "1MiB"}) == ["~ quota team/: 1.0 MiB"]
+    assert apply({"team/": "1MiB"}) == ["~ quota team/: 2.0 MiB -> 1.0 MiB"]
     assert apply({"team/": "1MiB"}) == apply({}) == []
     assert [quota.bytes_max for quota in shared.root.quotas.list()] == [1 << 20]
     shared.apply({}, "--remove-unlisted", name="limited")
+
+
+@pytest.mark.parametrize(
+    ("quota", "problem"),
+    [("shop/", "may not write 'shop/'"), ("pay", "end it with a separator")],
+)
+def test_a_quota_that_could_stop_another_team_is_rejected(
+    shared: OidcNode, quota: str, problem: str
+) -> None:
+    def apply(prefix: str, code: int) -> str:
+        pay = {"readWrite": ["pay/"], "read": ["shop/"], "locks": True, "quota": {prefix: "1MiB"}}
+        return shared.apply({"pay": pay}, "--dry-run", name="pay", code=code).err
+
+    assert problem in apply(quota, 2)
+    for own in ("pay/", "pay/cards/", "_locks/pay%2F"):
+        apply(own, 0)
 
 
 def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:
