@@ -129,7 +129,8 @@ CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
 _LOGIN_HINT = (
     "Log in with `kvorum login NAME` (with the same --cert, if you use one), or pass --user NAME. "
-    "To use the admin socket in a node's DATA_DIR instead of a saved login, run `kvorum logout`."
+    "To use the admin socket in a node's DATA_DIR, unset KVORUM_ENDPOINT, omit --endpoint, and end "
+    "any saved login with `kvorum logout`."
 )
 _HINTS: tuple[tuple[type[ClientError], str], ...] = (
     (OutcomeUnknown, "Check whether the write was applied before you retry."),

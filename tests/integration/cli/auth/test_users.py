@@ -103,6 +103,8 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     socket = Path(node.environ["DATA_DIR"]) / "kvorum.sock"
     eventually("the socket is there", socket.exists)
     assert stat.S_IMODE(socket.stat().st_mode) == 0o600
+    named = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
+    assert "unset KVORUM_ENDPOINT" in named("user", "list", code=1).err
     owner = on_machine_of(node)
     owner("user", "passwd", "root", "--password-stdin", stdin=b"a wholly new password")
     root("user", "list", code=1)
