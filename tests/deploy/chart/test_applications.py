@@ -111,6 +111,9 @@ def test_a_subject_may_name_another_service_account() -> None:
         ({"auth.enabled": False}, "Set auth.enabled"),
         ({"auth.applications.shop": {"subject": "a"}}, "shop.subject needs an issuer"),
         ({"auth.applications.shop": {"subject": "a:*"}}, "not a pattern"),
+        ({"auth.applications.ci": {"read": ["a/*"]}}, r"ci: a/\* is a prefix, not a pattern"),
+        ({"auth.applications.ci": {"readWrite": ["a/*/b/"]}}, "is a prefix, not a pattern"),
+        ({"auth.applications.ci": {"retention": {"a/*/b/": {}}}}, "is a prefix, not a pattern"),
         ({"auth.applications.ci": {"subject": "a"}}, "different issuers"),
         (
             {"auth.applications.ci": {"subject": "a"}, "auth.oidc.issuer": "https://id.example"},

@@ -75,6 +75,14 @@ projected:
 {{- end -}}
 {{- $account := include "kvorum.accountApplication" . -}}
 {{- range $name, $application := $applications -}}
+{{- $granted := without (concat ($application.readWrite | default list) ($application.read | default list)) "*" -}}
+{{- $declared := keys ($application.retention | default dict) ($application.quota | default dict) | sortAlpha -}}
+{{- range concat $granted $declared | uniq -}}
+{{- if contains "*" . -}}
+{{- $problems = append $problems (printf
+  "auth.applications.%s: %s is a prefix, not a pattern. Give the text before the *, or each prefix in full" $name .) -}}
+{{- end -}}
+{{- end -}}
 {{- $subject := $application.subject | default "" -}}
 {{- if contains "*" $subject -}}
 {{- $problems = append $problems (printf "auth.applications.%s.subject is not a pattern. Give the exact sub claim" $name) -}}
