@@ -41,6 +41,7 @@ class Cluster:
         self.before_write = before_write
         self.written = set()
         self.cluster = SimpleNamespace(members=lambda: SimpleNamespace(cluster_id="c"))
+        self.quotas = SimpleNamespace(list=tuple)
         self.executor = SimpleNamespace(
             router=SimpleNamespace(cluster=KnownCluster()), run=lambda _call, _timeout_s: None
         )

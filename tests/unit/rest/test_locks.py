@@ -198,13 +198,15 @@ async def test_a_full_store_gives_the_same_error_as_for_a_put(
     await post(app, b"/elections/led", b'{"lease":"a"}')
     service.quota_bytes = service.store_info().size_bytes + 1
     put = await call(app, "PUT", b"/key/k", headers=[JSON], body=b'{"value":"%b"}' % (b"x" * 90))
-    assert "are used (the leader's QUOTA_BYTES); " in put.json["detail"]
+    usage = put.json["detail"].partition(": ")[2]  # The text before it has the write's size.
+    assert usage.startswith("1,236 of 1,237 bytes are used (the leader's QUOTA_BYTES)")
     claimed = await post(app, b"/%b/n" % kind, b'{"lease":"a"}')
     assert (claimed.status, claimed.json["type"]) == (put.status, put.json["type"])
-    assert claimed.json["detail"] == put.json["detail"]
+    assert claimed.json["detail"].endswith(usage)
     led = b'{"lease":"a","value":"%b"}' % (b"x" * 90)
     proclaimed = await call(app, "PUT", b"/elections/led", headers=[JSON], body=led)
-    assert (proclaimed.status, proclaimed.json["detail"]) == (507, claimed.json["detail"])
+    assert proclaimed.status == 507
+    assert proclaimed.json["detail"].endswith(usage)
 
 
 async def test_a_lease_is_revoked_if_its_lock_does_not_fit_the_quota(

@@ -13,7 +13,7 @@ WRITES = [
     ("PUT /key/k", {"value": 1}),
     ("PATCH /key/k", {"oldValue": 0, "newValue": 1}),
     ("DELETE /key/k", None),
-    ("POST /increment/k", {"by": 1}),
+    ("POST /increment/k", None),
     ("POST /txn", {"then": [{"put": {"key": "k", "value": 1}}]}),
     ("POST /batch", {"operations": [{"put": {"key": "k", "value": 1}}]}),
     ("DELETE /keys?prefix=k", None),

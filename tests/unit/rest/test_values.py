@@ -325,7 +325,8 @@ async def test_a_quota_error_reports_the_usage(
     assert reply.status == 507
     assert reply.json["detail"] == (
         f"a write that needs {needed} B does not fit: {used:,} of 1,500 bytes are used "
-        "(the leader's QUOTA_BYTES); write less, delete keys, or raise the quota"
+        "(the leader's QUOTA_BYTES), the most by the keys outside of folders (1.1 KiB); "
+        "write less, delete keys, or raise the quota"
     )
     assert (await put(app, b'{"value":"%b"}' % (b"x" * 608))).status == 200
 
@@ -335,7 +336,8 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
     await put(app, b'{"value":"%b"}' % (b"x" * 490))
     reply = await call(app, "PUT", b"/key/l", headers=[JSON], body=b'{"value":1}')
     assert reply.json["detail"] == (
-        "the store is full: 749 of 756 bytes are used (the leader's QUOTA_BYTES); "
+        "the store is full: 749 of 756 bytes are used (the leader's QUOTA_BYTES), "
+        "the most by the keys outside of folders (749 B); "
         "delete keys until at most 90 % are used, or raise the quota"
     )
     assert reply.json["message"] == "the store is full: delete keys, or raise its quota"
