@@ -157,7 +157,7 @@ class HistoryReader:
             for past in page.events
         ]
         rest = None if page.rest is None else HistoryPosition(*page.rest)
-        oldest_age_ms = self._oldest_age_ms(source)
+        oldest_age_ms = self._oldest_age_ms(source, [age for _, age, _ in changes])
         labels = _labels_of(source, {past.event.revision for past in page.events})
         return ChangesRead(changes, rest, source.revision, reach, oldest_age_ms, staleness, labels)
 
@@ -187,11 +187,13 @@ class HistoryReader:
             return self.ages.age_of(revision, self._log_now_ms())
         return Age(max(0, self._log_now_ms() - time_ms), None)
 
-    def _oldest_age_ms(self, source: HistorySource) -> int:
+    def _oldest_age_ms(self, source: HistorySource, ages: Iterable[Age]) -> int:
+        """Return a lower bound of the age of a history, whose changes have these ``ages``."""
         if source.oldest_unix_ms:
             return self._since_ms(source.oldest_unix_ms)
         # A table that is read reaches further back than the store's own history.
-        return self.ages.age_of(self._machine.compacted_revision, self._log_now_ms()).min_ms
+        shared = self.ages.age_of(self._machine.compacted_revision, self._log_now_ms())
+        return max(age.min_ms for age in (shared, *ages))
 
     def _since_ms(self, unix_ms: int) -> int:
         return max(0, self._unix_ms() - unix_ms)

@@ -45,6 +45,16 @@ def test_an_undo_outlasts_another_folder_and_etcds_compaction_but_not_kvorums(
         assert len(list(client.history("shop/rate"))) == 1
 
 
+def test_a_quiet_folders_history_starts_no_later_than_its_changes(small_node: NodeProcess) -> None:
+    with Client(small_node.url) as client:
+        client.put("shop/rate", 50)
+        for _ in range(12):
+            client.put("reports/status", "x" * 400_000)
+    page = small_node.request("GET", "/history/changes?prefix=shop/").json()
+    assert page["oldestRevision"] == 0
+    assert page["oldestAgeMs"] >= page["items"][0]["ageMs"]
+
+
 def test_status_says_when_further_folders_have_no_history(small_node: NodeProcess) -> None:
     kvorum, note = CommandLine(small_node.url), "256 folders have their own history"
     assert note not in kvorum("status").out
