@@ -1,15 +1,18 @@
-"""Locks that are safe to hold while another thread forks."""
+"""Locks that are safe to hold while another thread forks.
 
+A fork takes all such locks, in the reverse order of their registration. A thread that holds one
+may therefore take only those that were registered earlier, which is why all are defined here.
+"""
+
+import logging  # noqa: F401 - registers its own lock, which the holders of ours need
 import os
 import threading
 
 
-def fork_lock() -> threading.RLock:
-    """Return a module-level lock that is held during ``fork``, and released in both processes.
+def _fork_lock() -> threading.RLock:
+    """Return a lock that is held during ``fork``, and released in both processes.
 
     An ordinary lock could stay locked in the child, where the thread that held it does not exist.
-    A module that is imported at first use must not call this: a fork that is waiting for that
-    import would release the lock without having acquired it.
     """
     lock = threading.RLock()
     if hasattr(os, "register_at_fork"):  # not on Windows
@@ -19,8 +22,14 @@ def fork_lock() -> threading.RLock:
     return lock
 
 
-import_lock = fork_lock()
+decoder_lock = _fork_lock()
+"""Held while a JSON decoder is created."""
+
+import_lock = _fork_lock()
 """Held during an import at first use, so that no thread forks meanwhile.
 
 The child would wait forever for the importing thread, which exists only in the parent.
 """
+
+worker_lock = _fork_lock()
+"""Held while a recipe's worker is replaced."""

@@ -18,7 +18,7 @@ import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
-from kvorum.client.fork_locks import fork_lock
+from kvorum.client.fork_locks import decoder_lock
 from kvorum.client.model import JSON_TYPE, Duration, KeyValue, Leased
 from kvorum.client.values import to_builtins
 
@@ -182,7 +182,6 @@ def flag(name: str, value: bool) -> Query:
 
 
 _decoders: dict[object, msgspec.json.Decoder[Any]] = {}
-_decoder_lock = fork_lock()
 
 
 def from_json[T](text: bytes | str, shape: type[T]) -> T:
@@ -192,7 +191,7 @@ def from_json[T](text: bytes | str, shape: type[T]) -> T:
     """
     decoder: msgspec.json.Decoder[T] | None = _decoders.get(shape)
     if decoder is None:
-        with _decoder_lock:  # Initialising a Struct's decoder is not thread-safe.
+        with decoder_lock:  # Initialising a Struct's decoder is not thread-safe.
             decoder = _decoders[shape] = msgspec.json.Decoder(shape)
     return decoder.decode(text)
 

@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 
 from kvorum.client.coordination.leasing import RecentOutage, lease_clock
 from kvorum.client.errors import ClientClosed, InvalidRequest
-from kvorum.client.fork_locks import fork_lock, import_lock
+from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.wire.cluster_tag import KnownCluster, SourceCluster
@@ -44,9 +44,6 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("kvorum.client")
 _RECOVERED = "the cluster is available again"
-
-worker_lock = fork_lock()
-"""Held while a recipe's worker is replaced."""
 
 
 class imported_property[T](cached_property[T]):  # noqa: N801  # a decorator, named like its base

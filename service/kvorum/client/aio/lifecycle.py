@@ -34,10 +34,10 @@ from kvorum.client.aio.runtime import (
 from kvorum.client.child_processes import is_importing_for_job, mark_children
 from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import LeaseNotFound
+from kvorum.client.fork_locks import worker_lock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import Retries, current_worker, is_temporary
 from kvorum.client.request import to_seconds
-from kvorum.client.state import worker_lock
 from kvorum.client.wire.http import WaitingCaller
 
 START_WAIT_S = 3.0

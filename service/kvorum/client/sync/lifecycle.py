@@ -24,10 +24,10 @@ from typing import Self
 from kvorum.client.child_processes import is_importing_for_job, mark_children
 from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import LeaseNotFound
+from kvorum.client.fork_locks import worker_lock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import Retries, current_worker, is_temporary
 from kvorum.client.request import to_seconds
-from kvorum.client.state import worker_lock
 from kvorum.client.sync.background import Background, report_stop
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.runtime import (
