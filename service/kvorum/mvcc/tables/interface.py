@@ -120,7 +120,7 @@ class Table[T](ABC):
 
     @abstractmethod
     def digests(self, state: State) -> Sequence[int]:
-        """Return its parts of the state hash: none below the format level that adds the table."""
+        """Return its parts of the state hash. A new table has none while it is empty."""
 
     def size_bytes(self, state: State) -> int:
         """Return the bytes that it counts toward the quota."""
