@@ -238,7 +238,7 @@ def test_a_secured_cluster_is_compared_only_with_permission_to_read(
     users.mkdir()
     (users / "root").write_text("the password of root")
     node.environ["AUTH_SETUP_DIR"] = str(users)
-    anonymous, admin = CommandLine(node.url), CommandLine(node.url)
+    anonymous, admin = CommandLine(node.url), CommandLine("")
     admin.environ["DATA_DIR"] = str(data_of(node))
     node.start()
     admin("put", "secret", "1")

@@ -17,6 +17,7 @@ from kvorum.errors import (
     UserChangeRefused,
     WatchEnded,
 )
+from kvorum.mvcc.auth import MONITOR
 from kvorum.mvcc.commands import (
     AddRole,
     GrantRole,
@@ -340,7 +341,7 @@ async def test_a_lagging_node_does_not_change_the_token_of_another_user(is_rotat
 
 @in_virtual_time
 async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() -> None:
-    """It does not yet know that all members support users, which must not cause a conflict."""
+    """It does not yet know that all members support the role, which must not cause a conflict."""
     async with bench_of(3) as bench:
         cluster = bench.cluster
         new = await cluster.add_learner(bench.leader)
@@ -348,16 +349,12 @@ async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() 
         await cluster.start(new)
         await cluster.until(lambda: cluster[new].leadership.leader)
         root = await bench.service(ROOT, new)
-        for change in (
-            root.users.create_token("ann", "ci"),
-            root.users.add_user("eve", "long enough password"),
-        ):
-            with pytest.raises(NoLeader):
-                await change
+        with pytest.raises(NoLeader):
+            await root.users.change(GrantRole("ann", MONITOR))
         cluster.network.release()
         await cluster.until(lambda: cluster[new].applied == cluster[bench.leader].applied)
-        token = await (await bench.service(ROOT, new)).users.create_token("ann", "ci")
-        assert token.text.startswith("kvt_")
+        await (await bench.service(ROOT, new)).users.change(GrantRole("ann", MONITOR))
+        assert MONITOR in cluster[new].machine.users.users["ann"].roles
 
 
 @in_virtual_time

@@ -51,6 +51,7 @@ async def filled_node(**changes: object) -> AsyncIterator[RunningNode]:
         for first in range(0, KEYS, 500):
             puts = [PutOp(b"k%04d" % number, b"1") for number in range(first, first + 500)]
             await node.service.write(node.service.new_request_id(), (), puts)
+        await asyncio.sleep(TIMEOUT_S)  # Those slices have used up the budget for pauses.
         yield node
 
 
