@@ -40,7 +40,11 @@ BREAKS: tuple[Break, ...] = (
     Break("read `remedy`", surface=("GET /verdicts 200 application/json.verdicts[].remedy",)),
     Break(
         "Add `--keep-rejected`",
-        examples=("kvorum put shop/settings/rate_limit 5O", "kvorum put reports/retries 5O"),
+        examples=(
+            "kvorum put shop/settings/rate_limit 5O",
+            "kvorum put reports/retries 5O",
+            "kvorum rollback reports/retries",  # That put has been taken back, so the key is gone.
+        ),
     ),
     Break("Programs that call `Client.from_env()` with an empty"),
     Break("Set `kvorum_redirect` to `on` or `off`"),
@@ -59,5 +63,9 @@ BREAKS: tuple[Break, ...] = (
     Break("Releases whose generated certificate lacks one of"),
 )
 
-UNNOTICEABLE: tuple[str, ...] = ()
+UNNOTICEABLE: tuple[str, ...] = tuple(  # The marker of an omitted argument has got a name.
+    f"kvorum.client.{client}.{method}(default) had the default object,"
+    for client in ("Client", "AsyncClient")
+    for method in ("mirror", "update", "value")
+)
 """The beginnings of differences in the surface that no program of the manual can notice."""
