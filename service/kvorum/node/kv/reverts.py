@@ -250,6 +250,7 @@ class Reverts:
             )
             position = page.rest
             await sleep(0)
+        space.check()
 
     def _check_readable(self, changeset: NetChanges, key: bytes) -> None:
         """Raise ``PermissionDenied`` without naming the key, which the caller may not know."""
