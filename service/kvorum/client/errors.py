@@ -225,7 +225,7 @@ class RevertIncomplete(ClientError):
     """A revert stopped after it had written keys. Repeat it within an hour to finish it.
 
     ``reverted`` is the number of those keys, and ``changeset`` is the revert's own changeset.
-    ``__cause__`` is the error that stopped it.
+    ``__cause__`` is the error that stopped it. If that is ``Compacted``, it cannot be finished.
     """
 
     def __init__(

@@ -105,23 +105,39 @@ def _bounded(lines: Iterable[str]) -> Iterator[str]:
         yield f"! {ELLIPSIS} {len(listed) - LISTED_MAX} more; --dry-run -o json lists all"
 
 
+def _compacted(error: Compacted) -> CommandFailed:
+    text = f"{error}. Nothing was changed"
+    return CommandFailed(Exit.FAILED, text, hint=_COMPACTED_HINT, kind="compacted")
+
+
 class _RevertRun(MultiWrite):
     verb = "reverted"
+    _is_compacted = False
 
     def steps(self, client: ToolClient, number: int, cursor: str) -> Iterator[RevertPage]:
         journal = self.journal
         own = journal.begin(client)
         while True:
-            with journal.sending(changes=OPERATIONS_MAX):
-                page = own.run(revert_calls.step(number, cursor))
-                if page.changed:
-                    journal.record(page.changed, page.revision)
+            try:
+                with journal.sending(changes=OPERATIONS_MAX):
+                    page = own.run(revert_calls.step(number, cursor))
+                    if page.changed:
+                        journal.record(page.changed, page.revision)
+            except Compacted as error:
+                if not journal.writes:
+                    raise _compacted(error) from error
+                self._is_compacted = True
+                hint = f"The revert cannot be finished. {_COMPACTED_HINT}"
+                raise CommandFailed(Exit.FAILED, str(error), hint=hint) from error
             yield page
             cursor = page.cursor
             if not cursor:
                 journal.mark_complete()
                 return
             journal.announce()
+
+    def finish_command(self) -> str | None:
+        return None if self._is_compacted else super().finish_command()
 
     def hides_error_kind(self) -> bool:
         return bool(self.journal.writes)
@@ -134,8 +150,7 @@ def run_revert(client: ToolClient, arguments: RevertArguments, console: Console)
     try:
         preview = _preview(client, arguments, console, asks=asks)
     except Compacted as error:
-        text = f"{error}. Nothing was changed"
-        raise CommandFailed(Exit.FAILED, text, hint=_COMPACTED_HINT, kind="compacted") from error
+        raise _compacted(error) from error
     preview.tally.check()
     if arguments.dry_run:
         if arguments.output not in ("json", "raw"):

@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from kvorum.client.errors import (
     ClientError,
+    Compacted,
     Conflict,
     InvalidRequest,
     OutcomeUnknown,
@@ -105,9 +106,12 @@ class RevertTally:
     def check_unwritten(self, error: ClientError, changeset: int) -> None:
         """Raise ``RevertIncomplete`` if ``error`` would deny the writes of the earlier steps."""
         if self._written and not isinstance(error, OutcomeUnknown):
+            advice = "Repeat the revert to finish it"
+            if isinstance(error, Compacted):
+                advice = "It cannot be finished, so get the other values from a backup"
             raise RevertIncomplete(
                 f"reverted {counted(self._written, 'key')} of changeset {self._number}, then: "
-                f"{error.summary}. Repeat the revert to finish it",
+                f"{error.summary}. {advice}",
                 changeset=changeset,
                 reverted=self._written,
                 problem=error.problem,

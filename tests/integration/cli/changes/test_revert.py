@@ -110,25 +110,38 @@ def test_the_client_reverts_in_one_changeset(client: Client, own: str) -> None:
         client.revert(deploy.number)
 
 
-def test_an_error_after_a_write_does_not_deny_it(
-    client: Client, own: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def erased_halfway(client: Client, own: str, monkeypatch: pytest.MonkeyPatch) -> int:
+    """Return a changeset of 1,000 new keys, which is erased after the first step of its revert."""
     deploy = client.changeset()
     for first in (0, 500):
         client.batch((put(f"{own}{first + at}", 1) for at in range(500)), changeset=deploy)
     step = revert_calls.step
 
     def erase_before_the_second(number: int, cursor: str) -> object:
-        if cursor:
+        if client.count(prefix=own) < 1000:
             client.retention.forget(f"{own}0")
         return step(number, cursor)
 
     monkeypatch.setattr(revert_calls, "step", erase_before_the_second)
-    with pytest.raises(RevertIncomplete, match="reverted 512 keys") as raised:
-        client.revert(deploy.number)
+    return deploy.number
+
+
+def test_an_error_after_a_write_does_not_deny_it(
+    client: Client, own: str, erased_halfway: int
+) -> None:
+    with pytest.raises(RevertIncomplete, match=r"reverted 512 keys.*cannot be finished") as raised:
+        client.revert(erased_halfway)
     assert isinstance(raised.value.__cause__, Compacted)
     assert (raised.value.reverted, client.count(prefix=own)) == (512, 488)
-    assert raised.value.changeset > deploy.number
+    assert raised.value.changeset > erased_halfway
+
+
+def test_a_revert_that_cannot_be_finished_gets_no_advice_to_repeat_it(
+    kvorum: CommandLine, erased_halfway: int
+) -> None:
+    error = json.loads(kvorum("revert", str(erased_halfway), "-o", "json", code=Exit.FAILED).err)
+    assert (error["applied"], error["finish"]) == (512, None)
 
 
 def test_only_a_key_that_cannot_be_restored_makes_it_exit_with_4(
