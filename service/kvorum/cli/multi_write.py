@@ -39,6 +39,7 @@ class MultiWrite:
         self.as_json = arguments.output == "json"
         self.journal = Journal(arguments.message, self._announce)
         self.reads_stream = False  # Its input cannot be read a second time.
+        self.is_taken_back = False
         self._shown_undo = ""
 
     def applied(self) -> str:
@@ -87,7 +88,7 @@ class MultiWrite:
         return changeset.number
 
     def _undo_command(self) -> str | None:
-        if not self.revertible:
+        if self.is_taken_back or not self.revertible:
             return None
         return self.invocation.pinned(self.journal.cluster_uid()).revert(self.revertible)
 

@@ -102,6 +102,17 @@ def test_a_rejected_change_is_taken_back(shop: Shop, command: str, stdin: str) -
     assert (shop.stored(), shop.current()) == (LIVE, BEFORE)
 
 
+def test_only_a_change_that_stays_has_an_undo(shop: Shop) -> None:
+    deletion = ("del", "--prefix", shop.folder)
+    for ran in (shop.deploy({"rate": "x"}, code=1), shop.cli(*deletion, code=1)):
+        assert "To undo it" not in ran.out + ran.err
+    assert shop.deploy({"rate": "x"}, "-o", "json", code=1).json["undo"] is None
+    assert shop.cli(*deletion, "-o", "json", code=1).json["undo"] is None
+
+    assert "To undo it" in shop.deploy({"rate": "x"}, "--keep-rejected").out
+    assert shop.deploy({"rate": "y"}, "-o", "json", code=7).json["undo"]
+
+
 @pytest.mark.parametrize("options", [(), ("--merge",)])
 def test_a_deploy_that_is_taken_back_restores_the_base(
     shop: Shop, options: tuple[str, ...]

@@ -124,23 +124,22 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             reporter.finish()
         for warning in source.warnings:
             reporter.warning(warning)
-        if as_json:
-            console.say_lines(_json_lines(result, run.undo_fields(), arguments))
-        else:
+        if not as_json:
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
-            _print_undo(run, is_replacement=options.replace)
         _check_verdicts(result, source.folder, arguments, run)
     if result.failed:
         return Exit.FAILED
     return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
 
 
-def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
-    """Print the undo, except after a small import by a script, whose output is one line."""
+def _print_undo(result: ImportResult, arguments: ImportArguments, run: MultiWrite) -> None:
+    """Print the undo, or the JSON that has it. A script's small import prints only one line."""
     console = run.console
-    if is_replacement or console.stdout.isatty():
+    if run.as_json:
+        console.say_lines(_json_lines(result, run.undo_fields(), arguments))
+    elif arguments.replace or console.stdout.isatty():
         console.say_lines(run.undo_lines())
     elif run.journal.writes > 1:
         console.flush()
@@ -151,6 +150,8 @@ def _print_undo(run: MultiWrite, *, is_replacement: bool) -> None:
 def _check_verdicts(
     result: ImportResult, folder: str, arguments: ImportArguments, run: MultiWrite
 ) -> None:
+    """Act on the verdicts, and print the undo unless the import is taken back."""
+    print_undo = partial(_print_undo, result, arguments, run)
     sent = result.written
     if sent is not None and sent.keys:
         with _connect(arguments) as client:
@@ -162,8 +163,11 @@ def _check_verdicts(
                 prefix=sent.rest_prefix,
                 run=run,
                 taking_back=partial(result.taking_back, client),
+                print_result=print_undo,
             )
-    elif result.replaced and not arguments.dry_run:
+        return
+    print_undo()
+    if result.replaced and not arguments.dry_run:
         with _connect(arguments) as client:
             revision = result.replaced.revision
             check_deployed(client, arguments, run.console, prefix=folder, revision=revision)

@@ -1,6 +1,7 @@
 """The `del` command."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from kvorum.bulk.planning.revert_limits import RevertLimits
@@ -72,19 +73,19 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         each = _KeysDeletion(arguments, console)
         with each.running():
             code = each.delete(client)
-            if arguments.output not in ("json", "raw") and console.stdout.isatty():
-                console.say_lines(each.undo_lines())  # Scripts read one line for each key.
-            check_verdicts(client, arguments, console, keys=each.deleted, run=each)
+            show = partial(each.print_undo, arguments.output)
+            check_verdicts(
+                client, arguments, console, keys=each.deleted, run=each, print_result=show
+            )
         return code
     deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
         first = deletion.delete(client, arguments.request_id)
         # After `more`, a later request has changed something.
         replayed = note_replay(arguments, console, is_replay=first.replayed and not first.more)
-        deletion.print_result(arguments.output, replayed=replayed)
-        if deletion.journal.changes:
-            prefix = selected.prefix or ""
-            check_verdicts(client, arguments, console, prefix=prefix, run=deletion)
+        show = partial(deletion.print_result, arguments.output, replayed=replayed)
+        prefix = (selected.prefix or "") if deletion.journal.changes else None
+        check_verdicts(client, arguments, console, prefix=prefix, run=deletion, print_result=show)
     return Exit.DONE
 
 
@@ -160,6 +161,11 @@ class _KeysDeletion(MultiWrite):
         if unprintable:
             raise unprintable
         return code
+
+    def print_undo(self, output: str | None) -> None:
+        """Print the undo only on a terminal, because scripts read one line for each key."""
+        if output not in ("json", "raw") and self.console.stdout.isatty():
+            self.console.say_lines(self.undo_lines())
 
     @property
     def _remaining(self) -> Sequence[str]:

@@ -30,6 +30,10 @@ _POLL_S = 0.05
 _STATUS_TIMEOUT_S = 1.0
 
 
+class _TakenBack(SettingsRejected):
+    """The revert of a rejected write has finished, so repeating it would change nothing."""
+
+
 class _Verdicts(Struct):
     verdicts: list[Verdict]
 
@@ -80,17 +84,21 @@ def check_verdicts(
     run: MultiWrite | None = None,
     is_undo: bool = False,
     taking_back: Callable[[], AbstractContextManager[None]] = nullcontext,
+    print_result: Callable[[], None] = lambda: None,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
     Give the ``revision`` of a single write, or the ``run`` of a command that can have several.
     Without --keep-rejected, a rejection raises ``SettingsRejected``. If the write has caused it,
     that is reverted first, unless it ``is_undo`` itself. The revert runs inside ``taking_back``.
+
+    ``print_result`` is for a result with an undo. It is called before the verdicts are printed, but
+    after any take-back, which leaves the ``run`` without an undo.
     """
     if not keys and prefix is None:
+        print_result()
         return
-    with suppress(BrokenPipeError):  # It must not replace the command's exit code.
-        console.flush()
+    _flush(console)
     write = _Write(keys, prefix, revision, revision, revision)
     if run is not None:
         journal = run.journal
@@ -98,8 +106,15 @@ def check_verdicts(
     takes_back = not (arguments.keep_rejected or is_undo)
     verdicts = _wait(client, write, console, until_caused=takes_back)
     invocation = _pinned(arguments.invocation, client)
+    failure = None
     if takes_back and any(map(write.has_caused, verdicts)):
-        raise _take_back(client, write, verdicts, invocation, console, taking_back=taking_back)
+        failure = _take_back(client, write, verdicts, invocation, console, taking_back=taking_back)
+        if run is not None:
+            run.is_taken_back = isinstance(failure, _TakenBack)
+    print_result()
+    _flush(console)
+    if failure is not None:
+        raise failure
     for release in _by_release(verdicts):
         for line in _describe_release(release, write, invocation):
             console.warn(printable(line))
@@ -116,8 +131,7 @@ def check_deployed(
     Otherwise the retry of a rejected or interrupted deploy would succeed, although it has no effect
     on the application. Without --keep-rejected, a rejection raises ``SettingsRejected``.
     """
-    with suppress(BrokenPipeError):  # It must not replace the command's exit code.
-        console.flush()
+    _flush(console)
     write = _Write((), prefix, 0, revision, 0)
     rejections = [
         verdict
@@ -132,6 +146,11 @@ def check_deployed(
     if rejections and not arguments.keep_rejected:
         text = "nothing has changed, and an application still rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
+
+
+def _flush(console: Console) -> None:
+    with suppress(BrokenPipeError):  # It must not replace the command's exit code.
+        console.flush()
 
 
 def _take_back(
@@ -171,9 +190,9 @@ def _take_back(
         hint = (
             f"It was taken back only in part, because the leases of these keys have ended: {lost}"
         )
-        return SettingsRejected(Exit.REJECTED, text, hint=hint)
+        return _TakenBack(Exit.REJECTED, text, hint=hint)
     hint = "It was taken back. To keep it for a later release, add --keep-rejected."
-    return SettingsRejected(Exit.FAILED, text, hint=hint, kind="taken-back", revert=done.changeset)
+    return _TakenBack(Exit.FAILED, text, hint=hint, kind="taken-back", revert=done.changeset)
 
 
 def _wait(
