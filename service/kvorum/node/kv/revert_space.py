@@ -13,6 +13,7 @@ from kvorum.mvcc.reserve import Reserve
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.fullness import FULLNESS
+from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.types import Consumer, Exceeded
 from kvorum.mvcc.usage import charge_of
 from kvorum.schemas.space import Limit, is_relieved, reserve_bytes
@@ -84,4 +85,5 @@ class RevertSpace:
 
     def _size_of(self, folder: Consumer) -> int:
         """Return a folder's size after the earlier steps."""
-        return self._machine.store.usage.folders.size_of(folder.folder) + self._by_folder[folder]
+        sizes = self._machine.table(STORE).usage.folders
+        return sizes.size_of(folder.folder) + self._by_folder[folder]
