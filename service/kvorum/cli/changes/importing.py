@@ -66,6 +66,7 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
             "--expand": arguments.expand,
             "--flatten": arguments.flatten,
             "--document": arguments.document,
+            "--keep-rejected": arguments.keep_rejected,
             "--merge": arguments.merge,
             "--type": arguments.type,
         }
