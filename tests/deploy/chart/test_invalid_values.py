@@ -148,6 +148,14 @@ GUARDED = [
         "ingress.tls names the Secret prod-kvorum-tls, which the chart generates",
     ),
     (
+        {
+            "extraManifests": [
+                {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "prod-kvorum-tls"}}
+            ]
+        },
+        "extraManifests has the Secret prod-kvorum-tls, which the chart generates",
+    ),
+    (
         {"tls.mode": "generated", "tls.publicAuthority": True},
         "tls.mode=generated conflicts with tls.publicAuthority",
     ),

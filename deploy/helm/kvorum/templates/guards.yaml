@@ -215,6 +215,14 @@ not a rename, but another aliased dependency of a parent chart.
 {{- end }}
 {{- end }}
 {{- end }}
+{{- $extraSecrets := include "kvorum.extraObjects" (list $ "Secret") | fromYaml }}
+{{- if and (eq (include "kvorum.certificateSource" $) "generated") (hasKey $extraSecrets (include "kvorum.certificateSecret" $)) }}
+{{- $problems = append $problems (printf (cat
+  "extraManifests has the Secret %s, which the chart generates for the nodes."
+  "Give yours another name. If it is the nodes' certificate, name it in certificates.existingSecret,"
+  "and set tls.mode=existing or certificates.enabled=true")
+  (include "kvorum.certificateSecret" $)) }}
+{{- end }}
 
 {{- if and (eq $tlsMode "off") (eq (include "kvorum.tlsModeOf" (list (include "kvorum.configData" $ | fromYaml) "")) "required") }}
 {{- $problems = append $problems (cat
