@@ -130,6 +130,7 @@ class MultiWrite:
                 self._print(CommandFailed(code, "interrupted", kind="interrupted"))
                 raise
             except Unprintable:
+                self._shown_undo = ""  # It may have been lost with the rest of the output.
                 if self.journal.may_have_changed:
                     self._print(CommandFailed(Exit.FAILED, "the output cannot be written"))
                 raise

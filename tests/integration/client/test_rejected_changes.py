@@ -11,6 +11,7 @@ import httpx
 import pytest
 
 from kvorum.cli.keys import verdicts
+from kvorum.cli.stdio import Console, Unprintable
 from kvorum.client import Client, Mirror, PermissionDenied, txn
 from tests.support.cli.command_line import CommandLine, Ran
 
@@ -100,6 +101,18 @@ def test_a_rejected_change_is_taken_back(shop: Shop, command: str, stdin: str) -
     assert "shop v1 rejects this change" in said
     assert "It was taken back" in said
     assert (shop.stored(), shop.current()) == (LIVE, BEFORE)
+
+
+def test_a_deploy_is_taken_back_although_the_output_cannot_be_written(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(_console: Console) -> None:
+        raise Unprintable("No space left on device")
+
+    monkeypatch.setattr(Console, "flush", fail)
+    assert "It was taken back" in shop.deploy({"rate": "x"}, code=1).err
+    assert "It was taken back" in shop.cli("del", "--prefix", shop.folder, code=1).err
+    assert shop.stored() == LIVE
 
 
 def test_only_a_change_that_stays_has_an_undo(shop: Shop) -> None:

@@ -16,7 +16,7 @@ from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import ClientError, OutcomeUnknown
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
@@ -98,7 +98,8 @@ def check_verdicts(
     if not keys and prefix is None:
         print_result()
         return
-    _flush(console)
+    with suppress(Unprintable):  # It must not prevent a take-back. A later flush reports it.
+        _flush(console)
     write = _Write(keys, prefix, revision, revision, revision)
     if run is not None:
         journal = run.journal
@@ -106,15 +107,16 @@ def check_verdicts(
     takes_back = not (arguments.keep_rejected or is_undo)
     verdicts = _wait(client, write, console, until_caused=takes_back)
     invocation = _pinned(arguments.invocation, client)
-    failure = None
     if takes_back and any(map(write.has_caused, verdicts)):
         failure = _take_back(client, write, verdicts, invocation, console, taking_back=taking_back)
         if run is not None:
             run.is_taken_back = isinstance(failure, _TakenBack)
+        with suppress(Unprintable):  # Its report would say that the change is stored.
+            print_result()
+            _flush(console)
+        raise failure
     print_result()
     _flush(console)
-    if failure is not None:
-        raise failure
     for release in _by_release(verdicts):
         for line in _describe_release(release, write, invocation):
             console.warn(printable(line))

@@ -1,6 +1,9 @@
 """`kvorum revert`, messages, and the previews of a deploy, against a real node."""
 
 import json
+import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -87,6 +90,26 @@ def test_a_compacted_changeset_changes_nothing(
     number = client.put(f"{own}a", 1).revision
     client.cluster.compact(client.put(f"{own}b", 1).revision)
     assert "Nothing was changed" in kvorum("revert", str(number), code=Exit.FAILED).err
+
+
+def test_an_undo_that_is_lost_with_the_output_goes_to_stderr(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.put(f"{own}a", 1)
+    words = ["import", "-", "--format", "json", "--prefix", own, "--replace"]
+    with Path("/dev/full").open("wb") as full_disk:
+        ran = subprocess.run(
+            [sys.executable, "-m", "kvorum.cli.main", *words],
+            env={**os.environ, **kvorum.environ},
+            input='{"a": 2}',
+            stdout=full_disk,
+            stderr=subprocess.PIPE,
+            text=True,
+            timeout=TIMEOUT_S,
+            check=False,
+        )
+    assert ran.returncode == Exit.FAILED
+    assert f"To undo it: kvorum revert {client.get(own + 'a').mod_revision}" in ran.stderr
 
 
 def test_a_reused_request_id_gets_no_advice_to_repeat_it(
