@@ -17,7 +17,7 @@ from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Names
 from kvorum.client.wire.feeds import BackupHead
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.snapshot import decode_head
+from kvorum.mvcc.head import decode_head
 from kvorum.restore.load import Backup, BackupLoader, Download, chunks_of
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.new_file import (

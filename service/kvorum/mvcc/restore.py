@@ -4,10 +4,11 @@ from typing import Any
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.snapshot import decode_block, decode_head
+from kvorum.mvcc.head import Head, decode_head
+from kvorum.mvcc.snapshot import decode_block
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.catalog import TABLES, contents_with
-from kvorum.mvcc.tables.interface import Head, State, Table
+from kvorum.mvcc.tables.interface import State, Table
 from kvorum.mvcc.types import Row
 
 

@@ -18,11 +18,12 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from kvorum.mvcc.format_level import FIRST_LEVEL, TEAMS_LEVEL, decode_level, encode_level
+from kvorum.mvcc.format_level import FIRST_LEVEL, TEAMS_LEVEL, encode_level
 from kvorum.mvcc.hashing import combine
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.tables.catalog import TABLES
 from kvorum.mvcc.tables.fullness import FULLNESS
-from kvorum.mvcc.tables.interface import Frozen, Head, State
+from kvorum.mvcc.tables.interface import Frozen, State
 from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.members import head_entries
 from kvorum.mvcc.tables.outcomes import OUTCOMES
@@ -34,7 +35,6 @@ _LEVEL_POSITION: Final = 6
 """The place of the format level among the tables' ``hash_position``."""
 
 _encode = msgspec.msgpack.Encoder().encode
-_head_decoder = msgspec.msgpack.Decoder(Head)
 _block_decoder: msgspec.msgpack.Decoder[Row] = msgspec.msgpack.Decoder(
     reduce(or_, (block for table in TABLES for block in table.blocks))
 )
@@ -59,15 +59,6 @@ def backup_of(state: State) -> State:
     contents = {table: table.for_backup(state) for table in TABLES}
     level = state.level if state.level >= TEAMS_LEVEL else state[USERS].least_level
     return replace(state, contents=contents, level=level, is_backup=True)
-
-
-def decode_head(block: bytes) -> Head:
-    """Decode a snapshot's first block. Raises ``ValueError`` if this release cannot read it."""
-    decode_level(block[:1])
-    try:
-        return _head_decoder.decode(memoryview(block)[1:])
-    except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise ValueError(f"invalid snapshot header block: {error}") from error
 
 
 def decode_block(block: bytes) -> Row:

@@ -67,6 +67,7 @@ class Limit(IntEnum):
 
 
 LOWER_A_BUDGET: Final = "lower a budget with `kvorum retention set PREFIX --bytes SIZE`"
+_RAISE: Final = "raise QUOTA_BYTES on all nodes"
 ALARM_RAISED: Final = (
     "the store is marked full because the NOSPACE alarm was raised; clear it with "
     "`etcdctl alarm disarm`"
@@ -104,12 +105,12 @@ def describe_store_limit(
     if largest:
         used += f", the most by {largest}"
     problem = "the store is full"
-    usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or raise the quota"
+    usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or {_RAISE}"
     if limit is Limit.RESERVE:
         problem += f", and {size_text(growth_bytes)} more exceed this write's share of the reserve"
     elif limit is Limit.STORE:
         problem = f"a write that needs {size_text(growth_bytes)} does not fit"
-        usual = "write less, delete keys, or raise the quota"
+        usual = f"write less, delete keys, or {_RAISE}"
     return f"{problem}: {used}; {advice_for_space(usual, budgets_bytes, max_bytes)}"
 
 

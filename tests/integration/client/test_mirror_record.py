@@ -432,12 +432,13 @@ def test_the_advice_keeps_valid_changes(other: Client, url: str, prefix: str) ->
     other.put(f"{prefix}rate", "x")
     other.put(f"{prefix}note", "current")
     with worker(other, prefix) as mirror:
-        advice = cli("put", f"{prefix}unused", "1").err.partition("rejected key: kvorum ")[2]
+        said = cli("put", f"{prefix}unused", "1", code=7).err
+        advice = said.partition(f"{prefix}rate: kvorum ")[2].splitlines()[0]
         cli(*shlex.split(advice))
         assert mirror.current == Settings(1, "current")
 
         other.cluster.compact(other.put(f"{prefix}rate", "x").revision)
-        warning = cli("put", f"{prefix}unused", "2").err
+        warning = cli("put", f"{prefix}unused", "2", code=7).err
         assert "rejects" in warning
         assert "rollback" not in warning
 
@@ -448,7 +449,7 @@ def test_a_large_verdict_is_shortened_and_keeps_the_copy(
     monkeypatch.setattr(verdicts, "_STATUS_TIMEOUT_S", 60)
     with worker(other, prefix, type=dict[str, int]):
         other.batch([txn.put(f"{prefix}{number:03000}\x1b", "x") for number in range(299)])
-        warning = CommandLine(url)("put", f"{prefix}rate", "x").err
+        warning = CommandLine(url)("put", f"{prefix}rate", "x", code=7).err
         for text in (warning, CommandLine(url)("status", "--once").out):
             listed = text.count("is not a valid integer")
             assert 0 < listed <= 20

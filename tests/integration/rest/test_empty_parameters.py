@@ -144,6 +144,8 @@ EXAMPLES: dict[str, list[Request]] = {
     "forgetKey": queries({"key": "k"}),
     "setRetention": [{"query": {"prefix": "k"}, "body": {"bytesMax": 4096}}],
     "removeRetention": queries({"prefix": "k"}),
+    "setQuota": [{"query": {"prefix": "k"}, "body": {"bytesMax": 4096}}],
+    "removeQuota": queries({"prefix": "k"}),
 }
 """An operation needs examples if it has required parameters, or some that exclude each other."""
 
@@ -250,7 +252,15 @@ class Node:
 
 
 STREAMS = ("watchKeys", "observeElection", "changes", "snapshot")
-LISTINGS = ("listKeys", "listLeases", "listUsers", "listRoles", "listTokens", "listRetention")
+LISTINGS = (
+    "listKeys",
+    "listLeases",
+    "listUsers",
+    "listRoles",
+    "listTokens",
+    "listRetention",
+    "listQuotas",
+)
 NEEDS = {
     "findLock": "acquireLock",
     "releaseLock": "acquireLock",
@@ -260,6 +270,7 @@ NEEDS = {
     "resign": "campaign",
     "revokePermission": "grantPermission",
     "removeRetention": "setRetention",
+    "removeQuota": "setQuota",
     "forgetKey": "setRetention",
 }
 """The operation whose examples must be sent first."""

@@ -326,7 +326,7 @@ async def test_a_quota_error_reports_the_usage(
     assert reply.json["detail"] == (
         f"a write that needs {needed} B does not fit: {used:,} of 1,500 bytes are used "
         "(the leader's QUOTA_BYTES), the most by the keys outside of folders (1.1 KiB); "
-        "write less, delete keys, or raise the quota"
+        "write less, delete keys, or raise QUOTA_BYTES on all nodes"
     )
     assert (await put(app, b'{"value":"%b"}' % (b"x" * 608))).status == 200
 
@@ -338,7 +338,7 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
     assert reply.json["detail"] == (
         "the store is full: 749 of 756 bytes are used (the leader's QUOTA_BYTES), "
         "the most by the keys outside of folders (749 B); "
-        "delete keys until at most 90 % are used, or raise the quota"
+        "delete keys until at most 90 % are used, or raise QUOTA_BYTES on all nodes"
     )
     assert reply.json["message"] == "the store is full: delete keys, or raise its quota"
 

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from kvorum.bulk.formats.entries import Unreadable, Unwritable
-from kvorum.bulk.formats.json_files import check_document
 from kvorum.client.model import KeyValue
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_line, printable
+lazy from kvorum.bulk.formats.json_files import check_document
 lazy from kvorum.bulk.formats.yaml_export import yaml_text
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")

@@ -27,7 +27,7 @@ from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import BACKUP_START_TIMEOUT_S
 from kvorum.client.wire.retry import Cause, causes_of, single_endpoint_router
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.snapshot import decode_head
+from kvorum.mvcc.head import decode_head
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.new_file import rename_unless_taken, resolve_links, write_advice, written
 from kvorum.storage.snapshot_file import SnapshotScan

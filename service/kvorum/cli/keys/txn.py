@@ -13,7 +13,6 @@ import msgspec
 from msgspec import Raw
 
 from kvorum.bulk.formats.entries import Unreadable
-from kvorum.bulk.formats.json_files import check_document
 from kvorum.cli.declarations import duration_s
 from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin, text_of
@@ -31,6 +30,7 @@ from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Write, de
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT, with_home
 from kvorum.util.text import json_text
+lazy from kvorum.bulk.formats.json_files import check_document
 
 # --- Line-based syntax -----------------------------------------------------------------------
 #

@@ -8,11 +8,11 @@ from kvorum.mvcc.attribution import Attributions, Run
 from kvorum.mvcc.changesets import Label, LabelRow, Labels, LabelsView, label_digest
 from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL, CHANGESETS_LEVEL
 from kvorum.mvcc.hashing import PRIME, attribution_digest
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.tables.interface import (
     Count,
     EachBlock,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

@@ -5,11 +5,11 @@ from functools import partial
 from typing import Final
 
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.members import ClusterRecords, cluster_records_in
 from kvorum.mvcc.tables.interface import (
     EachBlock,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

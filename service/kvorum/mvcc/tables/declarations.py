@@ -11,12 +11,12 @@ from kvorum.mvcc.commands import QuotaCommand, RemoveQuota, SetQuota
 from kvorum.mvcc.declarations import Declarations, DeclaredPrefix, PrefixLimits
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.tables.interface import (
     AdmitBudget,
     EachBlock,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

@@ -9,10 +9,10 @@ from typing import Final
 from kvorum.mvcc.ended_leases import EndedLease, EndedLeases, digest_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.tables.interface import (
     EachBlock,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

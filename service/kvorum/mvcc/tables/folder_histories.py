@@ -13,13 +13,13 @@ from kvorum.mvcc.folder_table import FolderTable, HomesView, homes_total
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.retention_table import TableView
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS, LabelBlock
 from kvorum.mvcc.tables.interface import (
     BLOCK_ITEMS,
     Count,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

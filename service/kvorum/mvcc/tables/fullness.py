@@ -8,17 +8,9 @@ from msgspec import Struct, field, msgpack
 
 from kvorum.mvcc.commands import SetAlarm
 from kvorum.mvcc.format_level import ALARMS_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.reserve import Reserve, Share
-from kvorum.mvcc.tables.interface import (
-    AdmitBudget,
-    Count,
-    EachBlock,
-    Frozen,
-    Head,
-    Loader,
-    State,
-    Table,
-)
+from kvorum.mvcc.tables.interface import AdmitBudget, Count, EachBlock, Frozen, Loader, State, Table
 from kvorum.mvcc.types import Row
 
 

@@ -13,7 +13,8 @@ from typing import Annotated, Any, ClassVar, Final, Protocol, cast
 from msgspec import Meta, Struct
 
 from kvorum.errors import StateDamaged
-from kvorum.mvcc.types import Introduction, Row
+from kvorum.mvcc.head import Head
+from kvorum.mvcc.types import Row
 
 BLOCK_BYTES: Final = 256 << 10
 """The approximate size of the keys and values in a block. One large value can exceed it."""
@@ -24,23 +25,6 @@ Count = Annotated[int, Meta(ge=0)]
 Contents = dict["Table[Any]", Any]
 AdmitBudget = Callable[[int, str], None]
 """Takes a growth in bytes and a message, and raises ``CommandRejected`` if there is no room."""
-
-
-class Head(Row, frozen=True, tag=0):
-    """The first block of a snapshot, with the state's counters and hash."""
-
-    applied_index: Count
-    revision: Count
-    compacted_revision: Count
-    time_ms: Count
-    forgotten_index: Count
-    key_count: Count
-    size_bytes: Count
-    outcome_count: Count
-    lease_count: Count
-    is_full: bool
-    state_hash: Count
-    members: dict[str, Introduction]
 
 
 class State(Struct, kw_only=True):

@@ -6,11 +6,11 @@ from typing import Final
 
 from kvorum.mvcc.format_level import FIRST_LEVEL, LEASE_QUOTA_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.leases import LeaseRow, Leases, lease_digest, lease_rows
 from kvorum.mvcc.tables.interface import (
     Count,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

@@ -11,6 +11,7 @@ from kvorum.mvcc.format_level import (
     RETENTION_LEVEL,
     TEAMS_LEVEL,
 )
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.members import (
     CLUSTER,
     Introductions,
@@ -25,7 +26,6 @@ from kvorum.mvcc.tables.interface import (
     AdmitBudget,
     EachBlock,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

@@ -5,11 +5,11 @@ from typing import Final
 
 from kvorum.mvcc.format_level import FINGERPRINTS_LEVEL, FIRST_LEVEL, RESULTS_LEVEL
 from kvorum.mvcc.hashing import PRIME, outcome_digest
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.tables.interface import (
     Count,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

@@ -8,18 +8,10 @@ from typing import Final
 
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.net_changes import NetChange, NetChanges
 from kvorum.mvcc.pins import Pin, Pins, digest_of, size_of
-from kvorum.mvcc.tables.interface import (
-    Count,
-    Frozen,
-    Head,
-    Loader,
-    State,
-    Table,
-    packed,
-    require_intact,
-)
+from kvorum.mvcc.tables.interface import Count, Frozen, Loader, State, Table, packed, require_intact
 from kvorum.mvcc.types import Attribution, Row
 
 

@@ -10,6 +10,7 @@ from typing import Final
 from kvorum.mvcc.changesets import PartialView, partial_digest
 from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, RETENTION_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.members import declarations_in
 from kvorum.mvcc.retention import Retention, restored_retention
 from kvorum.mvcc.retention_table import RetentionTable, TableView
@@ -20,7 +21,6 @@ from kvorum.mvcc.tables.interface import (
     AdmitBudget,
     Count,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

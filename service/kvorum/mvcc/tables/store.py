@@ -11,16 +11,9 @@ from zlib import crc32
 
 from kvorum.mvcc.format_level import BEGIN_LEVEL, FIRST_LEVEL
 from kvorum.mvcc.hashing import PRIME, event_factor, record_digest, records_digest
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.store import Store
-from kvorum.mvcc.tables.interface import (
-    Frozen,
-    Head,
-    Loader,
-    State,
-    Table,
-    packed,
-    require_intact,
-)
+from kvorum.mvcc.tables.interface import Frozen, Loader, State, Table, packed, require_intact
 from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.store_blocks import EventBlock, EventRow, RecordBlock, RowKind
 from kvorum.mvcc.tables.store_loader import StoreLoader

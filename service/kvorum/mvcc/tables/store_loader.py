@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import Final
 
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.store import Store
-from kvorum.mvcc.tables.interface import Head
 from kvorum.mvcc.tables.store_blocks import EventBlock, EventRow, RecordBlock, RowKind
 from kvorum.mvcc.types import Event, Record
 

@@ -19,12 +19,12 @@ from kvorum.mvcc.auth import (
 )
 from kvorum.mvcc.commands import ChangeUsers
 from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.head import Head
 from kvorum.mvcc.tables.interface import (
     BLOCK_ITEMS,
     AdmitBudget,
     EachBlock,
     Frozen,
-    Head,
     Loader,
     State,
     Table,

@@ -433,10 +433,12 @@ def test_a_replacement_can_be_undone(
     kvorum("del", "--prefix", own)
 
 
-def test_a_properties_file_is_not_read_as_env_silently(kvorum: CommandLine, own: str) -> None:
+def test_a_properties_file_is_not_read_as_env(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
     Path("a.properties").write_text("colour = #ff8800\n")
-    words = ("import", "a.properties", "--prefix", own)
-    assert "set the format with --format" in kvorum(*words, code=1).err
+    kvorum("import", "a.properties", "--prefix", own)
+    assert client.value(f"{own}colour") == "#ff8800"
 
 
 @pytest.mark.parametrize("exported", ["app/", ""])

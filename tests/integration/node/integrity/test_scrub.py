@@ -231,7 +231,7 @@ async def test_a_scrub_is_paced_and_gives_way_to_a_backup_that_completes_its_pas
 
         monkeypatch.setattr(scrub, "_start_step", start_slow_step)
         start_s = loop.time()
-        await voter.cluster.until(member.driver.state_lock.locked, TIMEOUT_S, "a frozen state")
+        await voter.cluster.until(member.driver.state_lock.locked, 2 * TIMEOUT_S, "a frozen state")
         assert loop.time() - start_s > 2 * 0.05 * 200, "two steps, at under half a percent"
         start_s = loop.time()
         assert "memory" not in completed

@@ -66,7 +66,7 @@ async def test_a_restart_logs_only_the_current_quota_state(
 
 
 @in_virtual_time
-async def test_a_node_with_a_larger_quota_logs_that_the_quotas_differ(
+async def test_a_node_with_a_larger_quota_logs_that_of_the_leader(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with cluster_of(3, quota_bytes=1900, **DEFAULT_TIMING) as cluster:
@@ -77,4 +77,4 @@ async def test_a_node_with_a_larger_quota_logs_that_the_quotas_differ(
         await cluster.restart(follower, quota_bytes=1 << 20)
         await asyncio.sleep(LONG_S)
         [(_, line)] = quota_messages(caplog)
-        assert line.endswith("same value on all nodes")
+        assert "of 1,900 bytes are used (the leader's QUOTA_BYTES)" in line
