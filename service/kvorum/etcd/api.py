@@ -353,7 +353,8 @@ class Callers:
         """
         auth, peer = self._auth, call.peer
         found: KvService | None = auth.anonymous
-        if not auth.ignores_credentials(peer, is_forwarded=_is_forwarded(call)):
+        is_forwarded = not FORWARDING_HEADERS.isdisjoint(call.metadata)
+        if not auth.ignores_credentials(peer, is_forwarded=is_forwarded):
             found = auth.cached_service(caller_of(call))
         elif (certificate := call.certificate) is not None:
             auth.record_certificate(certificate)
@@ -397,12 +398,8 @@ def caller_of(call: Call, unknown_host: bytes = b"") -> Caller:
         call.certificate,
         host_of(call.peer),
         unknown_host=unknown_host,
-        is_forwarded=_is_forwarded(call),
+        is_forwarded=not FORWARDING_HEADERS.isdisjoint(metadata),
     )
-
-
-def _is_forwarded(call: Call) -> bool:
-    return not FORWARDING_HEADERS.isdisjoint(call.metadata)
 
 
 # --- Cached responses -----------------------------------------------------------------------------

@@ -28,7 +28,7 @@ from typing import Final
 
 from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.commands import UNSTAMPED, Stamp
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES, EventHistory
 from kvorum.mvcc.folder_pieces import Piece, pieces_of, sole_folder
 from kvorum.mvcc.folder_table import FolderTable
 from kvorum.mvcc.folders import folder_of
@@ -154,12 +154,12 @@ class FolderHistories:
         self, store: Store, attributions: Attributions, until: int, stamp: Stamp
     ) -> Iterator[None]:
         """Like :meth:`keep`, but count the entry's own events, and enforce the limits."""
-        bytes_max = _bytes_max_of(stamp)
-        while self._runs and self._runs[0][1] <= store.compacted_revision:
+        bytes_max, history = _bytes_max_of(stamp), store.history
+        while self._runs and self._runs[0][1] <= history.compacted_revision:
             self._runs.popleft()
-        if store.revision > self._counted and not self._count_at_once(store):
+        if store.revision > self._counted and not self._count_at_once(store, history):
             yield from self._count(store, attributions, store.revision)
-        if until > store.compacted_revision and not self._skip_at_once(
+        if until > history.compacted_revision and not self._skip_at_once(
             store, attributions, until, bytes_max // SHARES
         ):
             yield from self._copy(store, attributions, until, bytes_max // SHARES)
@@ -204,9 +204,9 @@ class FolderHistories:
 
     # --- Counting new revisions -----------------------------------------------------------
 
-    def _count_at_once(self, store: Store) -> bool:
+    def _count_at_once(self, store: Store, history: EventHistory) -> bool:
         """Count the entry's revisions if they change only one table, and return whether they do."""
-        after, history = self._counted, store.history
+        after = self._counted
         entries = history.newest_entries(after) if after == store.compactable_revision else None
         folder = None if entries is None else sole_folder(entries)
         table = None if folder is None else self.tables.get(folder)

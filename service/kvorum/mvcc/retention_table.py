@@ -417,19 +417,17 @@ def digest_of(row: RetainedChange) -> int:
 class Sweeper:
     """Frees the rows that tables have dropped, a few at a time. This changes no result."""
 
-    __slots__ = ("_tables",)
+    __slots__ = ("_tables", "has_work")
 
     def __init__(self) -> None:
         self._tables: dict[RetentionTable, None] = {}  # including removed ones
-
-    @property
-    def has_work(self) -> bool:
-        return bool(self._tables)
+        self.has_work = False
 
     def note(self, table: RetentionTable) -> None:
         """Remember a table if it has dropped rows."""
         if table.needs_sweep:
             self._tables[table] = None
+        self.has_work = bool(self._tables)
 
     def sweep(self, count: int) -> None:
         """Free about ``count`` dropped rows."""

@@ -67,7 +67,7 @@ from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
 from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
 from kvorum.mvcc.tables.folder_histories import FOLDER_HISTORIES
-from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS
+from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS, Fullness
 from kvorum.mvcc.tables.interface import Contents, State, Table
 from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.members import MEMBERS, retain_members
@@ -113,6 +113,7 @@ class StateReads:
         "_attributions",
         "_cluster",
         "_contents",
+        "_fullness",
         "_leases",
         "_level",
         "_members",
@@ -132,6 +133,7 @@ class StateReads:
     # The rest are shortcuts into the contents, for the paths that every request takes.
     _attributions: Attributions
     _cluster: ClusterRecords
+    _fullness: Fullness
     _leases: Leases
     _members: Introductions
     _outcomes: OutcomeTable
@@ -253,7 +255,7 @@ class StateReads:
     @property
     def is_full(self) -> bool:
         """Whether puts are rejected, because the quota was exceeded or an alarm is raised."""
-        return self.table(FULLNESS).is_full or self._quota.has_alarm
+        return self._fullness.is_full or self._quota.has_alarm
 
     @property
     def alarms(self) -> Collection[int]:
@@ -679,7 +681,8 @@ class StateMachine(StateReads):
             yield from self.folder_histories.end_entry(store, self._attributions, until, stamp)
         if self._tables_due_ms <= time_ms:
             self._run_due_tables()
-        self._quota.settle()
+        if self._fullness.is_full:
+            self._quota.settle()
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
             store.compact(until)
@@ -807,9 +810,13 @@ class StateMachine(StateReads):
         if type(command) in REPEATABLE:
             return self._execute_new(command)
         outcome = self._earlier_outcome(command)
-        if outcome is None:
-            outcome = self._record(command, self._execute_new(command), index)
-        return outcome
+        if outcome is not None:
+            return outcome
+        if type(command) is Put:  # the usual case, which needs no dispatch
+            outcome = self._execution.execute(command, self._outcomes.now_ms)
+        else:
+            outcome = self._execute_new(command)
+        return self._record(command, outcome, index)
 
     def _execute_new(self, command: PlainCommand) -> Outcome:
         execution, time_ms = self._execution, self._outcomes.now_ms
@@ -871,6 +878,7 @@ class StateMachine(StateReads):
         leases = self._leases = state[LEASES]
         self._attributions = state[ATTRIBUTIONS]
         self._cluster = state[CLUSTER_RECORDS]
+        self._fullness = state[FULLNESS]
         self._members = state[MEMBERS]
         self._outcomes = state[OUTCOMES]
         self.ended_leases = state[ENDED_LEASES]

@@ -528,12 +528,13 @@ class Store(StoreReads):
     batch. While a large revision is written in steps, readers must use ``shadow`` instead.
     """
 
-    __slots__ = ("_sum", "_view", "compactable_revision", "shadow", "time_ms", "usage")
+    __slots__ = ("_sum", "_view", "compactable_revision", "history", "shadow", "time_ms", "usage")
 
     def __init__(self, *, compacted_revision: int = 0) -> None:
         self._shards = [{} for _ in range(SHARDS)]
         self._keys = OrderedKeys()
         self._history = EventHistory(compacted_revision=compacted_revision)
+        self.history = self._history  # for reading only
         self._view: StoreView | None = None
         self.shadow: Shadow | None = None
         self._sum = 0
@@ -580,11 +581,6 @@ class Store(StoreReads):
         ``bounds`` has the start and the end of each range, in order.
         """
         return self._history.may_have_key_in(bounds, self.compactable_revision)
-
-    @property
-    def history(self) -> EventHistory:
-        """The shared history, for reading only."""
-        return self._history
 
     def charge_message(self, size_bytes: int) -> None:
         """Count the message of the newest revision toward the size of the history."""

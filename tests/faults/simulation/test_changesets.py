@@ -38,7 +38,7 @@ def test_retained_histories_survive_the_upgrade(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_every_kind_of_revert_is_reached() -> None:
-    told = sum((Counter(WORKLOAD_KITS["reverts"](seed).told) for seed in range(3)), Counter[str]())
+    told = sum((Counter(WORKLOAD_KITS["reverts"](seed).told) for seed in range(5)), Counter[str]())
     kinds = ["reverts of several pages", "reverts that lost a race", "compactions during a revert"]
     kinds += ["replayed reverts", "denied reverts"]
     kinds += [f"reverted keys: {action.name.lower()}" for action in RevertAction]

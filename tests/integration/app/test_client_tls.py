@@ -172,9 +172,9 @@ def test_required_certificates_keep_anonymous_clients_out_of_every_port(
     run = CommandLine(url)
     run.environ["KVORUM_CACERT"] = str(authority.ca)
     assert "requires a client certificate" in run("put", "a", "1", code=None).err
-    run.environ["DATA_DIR"] = node.environ["DATA_DIR"]
-    run("put", "a", "through the admin socket")
-    del run.environ["DATA_DIR"]
+    admin = CommandLine("")
+    admin.environ["DATA_DIR"] = node.environ["DATA_DIR"]
+    admin("put", "a", "through the admin socket")
     run.environ |= {"KVORUM_CERT": str(pair.certificate), "KVORUM_KEY": str(pair.key)}
     run("selftest")
     run("snapshot", "save", str(tmp_path / "backup"))
@@ -190,9 +190,9 @@ def test_a_client_ca_admits_no_client_without_credentials(
     with pytest.raises(grpc.RpcError, match="send a client certificate") as rejected:
         client_urls(address, authority)
     assert rejected.value.code() == grpc.StatusCode.PERMISSION_DENIED
-    run.environ["DATA_DIR"] = node.environ["DATA_DIR"]
-    run("put", "a", "through the admin socket")
-    del run.environ["DATA_DIR"]
+    admin = CommandLine("")
+    admin.environ["DATA_DIR"] = node.environ["DATA_DIR"]
+    admin("put", "a", "through the admin socket")
     pair = authority.user("ann")
     run.environ |= {"KVORUM_CERT": str(pair.certificate), "KVORUM_KEY": str(pair.key)}
     run("put", "a", "2")

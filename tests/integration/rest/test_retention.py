@@ -217,8 +217,7 @@ async def test_every_message_names_the_budget_that_keeps_an_empty_store_full(
         [issue] = (await api("GET /cluster/status"))["findings"]
         messages = [issue["text"], caplog.text.lower().replace("kib", "KiB")]
         for line, body in (
-            ("PUT /key/small", {"value": 1}),
-            ("POST /leases", {"ttlSeconds": 60}),
+            ("PUT /key/small", {"value": "x" * 7000}),  # more than its share of the reserve
             ("PUT /retention?prefix=t/", {"bytesMax": 1024}),
         ):
             messages.append((await api.send(line, body)).json["detail"])

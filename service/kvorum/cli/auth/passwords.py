@@ -16,6 +16,7 @@ from kvorum.cli.keys.values import read_stdin, text_of
 from kvorum.cli.stdio import Console
 from kvorum.client.environment import SECRET_FILE_BYTES_MAX
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.sizes import size_text
 
 
 class PasswordReader:
@@ -77,7 +78,8 @@ class PasswordReader:
         except OSError as error:
             raise ToolError(f"standard input cannot be read: {error.strerror or error}") from error
         if len(line) > SECRET_FILE_BYTES_MAX:
-            raise InvalidOption("the line on standard input is too long for a password")
+            limit = size_text(SECRET_FILE_BYTES_MAX)
+            raise InvalidOption(f"the password on standard input exceeds the limit of {limit}")
         if line.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):  # Its lines do not end at that byte.
             line += read_stdin(self._console, SECRET_FILE_BYTES_MAX)
             first, *self._decoded_lines = text_of(line, " of the password").split("\n")

@@ -19,6 +19,7 @@ for name in (
 ):
     delattr(os, name)
 sys.modules.update(dict.fromkeys(("fcntl", "grp", "pwd", "resource", "termios", "tty")))
+subprocess.Popen.kill = subprocess.Popen.terminate
 sys.platform = "win32"
 """
 RUN = """
