@@ -31,7 +31,6 @@ from kvorum.util.directory_lock import locked_directory
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 
-_OWN_TLS_ENDPOINT = DEFAULT_ENDPOINT.replace("http:", "https:")
 _TERMINAL = "CONIN$" if sys.platform == "win32" else "/dev/tty"
 
 
@@ -219,9 +218,15 @@ def _admin_socket(connection: Connection, environ: Mapping[str, str]) -> Path | 
 
 
 def _default(environ: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the default endpoint. In the environment of a node with TLS, that is https."""
-    has_tls = environ.get("DATA_DIR") and environ.get("TLS_CERT_FILE")
-    return (_OWN_TLS_ENDPOINT if has_tls else DEFAULT_ENDPOINT,)
+    """Return the default endpoint. In the environment of a node, that is the node's own port.
+
+    While the node is stopped, the usual port may belong to another cluster.
+    """
+    if not environ.get("DATA_DIR"):
+        return (DEFAULT_ENDPOINT,)
+    scheme = "https" if environ.get("TLS_CERT_FILE") else "http"
+    port = environ.get("REST_ADDRESS", "").strip() or DEFAULT_ENDPOINT
+    return (f"{scheme}://localhost:{port.rpartition(':')[2]}",)
 
 
 def password_file_of(user: str, connection: Connection) -> str | None:

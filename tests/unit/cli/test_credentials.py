@@ -35,6 +35,11 @@ def resolved(words: list[str], environ: dict[str, str]) -> Connection:
     return parse(words, environ).connection
 
 
+def test_a_stopped_node_is_not_replaced_by_the_one_on_the_usual_port(tmp_path: Path) -> None:
+    environ = {"DATA_DIR": str(tmp_path), "REST_ADDRESS": "0.0.0.0:8082"}
+    assert list(resolved(["get", "a"], environ).endpoints) == ["http://localhost:8082"]
+
+
 def test_a_saved_login_takes_precedence_over_the_admin_socket(environ: dict[str, str]) -> None:
     socket = ClientOptions(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
     assert credentials_of(resolved(["user", "list"], environ)) == socket

@@ -240,6 +240,7 @@ def test_a_process_that_starts_before_its_node_finds_the_admin_socket(
     (users / "root").write_text("a long enough password")
     with closing(NodeProcess(tmp_path)) as node:
         monkeypatch.setenv("DATA_DIR", node.environ["DATA_DIR"])
+        monkeypatch.setenv("REST_ADDRESS", node.environ["REST_ADDRESS"])
         monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
         with following(tmp_path / "log", None, place) as follower:
             follower.await_line("waiting for the cluster")
