@@ -793,7 +793,7 @@ class StateMachine(StateReads):
         block for a good part of a second.
         """
         state = self._state()
-        for table in reversed(TABLES):
+        for table in TABLES:
             yield from table.drain(state)
 
     def _execute(self, kind: type[Command], run: list[Any], index: int) -> list[Outcome]:

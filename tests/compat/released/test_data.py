@@ -46,6 +46,7 @@ MEMBERS = {
     "0.14.0": 1,
     "level-11": 1,
     "0.15.0": 1,
+    "level-12": 1,
 }
 """The number of data directories in each data set."""
 

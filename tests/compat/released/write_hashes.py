@@ -126,7 +126,8 @@ def _folder_command(random: Random, request_id: str) -> Command:
 def _plain_command(random: Random, request_id: str) -> Command:
     kind, key = random.randrange(6), random.choice(KEYS)
     if random.random() < 0.05:
-        lease = implicit_lease_id(random.randrange(1, 80)), 3000, random.randrange(20_000)
+        # No put creates this ID later, as none does with the past IDs that a node revives.
+        lease = implicit_lease_id(random.randrange(1, 80), 99), 3000, random.randrange(20_000)
         return RevertTxn(request_id, (), (PutOp(key, b"1", lease[0]),), revived=(lease,))
     if random.random() < 0.05:  # from the admin socket, or one of the first users
         sender = prefix_of(random.randrange(3))
