@@ -449,7 +449,7 @@ class Branch:
 
 
 def _deleted_by(store: Store, ops: Sequence[WriteOp]) -> Iterator[bytes]:
-    """Yield the first ``delete_keys_max`` keys that ``ops`` delete for good, each once."""
+    """Yield the first ``delete_keys_max`` distinct keys that ``ops`` delete and do not put."""
     keys_max = store.thresholds.delete_keys_max
     written = {op.key for op in ops if isinstance(op, PutOp)}
     deleted: set[bytes] = set()
