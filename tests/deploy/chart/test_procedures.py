@@ -2,10 +2,13 @@
 
 import json
 import re
+import secrets
 import shlex
 import subprocess
+import sys
 import textwrap
 from base64 import b64decode
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -13,6 +16,7 @@ import pytest
 from kvorum.cli.arguments import parse
 from tests.deploy.chart.generated import generated_secrets
 from tests.deploy.chart.helm import CHART, ROOT, one, render
+from tests.support.processes.nodes import NodeProcess
 
 GUIDES = ROOT / "docs" / "how-to"
 PAGES = ("kubernetes.md", "restore.md", "restore-on-kubernetes.md")
@@ -56,19 +60,25 @@ def test_documented_commands_parse() -> None:
 
 
 def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
-    """The procedure covers every user that the chart generates, at the path where it is mounted."""
-    (block,) = (block for block in blocks(PAGE) if "kvorum user passwd" in block)
-    (words,) = kubectl_calls(block)
+    """Both procedures cover every user that the chart generates, at the path of the mount."""
     found = render(release="kvorum")
     users = one(generated_secrets(found), "Secret", "kvorum-users")["data"]
-    directory = one(found, "ConfigMap", "kvorum")["data"]["AUTH_SETUP_DIR"]
-    for user in users:
-        (tmp_path / user).write_text(f"that of {user}")
-    script = 'kvorum() { echo "$@" "$(cat)"; }\n' + words[-1].replace(directory, str(tmp_path))
-    ran = subprocess.run(["bash", "-euc", script], capture_output=True, text=True, check=True)
-    assert sorted(ran.stdout.splitlines()) == [
-        f"user passwd {user} that of {user}" for user in sorted(users)
-    ]
+    mount = one(found, "ConfigMap", "kvorum")["data"]["AUTH_SETUP_DIR"]
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start(ALLOW_ANONYMOUS="true")
+        in_pod = {name: node.environ[name] for name in ("DATA_DIR", "REST_ADDRESS")}
+        in_pod |= {"PATH": f"{Path(sys.executable).parent}:/usr/bin:/bin", "HOME": str(tmp_path)}
+        for procedure in ("kvorum user add root", "kvorum user passwd"):
+            passwords = {user: secrets.token_hex(16) for user in users}
+            for user, password in passwords.items():
+                (tmp_path / user).write_text(password)
+            (block,) = (block for block in blocks(PAGE) if procedure in block)
+            script = shlex.split(block.replace("\\\n", ""))[-1].replace(mount, str(tmp_path))
+            subprocess.run(
+                ["bash", "-ec", script], env=in_pod, stdin=subprocess.DEVNULL, check=True
+            )
+            for user, password in passwords.items():
+                assert node.request("GET", "/auth/me", auth=(user, password)).json()["user"] == user
 
 
 def test_the_documented_commands_put_both_cas_into_both_secrets() -> None:
