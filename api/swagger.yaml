@@ -849,8 +849,12 @@ paths:
       tags:
       - keys
       summary: List keys in order
-      description: Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys.
+      description: 'Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys.
         Follow `cursor` to get the next page. All pages of a listing show the same revision, on any node.
+
+
+        With `Accept: application/vnd.kvorum.keys+msgpack`, a page of keys is MessagePack with one array
+        per field. The manual''s REST reference describes that form.'
       operationId: listKeys
       parameters:
       - name: key

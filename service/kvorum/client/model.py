@@ -36,7 +36,7 @@ class Leased(Protocol):
     id: str
 
 
-class KeyValue(Struct, frozen=True):
+class KeyValue(Struct, frozen=True, gc=False):
     """A key with its value and metadata.
 
     Attributes:

@@ -252,8 +252,8 @@ class StoreReads:
             else:
                 page.append((key, record))
                 shown = len(record.value)
-                if value_bytes_max is not None:
-                    shown = min(shown, value_bytes_max)
+                if value_bytes_max is not None and shown > value_bytes_max:
+                    shown = value_bytes_max
                 size_bytes += len(key) + shown
             last = key
             if history.steps > steps_max:
@@ -421,7 +421,10 @@ class StoreReads:
         if first is not None:
             present = merge(present, chain((first,), gone), reverse=reverse)
         for key in present:
-            yield key, self._history.record_at(key, self.get(key), revision)[0]
+            record = self.get(key)
+            if record is None or record.mod_revision > revision:
+                record = self._history.record_at(key, record, revision)[0]
+            yield key, record
 
     def _gone_since(self, revision: int, keys: KeyRange, *, reverse: bool) -> Iterator[bytes]:
         """Iterate over the deleted keys of a range that may have existed at ``revision``.

@@ -71,6 +71,7 @@ from kvorum.rest.headers import (
     parse_media_type,
 )
 from kvorum.rest.json_body import EMPTY_BODIES, decode_body
+from kvorum.rest.key_columns import columns_response, wants_columns
 from kvorum.rest.keys import (
     authorize_previous,
     command_for,
@@ -589,16 +590,19 @@ class _Write(FastRequest):
 
 
 class _Page(FastRequest):
-    __slots__ = ("_listing", "_query")
+    __slots__ = ("_listing", "_query", "_wants_columns")
 
     def __init__(self, parsed: ParsedRequest, query: ListQuery, listing: Listing) -> None:
         super().__init__(parsed)
         self._query, self._listing = query, listing
+        self._wants_columns = wants_columns(parsed.head.accept, query)
 
     def _submit(self, kv: KvService) -> None:
         read_page(kv, self, self.request_id, self._query, self._listing)
 
     def response(self) -> EncodedResponse:
+        if self._wants_columns:
+            return columns_response(self.result, self._query, self._listing)
         items = page_items(self.result.page.items, self._query)
         body = page_response(self.kv, self.result, self._listing, items)
         return EncodedResponse(200, encode_json(body))

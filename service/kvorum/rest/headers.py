@@ -90,8 +90,7 @@ def prefers_raw(accept: bytes, stored_as: str = "") -> bool:
     elements = [element.strip() for element in _list_elements(accept)]
     for element in filter(None, elements):
         media_range = _essence(element)
-        match = _WEIGHT.search(element.partition(b";")[2])
-        weight = float(match[1]) if match else 1.0
+        weight = _weight(element)
         if media_range == b"application/octet-stream":
             bytes_weight = weight
         elif media_range in (b"*/*", b"application/*") or (
@@ -99,6 +98,20 @@ def prefers_raw(accept: bytes, stored_as: str = "") -> bool:
         ):
             json_weight = max(json_weight, weight)
     return bytes_weight > json_weight or (json_weight == 0 and any(elements))
+
+
+def prefers_media_type(accept: bytes, media_type: bytes) -> bool:
+    """Return whether ``Accept`` names a type, without a wildcard, and prefers it to all others."""
+    if media_type not in accept.lower():
+        return False
+    weights = {_essence(element): _weight(element) for element in _list_elements(accept)}
+    weight = weights.pop(media_type, 0.0)
+    return weight > max(weights.values(), default=0.0)
+
+
+def _weight(element: bytes) -> float:
+    match = _WEIGHT.search(element.partition(b";")[2])
+    return float(match[1]) if match else 1.0
 
 
 def _essence(content_type: bytes) -> bytes:

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import UNSET
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range
+from kvorum.mvcc.types import EVERYTHING, KeyRange, RangePage, Record, prefix_range
 from kvorum.node.api import RANGE_KEYS_MAX, KeyRead, KvService, RangeQuery, Waiter
 from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_value, staleness_fields
@@ -203,17 +203,22 @@ def page_items(found: Sequence[tuple[bytes, Record]], query: ListQuery) -> list[
     return [key_value(key, record) for key, record in found]
 
 
+def next_cursor(page: RangePage, listing: Listing) -> str:
+    """Return the cursor of the page after this one, or "" if this is the last."""
+    if not page.more or page.last is None:
+        return ""
+    return new_cursor(page.revision, listing.whole, page.last, reverse=listing.reverse)
+
+
 def page_response(
     kv: KvService, read: KeyRead, listing: Listing, items: list[KeyValue]
 ) -> KeysResponse:
-    page, cursor = read.page, ""
-    if page.more and page.last is not None:
-        cursor = new_cursor(page.revision, listing.whole, page.last, reverse=listing.reverse)
+    page = read.page
     return KeysResponse(
         **common_fields(kv, read.request_id),
         items=items,
         more=page.more,
-        cursor=cursor or UNSET,
+        cursor=next_cursor(page, listing) or UNSET,
         count=UNSET if read.count is None else read.count,
         revision=page.revision,
         **staleness_fields(read.staleness),

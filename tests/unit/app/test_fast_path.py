@@ -22,7 +22,7 @@ from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 from tests.unit.rest import coordination_requests
 from tests.unit.rest.key_requests import CASES, Case
-from tests.unit.rest.range_requests import PLAIN, SPECIAL
+from tests.unit.rest.range_requests import COLUMNS, PLAIN, SPECIAL
 
 _DATE = re.compile(rb"date: [^\r]*\r\n")
 _LENGTH = re.compile(rb"content-length: (\d+)")
@@ -118,7 +118,7 @@ async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) 
     ("case", "taken"),
     [
         *((case, None) for case in CASES if isinstance(case.body, bytes)),
-        *((case, 2) for case in PLAIN),
+        *((case, 2) for case in (*PLAIN, *COLUMNS)),
         *((case, 1) for case in SPECIAL),
         *((case, 2) for case in coordination_requests.PLAIN),
         *((case, 1) for case in coordination_requests.SPECIAL),

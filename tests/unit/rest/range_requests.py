@@ -42,6 +42,11 @@ def _keys(status: int, query: bytes = b"", prepare: Prepare = nothing) -> Case:
     return Case("GET", b"/keys" + query, status, headers=(), prepare=prepare)
 
 
+def _columns(status: int, query: bytes = b"") -> Case:
+    accept = (b"accept", b"application/vnd.kvorum.keys+msgpack")
+    return Case("GET", b"/keys" + query, status, headers=(accept,), prepare=_many)
+
+
 _UNKNOWN = OutcomeUnknown("no answer in time", request_id="Node-1-1")
 _WRITES = (_put(), _put("colour", {"a": [1]}), {"get": {"key": "colour"}})
 _ELSE = {"compare": [{**_EXISTS, "value": False}], "then": [_put()], "else": list(_WRITES)}
@@ -82,6 +87,14 @@ PLAIN = (
     _keys(500, prepare=failing(RuntimeError("secret"))),
 )
 """Requests that the fast path handles."""
+
+COLUMNS = (
+    _columns(200, b"?limit=2"),
+    _columns(200, b"?keysOnly&reverse"),
+    _columns(200, b"?preview=5"),
+    _columns(400, b"?revision=9"),
+)
+"""Requests for MessagePack, which the fast path handles too."""
 
 SPECIAL = (
     _txn(200, {"then": [{"get": {"prefix": "c"}}]}),

@@ -61,6 +61,7 @@ from kvorum.client.request import (
     write_id,
 )
 from kvorum.client.txn import Comparison, Get, Operation, Write, many_of, wire_operation
+from kvorum.client.wire.key_pages import PAGE_HEADERS, read_page
 
 
 def reader[T](shape: type[T]) -> Callable[[Response], T]:
@@ -289,22 +290,9 @@ class Range(Struct, frozen=True):
             query += (("cursor", cursor),)
         else:
             query += (*self.selected, *flag("reverse", self.reverse))
-
-        def read(response: Response) -> Page[KeyValue]:
-            parsed = decoded(response, _Page)
-            items = tuple(map(WireKeyValue.item, parsed.items))
-            rest = parsed.cursor if parsed.more else ""
-            return Page(items, rest, parsed.revision, len(response.body))
-
         revision = 0 if cursor else self.revision
-        return read_call("range", "/keys", read, query, revision=revision, stale=self.stale)
-
-
-class _Page(Struct, rename="camel"):
-    revision: int
-    items: tuple[WireKeyValue, ...]
-    more: bool = False
-    cursor: str = ""
+        call = read_call("range", "/keys", read_page, query, revision=revision, stale=self.stale)
+        return replace(call, headers=PAGE_HEADERS)
 
 
 class _Deleted(Struct, rename="camel"):

@@ -68,6 +68,7 @@ from kvorum.rest.headers import (
     parse_request_id,
     prefers_async,
 )
+from kvorum.rest.key_columns import columns_response, wants_columns
 from kvorum.rest.keys import (
     NULL,
     authorize_previous,
@@ -549,32 +550,39 @@ class RangeController(Controller):
         preview: PreviewLength = None,
         revision: AtRevision = None,
         consistency: Consistency = "linearizable",
-    ) -> schemas.KeysResponse | schemas.LevelResponse | schemas.CountResponse:
+    ) -> Response[schemas.KeysResponse | schemas.LevelResponse | schemas.CountResponse]:
         """List keys in order.
 
         Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys. Follow
         `cursor` to get the next page. All pages of a listing show the same revision, on any node.
+
+        With `Accept: application/vnd.kvorum.keys+msgpack`, a page of keys is MessagePack with one
+        array per field. The manual's REST reference describes that form.
         """
         raw = Query(request.scope["query_string"])
         query = ranges.parse_list_query(raw, request.options.key_bytes_max)
         listing = ranges.plan_listing(query)
         if isinstance(listing, LevelCursor):
-            return await _list_level(kv, request_id, query, listing)
+            return Response(await _list_level(kv, request_id, query, listing))
         if query.count_only:
             counted = await kv.count(
                 request_id, listing.rest, revision=listing.revision, stale=query.stale
             )
-            return schemas.CountResponse(
+            count = schemas.CountResponse(
                 **common_fields(kv, request_id),
                 count=counted.count,
                 revision=counted.revision,
                 **staleness_fields(counted.staleness),
             )
+            return Response(count)
         reading: Future[KeyRead] = asyncio.get_running_loop().create_future()
         ranges.read_page(kv, reading, request_id, query, listing)
         read = await reading
         request.context.keys = listing.whole, len(read.page.items)
-        return ranges.page_response(kv, read, listing, await _items(read.page.items, query))
+        if wants_columns(request.header(b"accept"), query):
+            return Response(columns_response(read, query, listing))
+        items = await _items(read.page.items, query)
+        return Response(ranges.page_response(kv, read, listing, items))
 
     # ruff: enable[ARG002]
 

@@ -45,7 +45,7 @@ def own(modules: set[str]) -> list[str]:
     ("line", "modules_max"),
     [
         ("put imports/k 1", 85),
-        ("ls imports/", 85),
+        ("ls imports/", 86),
         ("status", 90),
         ("lock imports -- true", 95),
         ("export keys.jsonl", 125),
