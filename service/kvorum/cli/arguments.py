@@ -24,6 +24,7 @@ from kvorum.cli.parsers.common import (
     parser_class,
 )
 from kvorum.cli.shell_commands import Invocation
+from kvorum.cli.startup import command_of
 from kvorum.cli.stdio import EXIT_CODES, Console, Exit
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option
@@ -167,15 +168,15 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
 
 
 def _parser_for(words: Sequence[str]) -> ArgumentParser:
-    """Build a parser for the command that ``words`` start with, or else for all commands.
+    """Build a parser for the command that ``words`` name, or else for all commands.
 
     Building all commands takes longer than a request.
     """
-    kind = parser_class(words)
+    kind, name = parser_class(words), command_of(words)
     for commands in _declarations():
-        if words and words[0] in commands.entries:
+        if name in commands.entries:
             parser, subparsers = _top_level_parser(kind)
-            commands.build_each(subparsers, words[:1])
+            commands.build_each(subparsers, [name])
             return parser
     return make_parser(kind)
 

@@ -86,7 +86,7 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     password_owner: str | None
     is_signing_in: bool  # the command is `login` or `logout`
     socket_file: str | None
-    admin_socket: Path | None = None  # to use as soon as it exists
+    admin_socket: str | None = None  # to use as soon as it exists
     why_unusable: str = ""  # only for a command that also works without a cluster
 
     @classmethod
@@ -158,7 +158,7 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         if self.socket_file or socket is None or not os.access(socket, os.W_OK):
             return self
         return msgspec.structs.replace(
-            self, endpoints=(DEFAULT_ENDPOINT,), socket_file=socket_path(socket)
+            self, endpoints=(DEFAULT_ENDPOINT,), socket_file=socket_path(Path(socket))
         )
 
 
@@ -203,7 +203,7 @@ def login_warning(connection: Connection | None) -> str:
     return f"{problem}. No saved login is used" if problem else ""
 
 
-def _admin_socket(connection: Connection, environ: Mapping[str, str]) -> Path | None:
+def _admin_socket(connection: Connection, environ: Mapping[str, str]) -> str | None:
     """Return the path of the admin socket in DATA_DIR, which the command uses if it exists.
 
     Return None if the command has other credentials, or is `login` or `logout`.
@@ -214,7 +214,7 @@ def _admin_socket(connection: Connection, environ: Mapping[str, str]) -> Path | 
         return None
     if connection.is_signing_in or Logins().token(connection.endpoints):
         return None
-    return Path(directory) / ADMIN_SOCKET
+    return str(Path(directory) / ADMIN_SOCKET)
 
 
 def _default(environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -285,15 +285,17 @@ class Logins:
     def __init__(self) -> None:
         folder = os.environ.get("XDG_CONFIG_HOME")
         home = os.environ.get("HOME", os.environ.get("USERPROFILE", "/"))  # Windows has no HOME.
-        config = Path(folder) if folder else Path(home) / ".config"
-        self._file = config / "kvorum" / "logins.json"
+        # Most commands read this file, and have no other need for pathlib, which is slow to import.
+        config = folder or os.path.join(home, ".config")  # noqa: PTH118
+        self._file = os.path.join(config, "kvorum", "logins.json")  # noqa: PTH118
         self._kept: dict[str, str] = {}
         self.problem = ""
         self._load()
 
     def _load(self) -> None:
         try:
-            saved = self._file.read_bytes().strip() or b"{}"
+            with open(self._file, "rb") as stream:  # noqa: PTH123
+                saved = stream.read().strip() or b"{}"
             self._kept = msgspec.json.decode(saved, type=dict[str, str])
         except FileNotFoundError, NotADirectoryError:
             pass  # There has been no login.
@@ -321,10 +323,10 @@ class Logins:
         shown = str(Path(cert_file).absolute()) if cert_file and token else ""
         changes = dict.fromkeys(endpoints, token)
         changes |= dict.fromkeys(map(_certificate_login_key, endpoints), shown)
-        unfinished = self._file.with_name(f"{self._file.name}.{os.getpid()}")
+        unfinished = Path(f"{self._file}.{os.getpid()}")
         try:
-            self._file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            with locked_directory(self._file.parent):
+            unfinished.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with locked_directory(unfinished.parent):
                 self._load()  # Another command may have logged in or out since.
                 kept = self._kept | changes
                 text = json.dumps({name: value for name, value in kept.items() if value})

@@ -13,6 +13,7 @@ type. These are plain classes, because creating dataclasses would slow the start
 
 from argparse import Action, ArgumentParser, ArgumentTypeError, _ActionsContainer
 from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Never, TypedDict, Unpack, overload
 
 from kvorum.client.environment import endpoints_with_ports
@@ -139,6 +140,11 @@ def endpoints(text: str) -> tuple[str, ...]:
         return endpoints_with_ports(text)
     except InvalidRequest as error:
         raise ArgumentTypeError(str(error)) from error
+
+
+def path(text: str) -> Path:
+    """Parse a path. With ``type=Path``, every command of that module would import pathlib."""
+    return Path(text)
 
 
 def duration_s(text: str) -> float:

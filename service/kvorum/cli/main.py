@@ -14,6 +14,7 @@ lazy from kvorum.app.signals import install_early_sighup_handler
 lazy from kvorum.cli.arguments import parse
 lazy from kvorum.cli.errors import report_failure
 lazy from kvorum.cli.parsers.common import CommandArguments, JsonParser, load, parser_class
+lazy from kvorum.cli.startup import command_of, tuned_for
 lazy from kvorum.cli.stdio import Console, Exit, Unprintable, process_console, report_unprintable
 lazy from kvorum.util.reporting import ToolError
 lazy from kvorum.version import full_version
@@ -25,7 +26,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     A command that is stopped by a signal exits with 128 plus the signal number.
     """
     try:
-        return _reported(argv)
+        if argv is not None:  # The caller is a program of its own, whose interpreter is left alone.
+            return _reported(argv)
+        with tuned_for(command_of(sys.argv[1:])):
+            return _reported(None)
     except KeyboardInterrupt as interrupt:
         return getattr(interrupt, "code", Exit.INTERRUPTED)
 
@@ -58,7 +62,6 @@ def _run(argv: Sequence[str] | None, console: Console) -> int:
     try:
         if list(words) in (["--version"], ["version"]):  # These need no parser.
             return run_version(None, console)
-        # A caller that passes arguments is a program of its own, whose collector is left alone.
         with _exempt_from_gc() if argv is None else nullcontext():
             arguments = parse(argv, os.environ)
             run = load(arguments.run)

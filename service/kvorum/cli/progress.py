@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass
 from importlib.util import find_spec
 from time import monotonic
 
@@ -42,14 +41,16 @@ def _progress_lines(console: Console, what: str, total: int | None) -> Progress:
     return report
 
 
-@dataclass
 class ConsoleReporter:
     """The reporter that prints to stderr. It prints one line per failure, up to a limit."""
 
-    console: Console
-    as_json: bool = False
-    shows_progress: bool = True
-    _count = 0
+    def __init__(
+        self, console: Console, as_json: bool = False, shows_progress: bool = True
+    ) -> None:
+        self.console = console
+        self.as_json = as_json
+        self.shows_progress = shows_progress
+        self._count = 0
 
     def warn(self, text: str) -> None:
         self.console.warn(f"kvorum: {printable(text)}")

@@ -9,7 +9,7 @@ from typing import Any, TypedDict
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
-from kvorum.client.wire.http import RenewToken, TracerProvider
+from kvorum.client.wire.http import FileName, RenewToken, TracerProvider
 from kvorum.client.wire.retry import parse_endpoints
 from kvorum.util.saved_text import decoded, read_at_most, with_home
 
@@ -28,14 +28,14 @@ class ClientOptions(TypedDict, total=False):
     attempt_timeout_s: Duration
     tracer_provider: TracerProvider | None
     transport: Any
-    ca_file: str | Path | None
-    cert_file: str | Path | None
-    key_file: str | Path | None
+    ca_file: FileName
+    cert_file: FileName
+    key_file: FileName
     user: str
     password: str
     token: str
     renew_token: RenewToken | None
-    socket_file: str | Path | None
+    socket_file: FileName
     cluster_uid: str
 
 

@@ -5,7 +5,6 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
-from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -15,6 +14,7 @@ from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.wire.cluster_tag import KnownCluster, SourceCluster
+from kvorum.client.wire.dialing import random_share
 from kvorum.client.wire.http import (
     FileName,
     Identity,
@@ -131,7 +131,7 @@ class ClientState:
     def _forget_cluster(self) -> None:
         """Start with no knowledge of the configured nodes, their addresses or their outages."""
         cluster = KnownCluster(self._config.cluster_uid)
-        self.router = Router(self._config.targets, jitter=SystemRandom().random, cluster=cluster)
+        self.router = Router(self._config.targets, jitter=random_share, cluster=cluster)
         self.outage = RecentOutage()
         self.address_book = AddressBook(_log)
 

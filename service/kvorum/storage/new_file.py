@@ -7,7 +7,6 @@ behind. Its name ends in :data:`UNFINISHED`.
 
 import errno
 import os
-import secrets
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -92,7 +91,7 @@ def resolve_links(path: Path) -> Path:
 
 def unfinished_name(name: str) -> str:
     """Return a random temporary name, so that concurrent writers of one file do not collide."""
-    return with_ending(name, f".{secrets.token_hex(4)}{UNFINISHED}")
+    return with_ending(name, f".{os.urandom(4).hex()}{UNFINISHED}")
 
 
 def with_ending(name: str, end: str) -> str:

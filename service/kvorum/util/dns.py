@@ -31,8 +31,8 @@ import socket
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
-from ipaddress import ip_address
 from itertools import zip_longest
 from logging import Logger
 from math import inf
@@ -88,13 +88,13 @@ def alternating_families(found: Sequence[AddrInfo]) -> list[AddrInfo]:
 
 def _literal(name: Name) -> AddrInfo | None:
     """Return the address that a name spells out, or None if it needs a lookup."""
-    try:
-        version = ip_address(name[0]).version
-    except ValueError:
-        return None
     if "%" in name[0]:  # Only getaddrinfo knows the number of a zone.
         return None
-    return socket.AF_INET if version == 4 else socket.AF_INET6, socket.SOCK_STREAM, 0, "", name
+    for family in (socket.AF_INET, socket.AF_INET6):
+        with suppress(OSError, ValueError):
+            socket.inet_pton(family, name[0])
+            return family, socket.SOCK_STREAM, 0, "", name
+    return None
 
 
 # --- Remembered addresses --------------------------------------------------------------------

@@ -1,54 +1,34 @@
-"""A command starts without the work that only other commands need."""
+"""The command is recognized before the parser is loaded."""
 
-import subprocess
-import sys
+from argparse import _SubParsersAction
 
 import pytest
 
-from kvorum.cli.arguments import TOPICS, make_parser, parse
-from kvorum.version import full_version
-
-GET = """
-import gc, sys
-from kvorum.cli import arguments
-from kvorum.cli.keys import commands
-from kvorum.cli.main import main
-del arguments.make_parser
-commands.run_get = lambda *_: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
-code = main()
-slow = {"asyncio", "certifi", "ctypes", "fractions", "getpass", "httpx", "ssl", "subprocess"}
-slow |= {"kvorum.cli.parsers.backups", "kvorum.cli.progress", "kvorum.util.env_files"}
-print(code, *sorted(slow & sys.modules.keys()))
-"""
-VERSION = """
-import sys
-from kvorum.cli.main import main
-print(main(), "argparse" in sys.modules)
-"""
+from kvorum.cli import startup
+from kvorum.cli.arguments import make_parser
+from kvorum.cli.startup import command_of
 
 
-@pytest.mark.parametrize("command", [name for names in TOPICS.values() for name in names])
-def test_a_command_is_the_same_in_the_full_parser(
-    command: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    with pytest.raises(SystemExit, match="0"):
-        parse([command, "--help"], {})
-    alone = capsys.readouterr().out
-    with pytest.raises(SystemExit, match="0"):
-        make_parser().parse_args([command, "--help"])
-    assert alone == capsys.readouterr().out
+@pytest.mark.parametrize(
+    ("line", "command"),
+    [
+        ("get put", "get"),
+        ("--endpoint put get k", "get"),
+        ("--endpoint=http://a:1 -ojson get k", "get"),
+        ("-o json --user serve lock x -- ls", "lock"),
+        ("--help get", ""),
+        ("--endpoint", ""),
+        ("", ""),
+    ],
+)
+def test_the_command_is_the_first_word_after_the_options(line: str, command: str) -> None:
+    assert command_of(line.split()) == command
 
 
-def test_get_loads_only_what_it_needs_and_runs_with_the_garbage_collector() -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", GET, "get", "a"], check=True, capture_output=True, text=True
-    )
-    assert done.stdout == "True True\n0\n"
-
-
-@pytest.mark.parametrize("word", ["--version", "version"])
-def test_the_version_is_shown_without_the_parser(word: str) -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", VERSION, word], check=True, capture_output=True, text=True
-    )
-    assert done.stdout == f"kvorum {full_version()}\n0 False\n"
+def test_it_knows_the_options_and_commands_of_the_parser() -> None:
+    for action in make_parser()._actions:
+        for option in action.option_strings:
+            found = command_of([option, "value", "get"])
+            assert found == ("" if action.nargs == 0 else "get"), option
+        if isinstance(action, _SubParsersAction):
+            assert action.choices.keys() >= startup._SHORT_COMMANDS | startup._LASTING_COMMANDS

@@ -6,6 +6,7 @@ download itself.
 
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
+from itertools import compress
 from pathlib import Path
 
 from msgspec import Struct
@@ -143,8 +144,9 @@ def _download(
     with ExitStack() as stack:
         try:
             with progress(console, "taking a snapshot", None):
-                download = client.cluster.snapshot(timeout_s=timeout_s, stale=arguments.stale)
-                backup = stack.enter_context(download)
+                backup = client.cluster.snapshot(timeout_s=timeout_s, stale=arguments.stale)
+                backup.__enter__()  # `enter_context` would import `inspect`, which is slow.
+                stack.callback(backup.__exit__, None, None, None)
         except DeadlineExceeded as error:
             if arguments.stale or is_unreachable(error):
                 raise
@@ -174,10 +176,11 @@ def _avoid_unresponsive(client: ToolClient, timeout_s: float) -> None:
         return False
 
     usual, endpoints = executor.limits, executor.router.endpoints
-    executor.limits = replace(usual, one_round=True)
-    probes = zip(endpoints, executor.query_each(is_silent, endpoints), strict=True)
-    executor.limits = usual
-    silent = [endpoint for endpoint, timed_out in probes if timed_out]
+    silent = list(endpoints)  # With one endpoint, there is no choice to make.
+    if len(endpoints) > 1:
+        executor.limits = replace(usual, one_round=True)
+        silent = list(compress(endpoints, executor.query_each(is_silent, endpoints)))
+        executor.limits = usual
     if len(silent) == len(endpoints):
         try:
             executor.run(replace(calls.node_status(), first_byte_s=timeout_s))

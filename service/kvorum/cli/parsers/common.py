@@ -11,6 +11,7 @@ from argparse import (
     ArgumentError,
     ArgumentParser,
     BooleanOptionalAction,
+    HelpFormatter,
     Namespace,
     RawDescriptionHelpFormatter,
     _AppendAction,
@@ -160,7 +161,14 @@ def switch(name: str, summary: str) -> Argument[bool]:
     return Argument(name, summary, action=Switch, default=True)
 
 
-class CommandParser(ArgumentParser):
+class _QuickParser(ArgumentParser):
+    """A parser that looks up the terminal's width, which imports ``shutil``, only to print."""
+
+    def _get_validation_formatter(self) -> HelpFormatter:
+        return HelpFormatter(self.prog, width=80)
+
+
+class CommandParser(_QuickParser):
     """An argument parser that accepts options anywhere, as in ``put KEY --ttl 30s VALUE``.
 
     Plain :mod:`argparse` fails there because VALUE is optional. If ``takes_command_line`` is set,
@@ -271,7 +279,7 @@ class JsonParser(CommandParser):
 
 def parser_class(words: Sequence[str]) -> type[CommandParser]:
     """Return :class:`JsonParser` if the arguments select JSON output, else the usual parser."""
-    finder = ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
+    finder = _QuickParser(add_help=False, allow_abbrev=False, exit_on_error=False)
     finder.add_argument("-o", "--output")
     ours = words[: words.index("--")] if "--" in words else words
     try:
@@ -349,7 +357,7 @@ class Commands:
     def build(self, new_parser: Callable[..., ArgumentParser]) -> None:
         parser = new_parser(description=self._about, formatter_class=_ClientFormatter)
         children = parser.add_subparsers(
-            metavar="COMMAND", dest=f"{self._name}_command", required=True
+            metavar="COMMAND", dest=f"{self._name}_command", required=True, prog=parser.prog
         )
         add_connection_options(parser, SUPPRESS)
         self.build_each(children, self.entries)

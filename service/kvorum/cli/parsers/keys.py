@@ -1,7 +1,6 @@
 """Arguments and help of the commands for keys."""
 
 from argparse import ArgumentTypeError
-from pathlib import Path
 
 from kvorum.cli.declarations import (
     Inherited,
@@ -10,6 +9,7 @@ from kvorum.cli.declarations import (
     may_be_empty,
     number,
     optional,
+    path,
     repeated,
     required,
 )
@@ -271,7 +271,7 @@ class WatchArguments(ClientArguments):
 class PutArguments(TextArguments, WriteArguments):
     key = required("KEY")
     value = optional("VALUE", "the value, or `-` for standard input", type=may_be_empty)
-    file = optional("--file FILE", "read the value from a file", type=Path)
+    file = optional("--file FILE", "read the value from a file", type=path)
     _text = Inherited(TextArguments)
     raw = flag("--raw", "store VALUE as bytes", one_of="form")
     allow_empty = _ALLOW_EMPTY
@@ -302,7 +302,7 @@ class CasArguments(TextArguments, WriteArguments):
     key = required("KEY")
     expected = required("EXPECTED", "the value that the key must have", type=may_be_empty)
     value = optional("NEW", "the value to set", type=may_be_empty)
-    file = optional("--file FILE", "read NEW from a text file", type=Path)
+    file = optional("--file FILE", "read NEW from a text file", type=path)
     _text = Inherited(TextArguments)
     allow_empty = _ALLOW_EMPTY
 
@@ -316,7 +316,7 @@ class IncrementArguments(WriteArguments):
 
 @COMMANDS.add("txn", "run several operations atomically", TXN, ".keys.txn:run_txn")
 class TxnArguments(WriteArguments):
-    file = optional("FILE", "file with the transaction (default or `-`: standard input)", type=Path)
+    file = optional("FILE", "file with the transaction (default or `-`: standard input)", type=path)
 
 
 @COMMANDS.add("compact", "delete old revisions", COMPACT, ".keys.commands:run_compact")

@@ -15,7 +15,7 @@ exclude each other within one client.
 import logging
 import math
 import os
-import platform
+import socket
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -120,7 +120,7 @@ def is_transient(error: BaseException) -> bool:
 
 def process_name() -> str:
     """Return ``HOST:PID``, by which operators recognise a holder that gave no value."""
-    return f"{platform.node()}:{os.getpid()}"
+    return f"{socket.gethostname()}:{os.getpid()}"
 
 
 class RecentOutage:

@@ -17,15 +17,18 @@ These cases remain exposed to a DNS outage:
   resolver threads.
 """
 
+import os
 from collections.abc import Iterator, Sequence
-from random import SystemRandom
 
 from kvorum.client.wire.cluster_tag import KnownCluster
 from kvorum.client.wire.http import parse_origin
 from kvorum.client.wire.retry import Send
 from kvorum.util.dns import Addresses, AddrInfo, alternating_families
 
-_random = SystemRandom().random
+
+def random_share() -> float:
+    """Return a number in [0, 1) that differs between forks. ``random`` is slow to import."""
+    return int.from_bytes(os.urandom(4)) / (1 << 32)
 
 
 def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInfo]:
@@ -36,7 +39,7 @@ def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInf
     """
     families = [address[0] for address in found]
     by_family = sorted(
-        found, key=lambda address: (address[0] != last, families.index(address[0]), _random())
+        found, key=lambda address: (address[0] != last, families.index(address[0]), random_share())
     )
     return alternating_families(by_family)
 

@@ -14,6 +14,18 @@ import sys
 from kvorum.cli.main import main
 assert main() in (0, 4)  # `status` exits with 4 if this machine's disk is almost full.
 """
+NEVER_SETTLED = f"""
+from kvorum.cli import startup
+startup._SETTLED_S = 1000
+{COMMAND}
+"""
+REPORTING_LOADED = f"""
+import os
+from kvorum.cli import startup
+load_pending = startup.load_pending
+startup.load_pending = lambda prefixes: (load_pending(prefixes), os.mkdir("loaded"))
+{COMMAND}
+"""
 PUT = """
 import sys
 from kvorum.client import Client
@@ -28,11 +40,24 @@ async def main():
 asyncio.run(main())
 """
 SLOW = {"grpc", "httpx", "litestar", "pydantic", "rich", "kvorum.node", "kvorum.client.mirrors"}
+SLOW_FOR_A_COMMAND = {
+    *("asyncio", "hashlib", "inspect", "ipaddress", "pathlib", "platform", "random", "shutil"),
+    *("ssl", "subprocess", "traceback", "typing_extensions"),
+}
 
 
 def modules_of(program: str, *arguments: str, directory: Path) -> set[str]:
-    command = [sys.executable, "-c", f"{program}\nprint(*sys.modules, file=sys.stderr)", *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, cwd=directory, check=False)
+    """Return the modules that a program loads, beyond those that Python starts with."""
+    start = "import sys; at_start = set(sys.modules)"
+    end = "print(*sys.modules.keys() - at_start, file=sys.stderr)"
+    done = subprocess.run(
+        [sys.executable, "-c", f"{start}\n{program}\n{end}", *arguments],
+        input="put imports/k 1",  # for `txn`
+        capture_output=True,
+        text=True,
+        cwd=directory,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     return set(done.stderr.splitlines()[-1].split())
 
@@ -42,24 +67,52 @@ def own(modules: set[str]) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("line", "modules_max"),
+    ("line", "own_max", "others_max", "needed"),
     [
-        ("put imports/k 1", 85),
-        ("ls imports/", 86),
-        ("status", 90),
-        ("lock imports -- true", 95),
-        ("export keys.jsonl", 125),
-        ("snapshot save backup", 125),
+        ("get imports/k", 55, 81, ""),
+        ("put imports/k 1", 64, 83, ""),
+        ("del imports/k", 64, 83, ""),
+        ("ls imports/", 58, 81, ""),
+        ("txn", 66, 95, "inspect pathlib"),
+        ("lease grant 5s", 58, 83, ""),
+        ("lock imports -- true", 66, 103, "hashlib inspect subprocess"),
+        ("status", 70, 96, "pathlib"),
+        ("export keys.jsonl", 80, 95, "inspect pathlib"),
+        ("snapshot save backup", 85, 102, "pathlib"),
     ],
 )
 def test_a_command_loads_few_modules(
-    node: NodeProcess, tmp_path: Path, line: str, modules_max: int
+    node: NodeProcess, tmp_path: Path, line: str, *, own_max: int, others_max: int, needed: str
 ) -> None:
     modules_of(PUT, node.url, directory=tmp_path)
-    command, *rest = shlex.split(line)
-    loaded = modules_of(COMMAND, command, "--endpoint", node.url, *rest, directory=tmp_path)
-    assert not loaded & (SLOW | {"asyncio", "ssl"})
-    assert len(own(loaded)) <= modules_max
+    words = "--endpoint", node.url, *shlex.split(line)
+    loaded = modules_of(NEVER_SETTLED, *words, directory=tmp_path)
+    assert not loaded & (SLOW | SLOW_FOR_A_COMMAND) - set(needed.split())
+    assert len(own(loaded)) <= own_max
+    assert len(loaded) - len(own(loaded)) <= others_max
+
+
+def test_a_lasting_command_soon_loads_what_it_may_need(node: NodeProcess, tmp_path: Path) -> None:
+    """It would otherwise mix two releases if kvorum were upgraded while it holds a lock."""
+    words = "--endpoint", node.url, "lock", "imports", "--", "sh", "-c"
+    assert "kvorum.cli.errors" not in modules_of(NEVER_SETTLED, *words, "true", directory=tmp_path)
+    wait = "until [ -e loaded ]; do sleep 0.05; done"
+    loaded = modules_of(REPORTING_LOADED, *words, wait, directory=tmp_path)
+    assert "kvorum.cli.errors" in loaded
+    assert not loaded & SLOW - {"kvorum.client.mirrors"}
+
+
+def test_a_program_that_runs_a_command_keeps_its_interpreter(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    program = f"""
+import gc, sys
+before = gc.get_threshold(), list(sys.meta_path)
+{COMMAND}
+assert gc.isenabled() and (gc.get_threshold(), sys.meta_path) == before
+import typing_extensions
+"""
+    modules_of(program, "--endpoint", node.url, "ls", directory=tmp_path)
 
 
 @pytest.mark.parametrize("program", [PUT, ASYNC_WATCH], ids=["put", "async watch"])

@@ -383,7 +383,7 @@ async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)) for port in ports]
 
     monkeypatch.setattr(socket, "getaddrinfo", both)
-    monkeypatch.setattr(dialing, "_random", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
+    monkeypatch.setattr(dialing, "random_share", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
     client = open_client("http://two.example", timeout_s=5)
     assert await value(client) == "v"
     async with entered(client.watch("k")) as watch:
