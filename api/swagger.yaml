@@ -5810,7 +5810,7 @@ paths:
       tags:
       - operations
       summary: Download the changes after a revision
-      description: This is the feed of `kvorum backup --follow`, in the binary format that docs/internals/backup-format.md
+      description: This is the feed of `kvorum backup --follow`, in the binary format that service/kvorum/backup/README.md
         specifies. It includes every write acknowledged before the request. Applications should use `GET
         /watch`.
       operationId: changes

@@ -14,6 +14,7 @@ PAGES = [
         "docs/**/*.md",
         "deploy/**/*.md",
         "client/*.md",
+        "service/**/README.md",
         "examples/*.md",
         "tests/faults/*.md",
     )

@@ -16,7 +16,7 @@ from tools.release.markdown import indent_lists, relink, unescape_pipes
 
 CONTENTS = "docs/README.md"
 RUNBOOKS = "docs/runbooks/README.md"
-PATTERNS = ("*.md", "docs/**/*", "deploy/**/README.md", "api/swagger.yaml")
+PATTERNS = ("*.md", "docs/**/*", "deploy/**/README.md", "service/**/README.md", "api/swagger.yaml")
 SETTINGS = """\
 site_name: kvorum {version}
 nav: {navigation}

@@ -3,7 +3,7 @@
 Every file's name says which log entries it covers, so the backup process can resume, merge and
 delete files without decrypting anything. Files are immutable and there is no index, so concurrent
 writers cannot corrupt a target: their segments overlap, and a restore skips what it already has.
-docs/internals/backup-format.md specifies the format.
+``README.md`` in this package specifies the format.
 """
 
 import hashlib

@@ -2,7 +2,7 @@
 
 A *batch* takes a store from one revision to a later one. It is a sequence of frames, each a
 little-endian u32 length and a MessagePack array, and ends with a frame of length 0. Batches are
-stored in segment files, so the format is frozen; docs/internals/backup-format.md specifies it.
+stored in segment files, so the format is frozen; service/kvorum/backup/README.md specifies it.
 
 Events carry whole records, so replaying one is a dict update. Each batch also carries the digest of
 all records after it, which proves that a backup and the replayed batches give the cluster's state.

@@ -7,7 +7,7 @@ Commands only add, change and remove tables, or move a start. The last step of a
 copies the entry's events from the store's history and enforces the limits. That step can pause,
 because one revision can have any number of events.
 
-Backups contain the declarations (:mod:`kvorum.mvcc.members`) but no rows.
+Backups contain the tables from format level 12 on, and before that only the declarations.
 """
 
 from bisect import bisect_right

@@ -14,7 +14,7 @@ its own durable index::
 The leader's commit index can then lack a write that a client has seen. It cannot lack one beyond
 the reported index, so ``State.visible_index`` takes its place for reads (§6.4). Reads thereby wait
 for a follower's disk, which is why the leader reports only at the request of a follower, and the
-driver decides when to ask. ``docs/internals/early-commit.md`` has the safety argument.
+driver decides when to ask. ``README.md`` in this package has the safety argument.
 """
 
 from kvorum.raft.membership import is_majority

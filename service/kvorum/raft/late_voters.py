@@ -3,7 +3,7 @@
 An empty node cannot tell whether it is new, or has lost its disk and with it entries that it had
 acknowledged (§3.8). The log can: each member *registers* its data directory there. Once a majority
 of the voters has registered, the others are *late* until their own registrations are committed.
-Two rules extend the thesis, and "Late voters" in docs/internals/design.md shows why they are safe:
+Two rules extend the thesis, and ``README.md`` in this package shows why they are safe:
 
 - **An empty node votes only if it is confirmed as new:** the candidate's log has no registration
   for it, and a majority of the registered voters has already voted for that candidate.

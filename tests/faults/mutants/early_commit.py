@@ -1,4 +1,4 @@
-"""Mutants of early commit: one for each condition in docs/internals/early-commit.md."""
+"""Mutants of early commit: one for each condition in service/kvorum/raft/README.md."""
 
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.latency import LatencyMonitor

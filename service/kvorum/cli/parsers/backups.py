@@ -79,8 +79,8 @@ with the same FILE and the same members, before you start any node. The first ru
 ID; pass it to the other runs with --restore-id.
 
 Settings are read as for `kvorum serve`, and the options below override them. Revisions continue
-far above those in the backup, so that clients never see a revision number twice. History and
-membership are not restored, and nodes of the old cluster cannot join the new one.
+far above those in the backup, so that clients never see a revision number twice. Only retained
+prefixes keep their history, and nodes of the old cluster cannot join the new one.
 
 The data directory must be empty, unless you stop its node and pass --replace. The old data then
 moves to DATA_DIR/before-restore-N, and revisions continue above that data's too. A read replica is
@@ -407,8 +407,9 @@ class ScheduledArguments(ClientArguments):
 RECOVER = """\
 UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
 voters is permanently lost. Acknowledged writes may be lost. As in a restore, the revision is
-raised, the history ends, and the old data moves to DATA_DIR/before-restore-N. Stop the node first.
-The command asks you to confirm by typing the node's name. See docs/how-to/restore.md.
+raised, only retained prefixes keep their history, and the old data moves to
+DATA_DIR/before-restore-N. Stop the node first. The command asks you to confirm by typing the node's
+name. See docs/how-to/restore.md.
 
 examples:
   kvorum recover --data-dir data/Node-1

@@ -239,7 +239,7 @@ class MaintenanceController(Controller):
         """Download the changes after a revision.
 
         This is the feed of `kvorum backup --follow`, in the binary format that
-        docs/internals/backup-format.md specifies. It includes every write acknowledged before the
+        service/kvorum/backup/README.md specifies. It includes every write acknowledged before the
         request. Applications should use `GET /watch`.
         """
         frames = await kv.changes(after, users_index)

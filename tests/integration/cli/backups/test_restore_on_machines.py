@@ -376,7 +376,7 @@ def test_lost_writes_come_back_from_the_copy_that_the_guide_finds(tmp_path, monk
 
 def test_a_log_is_moved_to_another_disk_and_its_old_copy_is_noticed(tmp_path):
     """Renames stand in for the mounts."""
-    guide = section("operate.md", "Move the log to another disk")
+    guide = section("../../deploy/systemd/README.md", "Move the log to another disk")
     [script] = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
     with closing(NodeProcess(tmp_path)) as node:
         node.environ |= SMALL | {"SNAPSHOT_ENTRIES": "40"}
