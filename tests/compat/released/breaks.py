@@ -56,9 +56,9 @@ BREAKS: tuple[Break, ...] = (
     Break("Python programs that catch `Refused` or `Unavailable` around `client.revert`"),
     Break("Applications files with `locks: yes` or `on`"),
     Break("Users with their own keys below `_deploy_bases/`"),
-    Break("Scrapers of a cluster with authentication"),
-    Break("Operators who erase old values with etcd's Compact"),
-    Break("Releases without peer TLS", surface=("values.tls.peers had the default",)),
+    Break("Prometheus servers that log in"),
+    Break("Operators who erase old values with `etcdctl compact`"),
+    Break("Helm releases without TLS between nodes", surface=("values.tls.peers had the default",)),
     Break("Releases with a NodePort, LoadBalancer, Ingress or HTTPRoute without TLS"),
     Break("Releases whose generated certificate lacks one of"),
 )
