@@ -19,6 +19,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from hashlib import blake2b
+from operator import attrgetter
 from pathlib import Path
 from types import UnionType
 from typing import Annotated, NamedTuple, get_args, get_origin
@@ -51,7 +52,7 @@ class Version(NamedTuple):
 
     @classmethod
     def of(cls, keys: SavedKeys) -> Version:
-        items = sorted((item.key, item.mod_revision, item.raw) for item in keys.items)
+        items = sorted(map(attrgetter("key", "mod_revision", "raw"), keys.items))
         return cls(keys.revision, _digest(msgspec.msgpack.encode(items)))
 
 

@@ -41,7 +41,7 @@ def report_of(
 ) -> ValidationReport:
     """Report on ``keys``. The keys ``valid`` were last the stored ones at ``valid_revision``."""
     version = Version.of(keys)
-    written_at = {item.key: item.mod_revision for item in keys.items}
+    written_at = {item.key: item.mod_revision for item in keys.items} if checked.warnings else {}
     # A long list is cut, and the writer must see the warning about the key that it has written.
     warnings = sorted(checked.warnings, key=lambda warning: -written_at.get(warning.key, 0))
     if checked.problems and checked.other_keys and not _is_still_valid(kind, valid):

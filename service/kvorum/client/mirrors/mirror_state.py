@@ -195,7 +195,7 @@ class MirrorState[T]:
         if not events:
             self._read_revision = changes[-1].revision
             return []
-        fields = self._fields.copy()
+        fields = self._fields.copy(self._kind)
         for _revision, event in events:
             fields.set(event.key, event.item)
         checked = fields.check(self._kind)

@@ -7,6 +7,7 @@ one (``matching``). Its value has a few readings, such as a number and the text 
 own code rejects a value, no other reading gets it through. A value without an accepted reading is a
 ``TypeMismatch``, which names the key and never shows the value (``wording``).
 
-The entry points are ``fields`` for a prefix, and ``single_values`` for one key. Nothing here
-watches keys; that belongs in ``mirrors``.
+The entry points are ``fields`` for a prefix, and ``single_values`` for one key. After a change,
+``tables`` supplies the unchanged entries of mappings. Nothing here watches keys; that belongs in
+``mirrors``.
 """

@@ -49,18 +49,23 @@ def build(node: Node, shape: Shape, validate: Callable[[Any], Any] | None = None
         from kvorum.client.typed_settings.models import build_model  # noqa: PLC0415 - pydantic is optional
 
         return build_model(node, shape, validate)
+    if node.prepared is not None:
+        return node.prepared()
     if shape.own_type is Raw:
         return Raw(as_json(node))
     members = node.members
     if members is None and type(node.value) is shape.own_type:
         return node.value
     if isinstance(members, dict) and shape.form is not None:
-        form = form_for(members, shape.form)
-        if len(form.classes) > 1:
-            return _whole(node, shape)
-        is_restored = shape.context.is_one_key and can_restore(form.classes[0].origin)
-        return _object(node, members, form, is_restored=is_restored)
+        return _instance(node, members, shape, form_for(members, shape.form))
     return _scalar(node, shape) if members is None else _collection(node, shape)
+
+
+def _instance(node: Node, members: dict[str, Node], shape: Shape, form: Form) -> Any:
+    if len(form.classes) > 1:
+        return _whole(node, shape)
+    is_restored = shape.context.is_one_key and can_restore(form.classes[0].origin)
+    return _object(node, members, form, is_restored=is_restored)
 
 
 def _collection(node: Node, shape: Shape) -> Any:

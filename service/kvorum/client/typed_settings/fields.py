@@ -2,18 +2,19 @@
 
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
 from kvorum.client.errors import ClientError, TypeMismatch
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.rejections import FieldPath, Rejection, dotted
-from kvorum.client.typed_settings import exact_json
 from kvorum.client.typed_settings.construction import build
+from kvorum.client.typed_settings.key_tree import KeyPath, Stored, nest, parse
 from kvorum.client.typed_settings.matching import Matched
 from kvorum.client.typed_settings.readings import Invalid
 from kvorum.client.typed_settings.shapes import Context
+from kvorum.client.typed_settings.tables import Tables
 from kvorum.client.typed_settings.type_hints import has_own_constructor
 from kvorum.client.typed_settings.wording import Wording
 from kvorum.schemas.verdicts import Remark
@@ -21,23 +22,6 @@ from kvorum.util.text import printable
 
 _LISTED_MAX = 10
 """The number of problems that one message lists."""
-
-
-class _Stored(NamedTuple):
-    """The value of a key. The numbers in ``exact`` have their text, for a field's type to use."""
-
-    plain: object
-    exact: object
-
-
-def _parse(item: KeyValue) -> _Stored:
-    if item.content_type.startswith("text/"):
-        text = item.raw.decode(errors="replace")
-        return _Stored(text, text)
-    if item.is_json:
-        with suppress(ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
-            return _Stored(item.value, exact_json.loads(item.raw.decode()))
-    return _Stored(item.raw, item.raw)
 
 
 class RangeReader(Protocol):
@@ -149,7 +133,8 @@ class Fields:
     ) -> None:
         self.cluster = cluster
         self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
-        self._values: dict[tuple[str, ...], _Stored] = {}
+        self._values: dict[KeyPath, Stored] = {}
+        self._tables: Tables | None = None
         for item in items:
             self.set(item.key, item)
 
@@ -159,11 +144,18 @@ class Fields:
         if item is None or not path[-1]:
             self._values.pop(path, None)
         else:
-            self._values[path] = _parse(item)
+            self._values[path] = parse(item)
+        if self._tables is not None:
+            self._tables.changed.add(path)
 
-    def copy(self) -> Fields:
+    def copy(self, kind: Any) -> Fields:
+        """Return a copy for changes. Its checks as ``kind`` reuse the work of earlier copies."""
         other = Fields(self.prefix, cluster=self.cluster)
-        other._values = dict(self._values)
+        other._values = self._values.copy()
+        if self._tables is not None and self._tables.kind is kind:
+            other._tables = self._tables.copy()
+        else:
+            other._tables = Tables(self.prefix, kind, self._values)
         return other
 
     def check(self, kind: Any, cached: KeysByPrefix | None = None) -> Checked:
@@ -181,7 +173,7 @@ class Fields:
     def _check(self, validation: Validation) -> Checked:
         try:
             if validation.kind is None:
-                return Checked(self._nested(is_exact=False), None, [], [])
+                return Checked(self._nested(None), None, [], [])
             return self._validate(validation)
         except TypeMismatch as mismatch:
             error = mismatch
@@ -206,7 +198,7 @@ class Fields:
         from kvorum.client.typed_settings.models import source_values  # noqa: PLC0415 - pydantic is optional
 
         context = Context(is_lax=False, has_one_attempt=True)
-        matched = Matched(self._nested(is_exact=True), kind, context)
+        matched = Matched(nest(self.prefix, self._values, is_exact=True), kind, context)
         conflicts = Wording(self.prefix, self._values, matched).conflicts()
         return source_values(matched.root, matched.shape), list(conflicts)
 
@@ -214,7 +206,7 @@ class Fields:
         kind = validation.kind
         # pydantic would call such a constructor too, but then run "after" validators twice.
         is_called = has_own_constructor(kind)
-        matched = Matched(self._nested(is_exact=True), kind, Context(is_lax=not is_called))
+        matched = Matched(self._nested(kind), kind, Context(is_lax=not is_called))
         value = MISSING
         rejections: list[Rejection] = []
         try:
@@ -243,30 +235,8 @@ class Fields:
             MISSING, error, problems, warnings, validation.other_keys, unknown, overridden
         )
 
-    def _nested(self, *, is_exact: bool) -> dict[str, Any]:
-        """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
-
-        A parent that is null is an empty section. Any other value raises ``TypeMismatch``.
-        """
-        folders: dict[tuple[str, ...], dict[str, Any]] = {(): {}}
-        for path in sorted(sorted(self._values), key=len):  # Parents come first.
-            if path[:-1] not in folders:
-                self._add_folders(folders, path)
-            stored = self._values[path]
-            folders[path[:-1]][path[-1]] = stored.exact if is_exact else stored.plain
-        return folders[()]
-
-    def _add_folders(
-        self, folders: dict[tuple[str, ...], dict[str, Any]], path: tuple[str, ...]
-    ) -> None:
-        for depth in range(1, len(path)):
-            if (folder := path[:depth]) not in folders:
-                parent = folders[folder[:-1]]
-                if not isinstance(found := parent.get(folder[-1]), dict | None):
-                    key = self.prefix + "/".join(path)
-                    name = ".".join(folder)
-                    detail = f"key {key!r} is below the field {name!r}, which is not an object"
-                    raise TypeMismatch(detail, key=key, field=printable(name))
-                section = dict(found or {})  # A copy, so that the stored value stays unchanged.
-                parent[folder[-1]] = section
-                folders[folder] = section
+    def _nested(self, kind: Any) -> Any:
+        """Return the values for a validation, which reuses the tables that were made for it."""
+        if self._tables is not None and self._tables.kind is kind:
+            return self._tables.nest(self._values)
+        return nest(self.prefix, self._values, is_exact=kind is not None)

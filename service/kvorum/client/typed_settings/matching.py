@@ -14,10 +14,10 @@ A ``BaseSettings`` class changes these rules with its ``model_config``. If any n
 another ``env_prefix_target``, the names that pydantic-settings reads win.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from msgspec import Struct
 
@@ -48,12 +48,21 @@ class Node(Struct, gc=False):
     members: dict[str, Node] | list[Node] | None = None
     reading: int = 0
     """The position of a scalar's chosen reading."""
+    prepared: ClassVar[Callable[[], dict[str, Any]] | None] = None
+    """For the node of a :class:`Deferred`, what returns its result without its members."""
 
     def member(self, step: Any) -> Node | None:
         """Return the member with this name or index, if there is one."""
         if isinstance(self.members, list):
             return self.members[step] if step in range(len(self.members)) else None
         return (self.members or {}).get(step)
+
+
+class Deferred:
+    """An object among the values that provides its own node, as a table of ``tables`` does."""
+
+    def node(self, matched: Matched, shape: Shape, place: Place) -> Node:
+        raise NotImplementedError
 
 
 class _Split(dict[str, Any]):
@@ -96,12 +105,24 @@ class Matched:
         self._names: dict[Form, tuple[dict[str, _Spelling], dict[str, _Route | None]]] = {}
         self.env_prefix = self._folded(self._config.get("env_prefix", ""))
         self.shape = Shape([kind], context)
-        self.root = self._node(values, self.shape, Place(None, None, ""))
+        self.root = self.node(values, self.shape, Place(None, None, ""))
 
     def _folded(self, name: str) -> str:
         return name if self._config.get("case_sensitive") else name.lower()
 
-    def _node(self, value: Any, shape: Shape, place: Place) -> Node:
+    def without_warnings(self, value: Any, shape: Shape) -> Node | None:
+        """Match a nested value on its own. Return None if it has unknown or conflicting names."""
+        conflicts, unknown = len(self.conflicts), len(self.unknown)
+        node = self.node(value, shape, Place(Place(None, None, ""), None, ""))
+        if (conflicts, unknown) == (len(self.conflicts), len(self.unknown)):
+            return node
+        del self.conflicts[conflicts:], self.unknown[unknown:]
+        return None
+
+    def node(self, value: Any, shape: Shape, place: Place) -> Node:
+        """Match a value to its shape, and record its unknown and conflicting names."""
+        if isinstance(value, Deferred):
+            return value.node(self, shape, place)
         if type(value) is bytes and not shape.is_untyped:
             value = _decoded(value, shape)
         parsed = value
@@ -111,13 +132,13 @@ class Matched:
             if shape.form is not None:
                 return Node(value, place, self._fields(parsed, shape, shape.form, place))
             members = {
-                name: self._node(member, shape.values, _below(place, parsed, name, name, position))
+                name: self.node(member, shape.values, _below(place, parsed, name, name, position))
                 for position, (name, member) in enumerate(parsed.items(), start=1)
             }
             return Node(value, place, members)
         if isinstance(parsed, list):
             items = [
-                self._node(item, shape.item(index), Place(place, index, index))
+                self.node(item, shape.item(index), Place(place, index, index))
                 for index, item in enumerate(parsed)
             ]
             return Node(value, place, items)
@@ -147,7 +168,7 @@ class Matched:
         """Rename the members that match a field, and merge those that match the same one."""
         if type(values) is dict and values.keys() <= form.main_names and not self._ignores_empty:
             return {  # The usual case, which thousands of entries can have.
-                name: self._node(value, form.shapes[name], Place(parent, name, name))
+                name: self.node(value, form.shapes[name], Place(parent, name, name))
                 for name, value in values.items()
             }
         if form not in self._names:
@@ -168,13 +189,13 @@ class Matched:
                 self.unknown.append((place, form))
             # The library decides on an unknown name, but BaseSettings forbids it by default.
             if form.is_open or not (self._is_settings and parent.parent is None):
-                members[name] = self._node(value, shape.anything, place)
+                members[name] = self.node(value, shape.anything, place)
         best_names: dict[str, str] = {}
         for route, name, position in sorted(routed, key=lambda each: each[0].rank):
             value = _nested_in(route.rest, values[name])
             best = best_names.setdefault(route.attribute, route.name)
             place = _below(parent, values, name, best, position)
-            self._merge(members, best, self._node(value, form.shapes[route.name], place))
+            self._merge(members, best, self.node(value, form.shapes[route.name], place))
         return members
 
     def _merge(self, members: dict[str, Node], name: str, weaker: Node) -> None:

@@ -79,6 +79,8 @@ def _of_text(text: str, shape: Shape) -> list[Any]:
 
 def current_reading(node: Node, shape: Shape) -> Any:
     """Return new nested values, in which each scalar has its chosen reading."""
+    if node.prepared is not None and shape.is_model:
+        return node.prepared()
     if node.members is None:
         is_own = type(node.value) is shape.own_type and not node.reading
         return node.value if is_own else readings_of(node.value, shape)[node.reading]

@@ -1,0 +1,59 @@
+"""The stored values of the keys below a prefix, and the nested dictionaries that they form."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from kvorum.client.errors import TypeMismatch
+from kvorum.client.model import KeyValue
+from kvorum.client.typed_settings import exact_json
+from kvorum.util.text import printable
+
+type KeyPath = tuple[str, ...]
+"""The names in a key after the prefix."""
+
+
+class Stored(NamedTuple):
+    """The value of a key. The numbers in ``exact`` have their text, for a field's type to use."""
+
+    plain: object
+    exact: object
+
+
+def parse(item: KeyValue) -> Stored:
+    if item.content_type.startswith("text/"):
+        text = item.raw.decode(errors="replace")
+        return Stored(text, text)
+    if item.is_json:
+        with suppress(ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
+            return Stored(item.value, exact_json.loads(item.raw.decode()))
+    return Stored(item.raw, item.raw)
+
+
+def nest(prefix: str, values: Mapping[KeyPath, Stored], *, is_exact: bool) -> dict[str, Any]:
+    """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
+
+    Each dictionary lists its keys by name, and then its folders by their least depth and name.
+    A parent that is null is an empty section. Any other value raises ``TypeMismatch``.
+    """
+    folders: dict[KeyPath, dict[str, Any]] = {(): {}}
+    for path in sorted(sorted(values), key=len):  # Parents come first.
+        if path[:-1] not in folders:
+            _add_folders(prefix, folders, path)
+        stored = values[path]
+        folders[path[:-1]][path[-1]] = stored.exact if is_exact else stored.plain
+    return folders[()]
+
+
+def _add_folders(prefix: str, folders: dict[KeyPath, dict[str, Any]], path: KeyPath) -> None:
+    for depth in range(1, len(path)):
+        if (folder := path[:depth]) not in folders:
+            parent = folders[folder[:-1]]
+            if not isinstance(found := parent.get(folder[-1]), dict | None):
+                key = prefix + "/".join(path)
+                name = ".".join(folder)
+                detail = f"key {key!r} is below the field {name!r}, which is not an object"
+                raise TypeMismatch(detail, key=key, field=printable(name))
+            section = dict(found or {})  # A copy, so that the stored value stays unchanged.
+            parent[folder[-1]] = section
+            folders[folder] = section

@@ -1,0 +1,331 @@
+"""Keep the entries of a mirror's large mappings between validations. No I/O.
+
+A *table* is a folder that the type reads as a mapping, such as ``flags: dict[str, bool]``. Its
+entries are independent of each other, so a validation prepares only those whose keys have changed,
+and copies the others. What an entry is prepared as depends on who validates it:
+
+- For msgspec, it is the finished value, but only if no code of the application builds it.
+- For pydantic, it is the model's input. The model still validates all of it.
+- Without a type, it is the stored value.
+
+Everything outside the tables is built anew, so all of the application's validators run each time.
+Two results share only immutable values, apart from the stored ones of a mirror without a type.
+
+A table is only a shortcut. If an entry is invalid or has a warning, or if anything looks at the
+table's members, as the wording of an error does, the table is matched from its keys as usual.
+"""
+
+import weakref
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import MISSING, fields, is_dataclass
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from functools import partial
+from operator import itemgetter
+from pathlib import Path
+from types import NoneType
+from typing import Any, Literal, Self, cast
+from uuid import UUID
+
+from msgspec import NODEFAULT, Struct, structs
+
+from kvorum.client.errors import TypeMismatch
+from kvorum.client.typed_settings.construction import build
+from kvorum.client.typed_settings.key_tree import KeyPath, Stored, nest
+from kvorum.client.typed_settings.matching import Deferred, Matched, Node, Place
+from kvorum.client.typed_settings.readings import Invalid, current_reading
+from kvorum.client.typed_settings.shapes import Context, Shape
+from kvorum.client.typed_settings.type_hints import Variant
+
+_SCALARS = (
+    *(NoneType, bool, int, float, str, bytes, Literal),
+    *(Decimal, date, datetime, time, timedelta, UUID, Path),
+)
+_PLACEHOLDER = Stored(None, None)
+_DEPTH_MAX = 8
+"""The deepest nesting of a reusable entry. A generic alias can nest without repeating itself."""
+
+
+class Tables:
+    """The keys of a mirror, divided into its tables and the rest. ``kind`` may be None."""
+
+    def __init__(self, prefix: str, kind: Any, paths: Iterable[KeyPath]) -> None:
+        self.kind = kind
+        self.changed = set(paths)
+        """The keys that were written or deleted since the last call of :meth:`nest`."""
+        self._prefix = prefix
+        self._rest: dict[KeyPath, Stored] = {}
+        self._tables: dict[KeyPath, _Table] = {}
+        self._root: Shape | None = None
+
+    def copy(self) -> Tables:
+        other = Tables(self._prefix, self.kind, self.changed)
+        other._rest = self._rest.copy()
+        other._tables = {folder: table.copy() for folder, table in self._tables.items()}
+        other._root = self._root
+        return other
+
+    def nest(self, values: Mapping[KeyPath, Stored]) -> Any:
+        """Nest all ``values``, with a :class:`Deferred` for each table. Raises ``TypeMismatch``."""
+        self._take_changes(values)
+        try:
+            return self._with_tables(values)
+        except TypeMismatch:  # Of several such keys, the first in the whole tree is reported.
+            return nest(self._prefix, values, is_exact=self.kind is not None)
+
+    def _with_tables(self, values: Mapping[KeyPath, Stored]) -> Any:
+        if (root := self._tables.get(())) is not None:
+            return root.untyped() if self.kind is None else root.nested()
+        rest, tables = self._rest.copy(), {}
+        for folder, table in self._tables.items():
+            if any(folder[: depth + 1] in values for depth in range(len(folder))):
+                rest |= table.values()  # A JSON object may have further entries.
+            else:
+                rest[table.first_path()] = _PLACEHOLDER  # It gives the folder its position.
+                tables[folder] = table.nested()
+        tree = nest(self._prefix, rest, is_exact=True)
+        for folder, table in tables.items():
+            _descend(tree, folder[:-1])[folder[-1]] = table
+        return tree
+
+    def _take_changes(self, values: Mapping[KeyPath, Stored]) -> None:
+        changes: defaultdict[KeyPath, list[KeyPath]] = defaultdict(list)
+        for path in self.changed:
+            if (folder := self._table_of(path)) is not None:
+                changes[folder].append(path)
+            elif path in values:
+                self._rest[path] = values[path]
+            else:
+                self._rest.pop(path, None)
+        for folder, paths in changes.items():
+            table = self._tables.setdefault(folder, _Table(self._prefix, folder))
+            table.update(paths, values)
+            if table.is_empty:
+                del self._tables[folder]
+        self.changed = set()
+
+    def _table_of(self, path: KeyPath) -> KeyPath | None:
+        """Return the table that has a key. Only the exact names of fields lead to one."""
+        if self.kind is None:
+            return ()
+        shape = self._root = self._root or Shape([self.kind], Context())
+        for depth, name in enumerate(path):
+            if "is_table" not in shape.validators:
+                shape.validators["is_table"] = _is_table(shape)
+            if shape.validators["is_table"]:
+                return path[:depth]
+            form = shape.form
+            if form is None or len(form.classes) > 1 or name not in form.main_names:
+                break
+            shape = form.shapes[name]
+        return None
+
+
+class _Table(Deferred):
+    """The keys and the prepared entries of one table."""
+
+    def __init__(self, prefix: str, folder: KeyPath) -> None:
+        self._prefix = prefix
+        self._folder = folder
+        self._keys: dict[str, dict[KeyPath, Stored]] = {}  # Copies share the inner dictionaries.
+        self._ranks: dict[str, tuple[int, str]] = {}  # In the order of ``nest``.
+        self._entries: dict[str, Any] = {}  # In the same order.
+        self._stale: set[str] = set()  # The entries that are not prepared.
+        self._containers: set[str] = set()  # The entries that are lists or dictionaries.
+        self._stale_values: dict[str, Any] = {}
+
+    def copy(self) -> _Table:
+        other = _Table(self._prefix, self._folder)
+        other._keys = self._keys.copy()
+        other._ranks = self._ranks.copy()
+        other._entries = self._entries.copy()
+        other._stale = self._stale.copy()
+        other._containers = self._containers.copy()
+        return other
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._keys
+
+    def first_path(self) -> KeyPath:
+        """Return a path that ``nest`` sorts among other folders like the table's first key."""
+        length, name = next(iter(self._ranks.values()))
+        return self._folder + (name,) * (length - len(self._folder))
+
+    def values(self, names: Iterable[str] | None = None) -> dict[KeyPath, Stored]:
+        """Return the keys of the named entries, or of all."""
+        entries = self._keys.values() if names is None else map(self._keys.__getitem__, names)
+        return {**keys for keys in entries}
+
+    def update(self, paths: Iterable[KeyPath], values: Mapping[KeyPath, Stored]) -> None:
+        """Take these keys from ``values``, or delete those that it lacks."""
+        changed: dict[str, dict[KeyPath, Stored]] = {}
+        for path in paths:
+            name = path[len(self._folder)]
+            if name not in changed:
+                changed[name] = dict(self._keys.get(name, ()))
+            if path in values:
+                changed[name][path] = values[path]
+            else:
+                changed[name].pop(path, None)
+        is_sorted = True
+        for name, keys in changed.items():
+            self._containers.discard(name)
+            if not keys:
+                self._remove(name)
+                continue
+            rank = (min(map(len, keys)), name)
+            is_sorted &= self._ranks.get(name) == rank
+            self._keys[name], self._ranks[name] = keys, rank
+            self._stale.add(name)
+        if not is_sorted:
+            self._ranks = dict(sorted(self._ranks.items(), key=itemgetter(1)))
+            self._entries = dict.fromkeys(self._ranks) | self._entries
+
+    def _remove(self, name: str) -> None:
+        self._stale.discard(name)
+        for by_name in (self._keys, self._ranks, self._entries):
+            by_name.pop(name, None)
+
+    def _nest(self, names: Iterable[str] | None, *, is_exact: bool = True) -> dict[str, Any]:
+        if not (values := self.values(names)):
+            return {}
+        return _descend(nest(self._prefix, values, is_exact=is_exact), self._folder)
+
+    def untyped(self) -> dict[str, Any]:
+        """Return the stored values. Each result gets new dictionaries for the folders."""
+        self._entries |= self._nest(self._stale, is_exact=False)
+        self._stale = {name for name in self._stale if self._keys[name].keys() != {(name,)}}
+        return self._entries.copy()
+
+    def nested(self) -> Self:
+        """Nest the keys of the stale entries, for :meth:`node`. Raises ``TypeMismatch``."""
+        self._stale_values = self._nest(self._stale)
+        return self
+
+    def node(self, matched: Matched, shape: Shape, place: Place) -> Node:
+        for name, value in self._stale_values.items():
+            self._prepare(name, matched.without_warnings(value, shape.values), shape.values)
+        self._stale_values = {}
+        # Nodes are not tracked by the garbage collector, so a cycle through one would never go.
+        expand = partial(self._expand, weakref.proxy(matched), shape, place)
+        return expand() if self._stale else cast("Node", _Shortcut(place, self._snapshot, expand))
+
+    def _prepare(self, name: str, node: Node | None, shape: Shape) -> None:
+        if node is None:
+            return
+        try:
+            entry = current_reading(node, shape) if shape.is_model else build(node, shape)
+        except Invalid:
+            return  # It stays stale, so the whole table is built, which reports it.
+        self._entries[name] = entry
+        self._stale.remove(name)
+        if type(entry) in (dict, list):
+            self._containers.add(name)
+
+    def _expand(self, matched: Matched, shape: Shape, place: Place) -> Node:
+        return matched.node(self._nest(None), shape, place)
+
+    def _snapshot(self) -> dict[str, Any]:
+        entries = self._entries.copy()
+        for name in self._containers:
+            entries[name] = _copied(entries[name])
+        return entries
+
+
+class _Shortcut:
+    """Stands for the node of a table, and turns into it when its content is first needed."""
+
+    def __init__(
+        self, place: Place, prepared: Callable[[], dict[str, Any]], expand: Callable[[], Node]
+    ) -> None:
+        self.place = place
+        self.prepared: Callable[[], dict[str, Any]] | None = prepared
+        self._expand = expand
+        self._node: Node | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        if self._node is None:
+            self._node = self._expand()
+            self.prepared = None  # The members may now be merged, or get other readings.
+        return getattr(self._node, name)
+
+
+def _descend(tree: dict[str, Any], path: KeyPath) -> dict[str, Any]:
+    for name in path:
+        tree = tree[name]
+    return tree
+
+
+def _copied(value: Any) -> Any:
+    """Copy nested lists and dictionaries. All else in an entry is immutable."""
+    if type(value) is dict:
+        return {name: _copied(member) for name, member in value.items()}
+    return [_copied(item) for item in value] if type(value) is list else value
+
+
+# --- The types that allow it -----------------------------------------------------------------
+
+
+def _is_table(shape: Shape) -> bool:
+    if shape.context.config is not None:
+        return bool(shape.mappings) and not shape.is_untyped
+    if shape.own_type not in (dict, Mapping):
+        return False
+    has_text_keys = shape.mappings[0].arguments[:1] in ((), (str,))
+    try:
+        return has_text_keys and _is_reusable(shape.values, (), may_be_copied=True)
+    except NameError, TypeError:  # An unreadable annotation matters only if a key has its field.
+        return False
+
+
+def _is_reusable(shape: Shape, outer: tuple[Any, ...], *, may_be_copied: bool) -> bool:
+    """Return whether a value is built without the application's code, and can be shared or copied.
+
+    ``outer`` are the annotations of the values that contain it, which detects a recursive type.
+    """
+    if shape.is_model or shape.annotations in outer or len(outer) > _DEPTH_MAX:
+        return False
+    if shape.is_untyped or len(shape.containers) != 1:
+        return all(_is_scalar(each) or (may_be_copied and _is_any(each)) for each in shape.variants)
+    if not all(each.is_container or _is_scalar(each) for each in shape.variants):
+        return False
+    [container] = shape.containers
+    is_copied = may_be_copied and container.origin in (dict, list)
+    if shape.form is not None and _is_frozen_record(container.origin):
+        members = list(shape.form.shapes.values())
+    elif is_copied and container.origin is dict and container.arguments[:1] in ((), (str,)):
+        members = [shape.values]
+    elif container.origin in (tuple, frozenset) or (is_copied and container.origin is list):
+        members = list(map(shape.item, range(len(container.positions or ()) or 1)))
+    else:
+        return False
+    outer += (shape.annotations,)
+    return all(_is_reusable(member, outer, may_be_copied=is_copied) for member in members)
+
+
+def _is_any(variant: Variant) -> bool:
+    return variant.origin in (Any, object)
+
+
+def _is_scalar(variant: Variant) -> bool:
+    if variant.is_a(Enum):
+        return bool(variant.origin._missing_.__module__ == Enum.__module__)
+    return variant.origin in _SCALARS
+
+
+def _is_frozen_record(kind: Any) -> bool:
+    """Return whether a class is frozen, and its constructor only stores its arguments."""
+    if hasattr(kind, "__post_init__"):
+        return False
+    if issubclass(kind, Struct):
+        factories = (field.default_factory for field in structs.fields(kind))
+        return kind.__struct_config__.frozen and all(each is NODEFAULT for each in factories)
+    if not (is_dataclass(kind) and cast("Any", kind).__dataclass_params__.frozen):
+        return False
+    code = getattr(kind.__init__, "__code__", None)
+    is_generated = code is not None and code.co_filename == "<string>"
+    has_factory = any(field.default_factory is not MISSING for field in fields(kind))
+    return is_generated and kind.__new__ is object.__new__ and not has_factory
