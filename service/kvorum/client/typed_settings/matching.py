@@ -17,7 +17,7 @@ another ``env_prefix_target``, the names that pydantic-settings reads win.
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 
@@ -48,7 +48,7 @@ class Node(Struct, gc=False):
     members: dict[str, Node] | list[Node] | None = None
     reading: int = 0
     """The position of a scalar's chosen reading."""
-    prepared: ClassVar[Callable[[], dict[str, Any]] | None] = None
+    prepared: Callable[[], dict[str, Any]] | None = None
     """For the node of a :class:`Deferred`, what returns its result without its members."""
 
     def member(self, step: Any) -> Node | None:

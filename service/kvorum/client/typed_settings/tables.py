@@ -325,7 +325,7 @@ def _is_frozen_record(kind: Any) -> bool:
         return kind.__struct_config__.frozen and all(each is NODEFAULT for each in factories)
     if not (is_dataclass(kind) and cast("Any", kind).__dataclass_params__.frozen):
         return False
-    code = getattr(kind.__init__, "__code__", None)
+    code = getattr(cast("Any", kind).__init__, "__code__", None)
     is_generated = code is not None and code.co_filename == "<string>"
     has_factory = any(field.default_factory is not MISSING for field in fields(kind))
     return is_generated and kind.__new__ is object.__new__ and not has_factory
