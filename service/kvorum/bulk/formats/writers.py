@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from kvorum.bulk.formats.entries import Unreadable, Unwritable
-from kvorum.client.model import KeyValue
+from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_line, printable
 lazy from kvorum.bulk.formats.json_files import check_document
@@ -22,6 +22,8 @@ _PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
 _CHANGED_ANYWHERE = re.compile(r"[\0\r\ufeff]|\$\{[^}]*\}|[^\S\n]{1001}")
 """What some reader changes in any quotes, or rejects, as an import does so many spaces."""
 _CHANGED_IN_SINGLE_QUOTES = re.compile(r"'|\\\\|\\\Z")
+
+_encode = msgspec.json.Encoder().encode
 
 
 def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
@@ -51,6 +53,10 @@ def value_fields(item: KeyValue) -> dict[str, object]:
 
 def _entry(item: KeyValue) -> str:
     """Serialize a key on one line. ``valueText`` keeps the layout of a multi-line JSON value."""
+    if item.content_type == JSON_TYPE and item.raw:
+        text = item.raw.decode()
+        if "\n" not in text and "\r" not in text:  # The usual case needs no dictionary.
+            return f'{{"key":{_encode(item.key).decode()},"value":{text}}}\n'
     fields = {"key": item.key} | value_fields(item)
     if item.is_json and (b"\n" in item.raw or b"\r" in item.raw):
         fields["valueText"] = item.raw.decode()
