@@ -3,10 +3,10 @@
 import json
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
 
-from bench.interfaces.kvorum_python import Pairs, Reverting
+from bench.interfaces.kvorum_python import Pairs, Preparing
 from bench.interfaces.loads import Job
 from kvorum.client import Client
 
@@ -54,7 +54,7 @@ class Command:
         return self.run("lock", name, "--", "echo", "held") == b"held\n"
 
 
-class Kvorum(Command, Reverting):
+class Kvorum(Command, Preparing):
     def __init__(self, job: Job) -> None:
         super().__init__(
             job, [str(Path(sys.executable).with_name("kvorum")), "--endpoint", job.url]
@@ -82,6 +82,18 @@ class Kvorum(Command, Reverting):
         self.file.unlink(missing_ok=True)
         self.run("export", self.file, "--prefix", prefix)
         return self.file.read_bytes().count(_KEY)
+
+    async def export_yaml(self, prefix: str) -> int:
+        printed = self.run("export", "-", "--prefix", prefix, "--strip", "--format", "yaml")
+        return printed.count(prefix.encode())  # Each value starts with its key.
+
+    async def deploy(self, prefix: str, settings: Mapping[str, str]) -> None:
+        file = self.file.with_suffix(".json")
+        file.write_text(json.dumps(settings), encoding="utf-8")
+        self.run("import", file, "--prefix", prefix, "--replace", "--merge", "--yes")
+
+    async def holders(self, prefix: str) -> int:
+        return self.run("locks", "list", prefix).count(prefix.encode())
 
     async def import_file(self, prefix: str) -> int:
         self.run("import", self.file, "--prefix", prefix)

@@ -1,10 +1,13 @@
 """The drivers of kvorum's ``Client`` and ``AsyncClient``."""
 
 import asyncio
+import json
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import closing
+from http.client import HTTPConnection
 from queue import SimpleQueue
 
-from bench.interfaces.loads import Job
+from bench.interfaces.loads import Job, expect
 from bench.interfaces.worker import Library
 from bench.load.dialects import BATCH, Keys
 from kvorum.client import AsyncClient, Client, txn
@@ -12,10 +15,12 @@ from kvorum.client import AsyncClient, Client, txn
 type Pairs = Sequence[tuple[str, str]]
 type Settings = dict[str, str]
 TIMEOUT_S = 60
+QUOTA_BYTES = 64 << 20
+HELD_S = 3600
 
 
-class Reverting:
-    """The preparation of a revert, which all of kvorum's drivers share."""
+class Preparing:
+    """The preparation of the loads that etcd lacks, which all of kvorum's drivers share."""
 
     url: str
 
@@ -29,8 +34,20 @@ class Reverting:
                 client.batch(puts, changeset=changeset)
         return changeset.number
 
+    def set_quota(self, prefix: str) -> None:
+        with Client(self.url) as client:
+            client.quotas.set(prefix, bytes_max=QUOTA_BYTES)
 
-class Blocking(Library, Reverting):
+    async def hold(self, names: Sequence[str]) -> None:
+        """Acquire locks that stay held without a renewal, which would disturb the load."""
+        body = json.dumps({"ttlSeconds": HELD_S}).encode()
+        with closing(HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT_S)) as node:
+            for name in names:
+                node.request("POST", f"/locks/{name}", body, {"Content-Type": "application/json"})
+                expect(json.load(node.getresponse()).get("held"), True)
+
+
+class Blocking(Library, Preparing):
     program = """
 from kvorum.client import Client
 with Client(f"http://{host}:{port}") as client:
@@ -97,7 +114,7 @@ with Client(f"http://{host}:{port}") as client:
         return done.changeset, done.reverted
 
 
-class Asyncio(Library, Reverting):
+class Asyncio(Library, Preparing):
     is_async = True
     program = """
 import asyncio

@@ -57,6 +57,12 @@ async def put(driver: Driver, job: Job) -> Call:
     return call
 
 
+async def put_with_quota(driver: Driver, job: Job) -> Call:
+    """Put keys of a prefix that has a quota, which they do not reach."""
+    driver.set_quota(job.keys.prefix)
+    return await put(driver, job)
+
+
 async def get(driver: Driver, job: Job) -> Call:
     async def call(number: int) -> None:
         key, value = job.pair(number)
@@ -127,7 +133,7 @@ async def count(driver: Driver, job: Job) -> Call:
     return call
 
 
-names = export = history = mirror = count
+names = export = export_yaml = history = mirror = count
 
 
 async def replay(driver: Driver, job: Job) -> Call:
@@ -189,6 +195,32 @@ async def import_file(driver: Driver, job: Job) -> Call:
 
     async def call(number: int) -> None:
         expect(await driver.import_file(f"import-{number}/{job.keys.prefix}"), job.size)
+
+    return call
+
+
+async def deploy(driver: Driver, job: Job) -> Call:
+    """Merge a file of all keys, in which one value has changed since the last deploy."""
+    prefix = job.keys.prefix
+    pairs = map(job.pair, range(job.size))
+    settings = {key.removeprefix(prefix): value for key, value in pairs}
+    changed = next(iter(settings))
+    await driver.deploy(prefix, settings)
+
+    async def call(number: int) -> None:
+        await driver.deploy(prefix, settings | {changed: f"v{number}"})
+        expect(driver.client.value(prefix + changed), f"v{number}")
+
+    return call
+
+
+async def holders(driver: Driver, job: Job) -> Call:
+    """List ``size`` locks that have one holder each."""
+    prefix = f"{job.lock_name}-{job.driver.partition(':')[0]}-"
+    await driver.hold([f"{prefix}{number}" for number in range(job.size)])
+
+    async def call(_: int) -> None:
+        expect(await driver.holders(prefix), job.size)
 
     return call
 

@@ -7,7 +7,7 @@ from contextlib import closing
 from http.client import HTTPConnection
 from typing import Any
 
-from bench.interfaces.kvorum_python import TIMEOUT_S, Pairs, Reverting
+from bench.interfaces.kvorum_python import TIMEOUT_S, Pairs, Preparing
 from bench.interfaces.loads import Job
 from bench.load.dialects import base64
 
@@ -43,7 +43,7 @@ class Http:
             yield from connection.getresponse()
 
 
-class Kvorum(Http, Reverting):
+class Kvorum(Http, Preparing):
     async def put(self, key: str, value: str) -> None:
         self.ask("PUT", f"/key/{key}", {"value": value})
 
@@ -92,6 +92,10 @@ class Kvorum(Http, Reverting):
             page = self.ask("GET", f"{path}&cursor={page['cursor']}")
             changes += len(page["items"])
         return changes
+
+    async def holders(self, prefix: str) -> int:
+        queues = self.ask("GET", f"/holders?prefix={prefix}&limit={_PAGE}")["items"]
+        return sum(len(queue["holders"]) for queue in queues)
 
     async def revert(self, changeset: int) -> tuple[int, int]:
         path = f"/changesets/{changeset}/revert"

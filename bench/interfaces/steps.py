@@ -59,7 +59,7 @@ class Feature(Struct, frozen=True):
     revisions: int = 0
     """The revisions that each call must at least create."""
     counts_keys: bool = False
-    """Whether the rate is in keys instead of calls."""
+    """Whether the rate is in keys or locks instead of calls."""
     has_peer: bool = True
     """Whether etcd has an equal. Otherwise, the peer is kvorum at a tenth of the size."""
 
@@ -69,7 +69,7 @@ _LIBRARIES = (PYTHON, ASYNCIO)
 _APIS = (PYTHON, ASYNCIO, REST)
 _LIST_SIZES = (200, 20_000)
 # Backups come first, while the store has only their keys. The loads that read the history come
-# next, because later writes may compact it.
+# next, because later writes may compact it. Held locks and quotas stay, so they come last.
 ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
     (Feature("backup", "snapshot save", "keys"), [CLI], _LIST_SIZES),
     (Feature("replay", "watch of past events", "keys", counts_keys=True), _ALL, _LIST_SIZES),
@@ -105,6 +105,22 @@ ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
         [CLI],
         [20_000],
     ),
+    (
+        Feature("export_yaml", "export as YAML", "keys", counts_keys=True, has_peer=False),
+        [CLI],
+        [2000],
+    ),
+    (
+        Feature("deploy", "import --merge", "keys", 1, counts_keys=True, has_peer=False),
+        [CLI],
+        [2000],
+    ),
+    (
+        Feature("holders", "list of locks", "locks", counts_keys=True, has_peer=False),
+        [CLI, REST],
+        [200],
+    ),
+    (Feature("put_with_quota", "put under a quota", "keys", 1, has_peer=False), _APIS, [2000]),
 )
 
 

@@ -97,6 +97,13 @@ def test_a_read_that_returns_nothing_fails(load: str) -> None:
         finish(call(0))
 
 
+def test_a_put_under_a_quota_has_one(url: str) -> None:
+    job = Job(DRIVERS[PYTHON], "put_with_quota", url, Keys("limited/"), 0, 1, 1, "")
+    finish(call_once(job))
+    with Client(url) as client:
+        assert "limited/" in [quota.prefix for quota in client.quotas.list()]
+
+
 def test_writes_that_create_too_few_revisions_fail() -> None:
     with pytest.raises(WrongDataError, match="9 revisions instead of at least 10"):
         check_revisions("put", 9, 10)
