@@ -12838,7 +12838,7 @@ components:
             $ref: '#/components/schemas/Problem'
           example:
             type: urn:kvorum:problem:full
-            title: Store full
+            title: Quota exceeded
             status: 507
             detail: The write would exceed a quota or the lease limit.
             instance: /key/colour

@@ -20,6 +20,7 @@ MODULES = (
     "client",
     "cluster",
     "executor",
+    "holders",
     "lease",
     "leases",
     "lifecycle",

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from kvorum.client.aio.cluster import Cluster as AsyncCluster
     from kvorum.client.aio.connections import Job as AsyncJob
     from kvorum.client.aio.connections import Lost as AsyncLost
+    from kvorum.client.aio.holders import Holders as AsyncHolders
     from kvorum.client.aio.lease import Lease as AsyncLease
     from kvorum.client.aio.leases import Leases as AsyncLeases
     from kvorum.client.aio.mirror import Mirror as AsyncMirror
@@ -58,6 +59,7 @@ if TYPE_CHECKING:
     from kvorum.client.sync.client import Client
     from kvorum.client.sync.cluster import Cluster
     from kvorum.client.sync.connections import Job, Lost
+    from kvorum.client.sync.holders import Holders
     from kvorum.client.sync.lease import Lease, OnLost
     from kvorum.client.sync.leases import Leases
     from kvorum.client.sync.mirror import Mirror
@@ -73,11 +75,13 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Access",
+    "Acquisition",
     "AsyncBackup",
     "AsyncChangeset",
     "AsyncClient",
     "AsyncCluster",
     "AsyncElections",
+    "AsyncHolders",
     "AsyncItems",
     "AsyncJob",
     "AsyncLeaderJob",
@@ -125,6 +129,8 @@ __all__ = [
     "Full",
     "FutureRevision",
     "Get",
+    "HeldQueue",
+    "Holders",
     "InvalidRequest",
     "Items",
     "Job",
@@ -217,6 +223,7 @@ _PER_CLIENT = (
     "quotas",
     "retention",
     "leases",
+    "holders",
     "claims",
     "recipes",
     "mirror",

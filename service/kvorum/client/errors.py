@@ -15,7 +15,7 @@
           ValueMismatch        cas found a different value
           Taken                another lease holds the lock or leadership
         Compacted            the revision has been compacted
-        Full                 the store has reached its quota
+        Full                 the store or a prefix has reached its quota
       OutcomeUnknown       the write may be applied; retry only with its request_id
       DeadlineExceeded     the call timed out
         Unavailable          nothing was applied

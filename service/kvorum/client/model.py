@@ -400,6 +400,24 @@ class ClaimQueue(Struct, frozen=True):
     more: bool = False
 
 
+class Acquisition(Struct, frozen=True):
+    """A holder or a waiter. ``preview`` is the start of its value, as JSON text."""
+
+    lease: str
+    token: int
+    preview: str
+
+
+class HeldQueue(Struct, frozen=True):
+    """A lock, semaphore or election. ``waiters`` has the first 20, and ``waiting`` counts all."""
+
+    kind: Literal["lock", "semaphore", "election"]
+    name: str
+    holders: tuple[Acquisition, ...]
+    waiters: tuple[Acquisition, ...]
+    waiting: int
+
+
 class Observation(Struct, frozen=True):
     """The current leader of an election, or None if there is none."""
 

@@ -130,7 +130,7 @@ CHANGE_UNCONFIRMED = _define(
     "The change timed out and may still take effect. Check `/cluster/members` before retrying.",
     "Change not confirmed",
 )
-FULL = _define(507, "full", "The write would exceed a quota or the lease limit.", "Store full")
+FULL = _define(507, "full", "The write would exceed a quota or the lease limit.", "Quota exceeded")
 
 
 class ForeignPage(InvalidRequest):

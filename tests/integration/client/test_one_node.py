@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import nullcontext
+from functools import partial
 from typing import Any
 from uuid import uuid4
 
@@ -24,6 +25,7 @@ from kvorum.client.errors import (
     ValueMismatch,
 )
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
+from kvorum.client.wire import feeds
 from kvorum.client.wire.calls import QueueKind
 from tests.support.client.scripted import entered, first_of, is_set, listed, settled
 
@@ -213,6 +215,29 @@ async def test_locks(client: Any, area: str) -> None:
     assert (await settled(client.locks.show(name))).holder is None
     async with entered(client.lock(name)) as later:
         assert later.token > lock_token(shown)
+
+
+async def test_holders_are_listed_in_pages_and_released_by_acquisition(
+    client: Any, area: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(feeds, "PAGE_SIZE", 1)
+    name = area + "stuck"
+    async with entered(client.semaphore(area + "pool", limit=2)), entered(client.lease(60)) as own:
+        async with entered(client.lock(name, lease=own)) as lock:
+            pool, stuck = await listed(client.holders.list(area))
+            assert (pool.kind, stuck.kind, stuck.name) == ("semaphore", "lock", name)
+            assert await listed(client.holders.list(area, limit=1)) == [pool]
+            [ended] = stuck.holders
+            assert (ended.lease, ended.token) == (own.id, lock.token)
+        async with entered(client.lock(name, lease=own)):
+            with pytest.raises(Conflict, match="has already ended"):
+                await settled(client.holders.release(stuck, ended))
+            [again] = await listed(client.holders.list(name))
+            release = partial(client.holders.release, again, again.holders[0], request_id=name[:32])
+            revision = await settled(release(message="it hangs"))
+            assert await settled(release(message="it hangs")) == revision
+            assert await listed(client.holders.list(area)) == [pool]
+            assert (await settled(client.leases.show(own.id))).remaining_s > 0
 
 
 def lock_token(shown: Any) -> int:

@@ -55,6 +55,7 @@ from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
 lazy from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
 lazy from kvorum.client.aio.cluster import Cluster
+lazy from kvorum.client.aio.holders import Holders
 lazy from kvorum.client.aio.lease import Lease, OnLost
 lazy from kvorum.client.aio.leases import Leases
 lazy from kvorum.client.aio.mirror import Mirror
@@ -173,6 +174,13 @@ class AsyncClient:
         from kvorum.client.aio.claims import Elections
 
         return Elections(self._executor)
+
+    @imported_property
+    def holders(self) -> Holders:
+        """The holders of all locks, semaphores and elections."""
+        from kvorum.client.aio.holders import Holders
+
+        return Holders(self._executor)
 
     @imported_property
     def cluster(self) -> Cluster:

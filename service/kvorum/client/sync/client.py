@@ -56,6 +56,7 @@ from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
 lazy from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 lazy from kvorum.client.sync.cluster import Cluster
+lazy from kvorum.client.sync.holders import Holders
 lazy from kvorum.client.sync.lease import Lease, OnLost
 lazy from kvorum.client.sync.leases import Leases
 lazy from kvorum.client.sync.mirror import Mirror
@@ -174,6 +175,13 @@ class Client:
         from kvorum.client.sync.claims import Elections
 
         return Elections(self._executor)
+
+    @imported_property
+    def holders(self) -> Holders:
+        """The holders of all locks, semaphores and elections."""
+        from kvorum.client.sync.holders import Holders
+
+        return Holders(self._executor)
 
     @imported_property
     def cluster(self) -> Cluster:

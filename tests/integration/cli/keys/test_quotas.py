@@ -36,7 +36,8 @@ def test_a_quota_is_set_listed_enforced_and_removed(
 
     with pytest.raises(Full, match=r"'team/'.*1,164 of 1,024 bytes"):
         client.put("team/b", 1)
-    assert httpx.put(f"{node.url}/key/team/b", json={"value": 1}).status_code == 507
+    rejected = httpx.put(f"{node.url}/key/team/b", json={"value": 1})
+    assert (rejected.status_code, rejected.json()["title"]) == (507, "Quota exceeded")
     client.put("team/a", "smaller")
 
     assert "would remove" in kvorum("quota", "remove", "team/", "--dry-run").out
