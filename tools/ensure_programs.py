@@ -27,6 +27,7 @@ PROGRAMS = {
     "chromium": "chromium",
     "curl": "curl",
     "ip": "iproute2",
+    "nginx": "nginx",
     "prometheus": "prometheus",
     "promtool": "prometheus",
     "shellcheck": "shellcheck",
@@ -79,9 +80,10 @@ def ensure_packages(wanted: Mapping[str, str]) -> None:
     install = [*apt, "install", "-y", "--no-install-recommends", *missing]
     subprocess.run([*apt, "update"], check=True, env=environ)
     subprocess.run(install, check=True, env=environ)
-    if "prometheus" in missing and Path("/run/systemd/system").is_dir():
-        # Tests start their own Prometheus. The packaged service would keep running on port 9090.
-        subprocess.run(["systemctl", "disable", "--now", "--quiet", "prometheus"], check=True)
+    services = [package for package in missing if package in ("nginx", "prometheus")]
+    if services and Path("/run/systemd/system").is_dir():
+        # Tests start their own servers. The packaged services would keep ports 80 and 9090 open.
+        subprocess.run(["systemctl", "disable", "--now", "--quiet", *services], check=True)
 
 
 def ensure_helm() -> None:

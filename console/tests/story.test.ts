@@ -41,6 +41,23 @@ test("a short-lived leader stops responding after it was elected", () => {
   );
 });
 
+test("no step is listed before its cause, although ages are rounded and reports are late", () => {
+  const member = (name: string, ...recent: [string, number, number][]) => ({
+    name,
+    answers: true,
+    recent: recent.map(([state, term, ageMs]) => ({ state, term, ageMs })),
+  });
+  const members = [
+    member("a", ["follower", 2, 4030], ["pre-candidate", 1, 4040]),
+    member("b", ["leader", 2, 4000], ["candidate", 2, 4010], ["pre-candidate", 1, 4010]),
+    member("c", ["follower", 2, 4005], ["candidate", 2, 4008]),
+  ] as MemberStatus[];
+  deepEqual(
+    lastElection(members).map(({ member, text, ageMs }) => `${ageMs} ${member} ${text.split(" ")[0]}`),
+    ["4040 a timed", "4010 b timed", "4010 b started", "4010 a became", "4008 c started", "4000 b won", "4000 c became"],
+  );
+});
+
 test("an election runs from the leader's failure to the last follower", () => {
   const members = [
     { name: "a", answers: false, ageMs: 6000, recent: [{ state: "leader", term: 1, ageMs: 600_000 }] },

@@ -3,14 +3,12 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 
-import { url } from "../api.ts";
 import { bytes, clock, count, duration, milliseconds, plural } from "../format.ts";
 import { Icon, type IconName } from "../icons.tsx";
 import { runbookAddress } from "../runbook.tsx";
 import { mayBackUp, mayOperate } from "../session.ts";
 import {
   cluster,
-  consistency,
   type HealthIssue,
   receivedAt,
   isLive,
@@ -22,6 +20,7 @@ import {
 } from "../status.ts";
 import { banners, headline, sentence } from "../texts.ts";
 import { AddMember, Compact, MemberDialog } from "./actions.tsx";
+import { BackupButton, BackupReport } from "./backup.tsx";
 import { RecentEvents } from "./happened.tsx";
 import { Lane } from "./lanes.tsx";
 
@@ -203,18 +202,14 @@ function StoreCard({ store }: { store: Store }) {
         {plural(store.leases, "lease", "leases")}. {plural(store.watchers, "watch", "watches")} on this node.
       </p>
       <div class="buttons">
-        {mayBackUp.value && (
-          // A backup is sent as an attachment. With `download`, a browser would hide the node's error.
-          <a class="button" href={url("snapshot", consistency()).href} target="_blank">
-            Download a backup
-          </a>
-        )}
+        {mayBackUp.value && <BackupButton />}
         {mayOperate.value && (
           <button type="button" disabled={!isLive.value} onClick={() => (isCompacting.value = true)}>
             Compact history…
           </button>
         )}
       </div>
+      <BackupReport />
       {isCompacting.value && <Compact onClose={() => (isCompacting.value = false)} />}
     </section>
   );

@@ -17,10 +17,11 @@ import { useOnce } from "./once.ts";
 import { type Preview, type Previewer, type Result, usePreview } from "./preview.ts";
 import { Recording } from "./recording.ts";
 import { revertPreviewer } from "./revert.ts";
-import { takeBack, takeBackIfRejected } from "./take_back.ts";
+import { isTakenBack, takeBack, takeBackIfRejected } from "./take_back.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
+const TAKEN_BACK = "Taken back";
 
 function Previewed({ preview: { counts, changes, kept = [], note, warning, isAtomic } }: { preview: Preview }) {
   const unlisted = totalOf(counts) - changes.length;
@@ -37,16 +38,16 @@ function Previewed({ preview: { counts, changes, kept = [], note, warning, isAto
   );
 }
 
-function Report({ recording, isDone }: { recording: Recording; isDone: boolean }) {
+function Report({ recording, outcome, onRevert }: { recording: Recording; outcome: string; onRevert: (changeset: number) => void }) {
   const written = summary(recording.written.value);
   if (!written && !recording.isUnconfirmed.value) return <p role="status">Nothing was changed.</p>;
   return (
     <>
       <p role="status">
-        {isDone ? "Done" : "Stopped early"}: {written || "no write was confirmed"}.
+        {outcome}: {written || "no write was confirmed"}.
         {recording.isUnconfirmed.value && " One more transaction may have been applied. Choose Continue to find out."}
       </p>
-      {written && <VerdictNotes />}
+      {written && <VerdictNotes onRevert={outcome === TAKEN_BACK ? onRevert : undefined} />}
     </>
   );
 }
@@ -81,14 +82,14 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
   const attempt = useSignal(0);
   const { preview, problem, keysRead } = usePreview(previewer, attempt.value);
   const phase = useSignal<"asking" | "started" | Result>("asking");
-  const isUndoing = useSignal(false);
+  const reverted = useSignal(0);
   const once = useOnce();
   const recording = useMemo(() => new Recording(once), []);
   const resume = recording.resume.value;
   const isWriting = phase.value === "started" && !resume;
   useLeaveGuard(() => isWriting, LEAVE);
   const changesets = recording.changesets.value;
-  if (isUndoing.value) return <Revert changeset={changesets[0]!} onClose={onClose} />;
+  if (reverted.value) return <Revert changeset={reverted.value} onClose={onClose} />;
 
   const apply = async (): Promise<void> => {
     if (phase.value !== "asking") return;
@@ -109,6 +110,9 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
   const isAsking = phase.value === "asking";
   const result = typeof phase.value === "object" ? phase.value : null;
   const hasWritten = changesets.length > 0 || recording.isUnconfirmed.value;
+  const canUndo = changesets.length > 0 && !isTakenBack(changesets[0]);
+  const outcome = isTakenBack(changesets[0]) ? TAKEN_BACK : result && !result.conflict ? "Done" : "Stopped early";
+  const revert = (changeset: number): void => void (reverted.value = changeset);
   const canApply = isAsking && preview !== undefined && totalOf(preview.counts) > 0;
   const live = { disabled: !isLive.value, title: disabledReason() };
   return (
@@ -118,10 +122,10 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
       {isAsking && preview && <Previewed preview={preview} />}
       {!preview && !problem && <p role="status">Comparing… {plural(keysRead, "key", "keys")} read.</p>}
       {isWriting && <p role="status">Writing… {plural(totalOf(recording.written.value), "key", "keys")} done.</p>}
-      {!isAsking && !isWriting && <Report recording={recording} isDone={result !== null && !result.conflict} />}
+      {!isAsking && !isWriting && <Report recording={recording} outcome={outcome} onRevert={revert} />}
       <KeptList kept={result?.kept ?? []} />
       <Problem text={problem ?? result?.conflict ?? result?.shortfall ?? once.note.value} />
-      {changesets.length > 0 && <UndoNote changesets={changesets} />}
+      {canUndo && <UndoNote changesets={changesets} />}
       <div class="buttons pinned">
         {(canApply || resume) && !hasWritten && <MessageField message={recording.message} placeholder={defaultMessage} />}
         {canApply && (
@@ -139,8 +143,8 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
             Preview again
           </button>
         )}
-        {!isWriting && changesets.length === 1 && (
-          <button type="button" onClick={() => (isUndoing.value = true)}>
+        {!isWriting && canUndo && changesets.length === 1 && (
+          <button type="button" onClick={() => revert(changesets[0]!)}>
             Undo…
           </button>
         )}

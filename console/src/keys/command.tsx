@@ -17,8 +17,10 @@ interface Properties {
 export function Command({ name, words, children }: Properties) {
   const uid = useRef("");
   uid.current ||= cluster.value?.clusterUid ?? ""; // a revision is meaningless in a later cluster
-  const line = commandLine(name, words, url("").href.replace(/\/$/, ""), uid.current);
-  if (!line) return <p class="note">No command can be shown, because a shell cannot name these keys.</p>;
+  // The command cannot use a URL with a path. It takes the user's own endpoint, and checks the UID there.
+  const { origin, pathname } = url("");
+  const line = commandLine(name, words, pathname === "/" ? origin : "", uid.current);
+  if (!line) return <p class="note">No command can be shown, because it could not name these keys or this cluster.</p>;
   return (
     <div class="note command">
       <p>{children}</p>

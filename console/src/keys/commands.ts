@@ -21,12 +21,12 @@ function printed(text: string): string {
 const quoted = (word: string): string => (/^[\w./:@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
 
 /**
- * Return a command that works only on one cluster. `uid` is empty if the cluster has none. The result
- * is "" if a shell would change a word, so that the command would select other keys.
+ * Return a command that works only on one cluster. `endpoint` or `uid` may be empty. The result
+ * is "" if both are, or if a shell would change a word, so that the command would select other keys.
  */
 export function commandLine(name: string, words: string[], endpoint: string, uid: string): string {
-  if (words.some((word) => /\0|\n$/.test(word))) return "";
-  const connection = ["--endpoint", endpoint, ...(uid ? ["--cluster-uid", uid] : [])];
+  if (!(endpoint || uid) || words.some((word) => /\0|\n$/.test(word))) return "";
+  const connection = [...(endpoint ? ["--endpoint", endpoint] : []), ...(uid ? ["--cluster-uid", uid] : [])];
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   return ["kvorum", name, ...words.slice(0, end), ...connection, ...words.slice(end)].map(shellWord).join(" ");
 }

@@ -70,7 +70,9 @@ function ChooseFile({ onChosen }: { onChosen: (file: ImportFile) => void }) {
     try {
       onChosen(importFile(file.name, new Uint8Array(await file.arrayBuffer())));
     } catch (error) {
-      problem.value = (error as Error).message;
+      // The parser runs out of stack. Firefox has its own error type for that.
+      const isTooDeep = ["RangeError", "InternalError"].includes((error as Error).name);
+      problem.value = isTooDeep ? "The file is nested too deeply." : (error as Error).message;
     }
   };
   return (

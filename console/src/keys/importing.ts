@@ -1,11 +1,12 @@
 /** Compares the entries of a file with the store, and writes those that differ. */
 
-import { HttpError, text as ask } from "../api.ts";
-import { bytes as sizeText, plural, visible } from "../format.ts";
+import { text as ask } from "../api.ts";
+import { plural, visible } from "../format.ts";
 import { child, parse, stringOf } from "../json_text.ts";
 import { may, single } from "../session.ts";
 import { countsOf, isEffective, type KeyChange, kindOf, NO_KEYS } from "./changes.ts";
-import { elementsOf, type Entry, type Item, itemOf, operationOf, type TxnResponse } from "./item.ts";
+import { checkAccepted, checkQuotas, putOf } from "./import_checks.ts";
+import { elementsOf, type Entry, type Item, itemOf, type TxnResponse } from "./item.ts";
 import { PreviewError, type Previewer, type Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
 import { RevertLimits } from "./revert_limits.ts";
@@ -14,8 +15,6 @@ import { recordWrite } from "./verdicts.ts";
 /** The most comparisons, and the most operations, that a node accepts in one transaction. */
 const TXN_OPERATIONS_MAX = 512;
 const TXN_CHARACTERS = 1_000_000;
-/** A preview assumes that a node accepts keys and values of this size. */
-const SMALL_BYTES = 256;
 
 /** Read those of `keys` that exist. */
 async function readKeys(keys: string[], signal: AbortSignal): Promise<Item[]> {
@@ -27,36 +26,6 @@ async function readKeys(keys: string[], signal: AbortSignal): Promise<Item[]> {
     return [...(await readKeys(keys.slice(0, half), signal)), ...(await readKeys(keys.slice(half), signal))];
   }
   return results.flatMap((result) => elementsOf(child(result, "get"), "items")).map((node) => itemOf(node, source));
-}
-
-function putOf({ key, after }: KeyChange): string {
-  const { text, bytes, contentType } = after!;
-  return operationOf(key, bytes ? { bytes, contentType } : { json: text! });
-}
-
-const utf8Bytes = (text: string): number => new TextEncoder().encode(text).length;
-const keyBytes = ({ key }: KeyChange): number => utf8Bytes(key);
-const valueBytes = ({ after }: KeyChange): number => after!.bytes?.length ?? utf8Bytes(after!.text!);
-
-/**
- * Throw if the longest key or the largest value exceeds the node's limits. A node checks both
- * branches of a transaction, so they are sent in one that never runs.
- */
-async function checkSizes(changes: KeyChange[], signal: AbortSignal): Promise<void> {
-  const largest = [keyBytes, valueBytes].flatMap((size) => {
-    const sizes = changes.map(size);
-    const most = sizes.reduce((a, b) => Math.max(a, b), SMALL_BYTES);
-    return most > SMALL_BYTES ? [changes[sizes.indexOf(most)]!] : [];
-  });
-  for (const change of new Set(largest)) {
-    try {
-      await ask("POST", "txn", { body: `{"else":[${putOf(change)}]}`, signal });
-    } catch (error) {
-      if (!(error instanceof HttpError && [400, 413].includes(error.status))) throw error;
-      const sizes = `its key has ${sizeText(keyBytes(change))}, and its value ${sizeText(valueBytes(change))}`;
-      throw new PreviewError(`${visible(change.key.slice(0, 80))} cannot be stored: ${sizes} (${error.message}). Nothing was changed.`);
-    }
-  }
 }
 
 /** Split changes into transactions of about a megabyte. */
@@ -113,8 +82,9 @@ export function importPreviewer(entries: Entry[], isSettings: boolean): Previewe
     }
     const wanted = isSettings ? entries.map((entry) => asStored(entry, stored.get(entry.key))) : entries;
     const changes = wanted.map((after) => ({ key: after.key, before: stored.get(after.key) ?? null, after })).filter(isEffective);
-    await checkSizes(changes, signal);
     const batches = batchesOf(changes);
+    for (const batch of batches) await checkAccepted(batch, signal);
+    await checkQuotas(batches, signal);
     const same = entries.length - changes.length;
     return {
       button: "Import",

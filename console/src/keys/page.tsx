@@ -14,6 +14,7 @@ import { follow } from "../stream.ts";
 import { Revert } from "./bulk.tsx";
 import { CreateKey } from "./create.tsx";
 import { DeleteBelow } from "./delete.tsx";
+import { DeployedNote } from "./deployed.tsx";
 import { Detail } from "./detail.tsx";
 import { Folder } from "./folder.ts";
 import { FolderDialog } from "./folder_dialog.tsx";
@@ -184,6 +185,7 @@ function Browser({ prefix }: { prefix: string }) {
         {folder && !search && (
           <>
             <Problem text={folder.problem.value || sizes.problem.value} />
+            <DeployedNote prefix={prefix} />
             <Contents folder={folder} sizes={sizes} chosen={key} />
             <Foot folder={folder} sizes={sizes} />
           </>

@@ -10,6 +10,8 @@ import { failure } from "../texts.ts";
 import { lastWrite, type Note, notesOf, type Verdict, WAITING_POLL_MS, type Written } from "./verdicts.ts";
 
 export interface TakeBack {
+  /** The changeset that was rejected. */
+  rejected: number;
   /** The revert, or the rejected write if that stays. */
   written: Written;
   rejections: Note[];
@@ -27,6 +29,10 @@ interface RevertPage {
 }
 
 export const takeBack = signal<TakeBack | null>(null);
+
+/** Whether the last take-back has reverted all of this changeset. */
+export const isTakenBack = (changeset: number | undefined): boolean =>
+  takeBack.value !== null && takeBack.value.rejected === changeset && !takeBack.value.problem;
 
 /** Whether a changeset is the only write between valid and rejected settings. Another could be the cause. */
 export function isCausedBy({ state, verdict }: Note, changeset: number): boolean {
@@ -67,7 +73,7 @@ export async function takeBackIfRejected(changeset: number): Promise<void> {
   // Without a verdict, the write stays. The page reads them too, and reports a failure.
   const rejections = await rejectionsOf(written, changeset).catch(() => []);
   if (!rejections.length) return;
-  const result = { written, rejections, revert: 0, problem: "" };
+  const result = { rejected: changeset, written, rejections, revert: 0, problem: "" };
   try {
     await revert(changeset, result);
   } catch (error) {

@@ -10,12 +10,19 @@ export interface Step {
   text: string;
 }
 
+interface Change {
+  state: string;
+  term: number;
+  ageMs: number;
+}
+
 const TEXTS: Record<string, (term: string) => string> = {
   "pre-candidate": () =>
     "timed out waiting for a leader and started a pre-vote, which does not change the term.",
   candidate: (term) => `started an election for term ${term}, voted for itself and requested votes from the others.`,
   leader: (term) => `won a majority of votes and became the only leader of term ${term}.`,
   follower: (term) => `became a follower in term ${term}.`,
+  silent: () => "stopped responding.",
 };
 
 /** A new leader measures how long a member has been unresponsive only from its own election. */
@@ -29,6 +36,27 @@ function firstTimeoutAge(members: MemberStatus[], won: RoleChange): number {
   return (end < 0 ? before : before.slice(0, end)).at(-1)?.ageMs ?? won.ageMs;
 }
 
+const stageOf = ({ state }: Change): number => (state === "candidate" ? 0 : state === "leader" ? 1 : 2);
+
+/**
+ * Sort changes, of which each member's are given oldest first. Ages are rounded, and lack the delay
+ * of their member's report, so an effect can seem older than its cause. It then gets the cause's age.
+ */
+function inCausalOrder<T extends Change & { member: string }>(changes: T[]): T[] {
+  const placed: T[] = [];
+  for (const change of [...changes].sort((a, b) => a.term - b.term || stageOf(a) - stageOf(b))) {
+    const own = placed.filter(({ member }) => member === change.member);
+    const ofTerm = (state: string): T[] => placed.filter((other) => other.term === change.term && other.state === state);
+    const candidates = ofTerm("candidate");
+    const ages = [change, ...own].map(({ ageMs }) => ageMs);
+    // A term starts with its first candidate, and a candidate gives up because another has won.
+    if (stageOf(change) > 0 && candidates.length) ages.push(Math.max(...candidates.map(({ ageMs }) => ageMs)));
+    if (change.state === "follower" && candidates.some((one) => own.includes(one))) ages.push(...ofTerm("leader").map(({ ageMs }) => ageMs));
+    placed.push({ ...change, ageMs: Math.min(...ages) });
+  }
+  return placed.sort((a, b) => b.ageMs - a.ageMs);
+}
+
 /**
  * Return the steps of the last election, oldest first, from the first timeout to the last new
  * follower.
@@ -40,21 +68,17 @@ export function lastElection(members: MemberStatus[]): Step[] {
   if (!won) return [];
   const isPart = (change: RoleChange): boolean =>
     change.ageMs <= won.ageMs + 10_000 && (change.ageMs >= won.ageMs - 5000 || change.term > won.term);
-  const steps = members.flatMap((member) =>
-    member.recent.filter(isPart).map((change) => ({
-      ageMs: change.ageMs,
-      member: nameOf(member),
-      text: (TEXTS[change.state] ?? (() => ""))(count(change.term)),
-    })),
-  );
   const startAge = firstTimeoutAge(members, won);
-  const silent = members.flatMap((member) => {
-    const { answers, ageMs, recent } = member;
+  const silenceOf = ({ answers, ageMs, recent: [last] }: MemberStatus): Change[] => {
     if (answers !== false || ageMs === null || ageMs > won.ageMs + 10_000 || ageMs < won.ageMs - COUNTED_LATE_MS) return [];
-    const since = Math.min(Math.max(ageMs, startAge), recent[0]?.ageMs ?? Infinity);
-    return [{ ageMs: since, member: nameOf(member), text: "stopped responding." }];
-  });
-  return [...silent, ...steps].sort((a, b) => b.ageMs - a.ageMs);
+    return [{ state: "silent", term: last?.term ?? 0, ageMs: Math.max(ageMs, startAge) }];
+  };
+  // A failure is listed before the timeout that it causes, although both may have the same age.
+  const silentFirst = [...members].sort((a, b) => Number(b.answers === false) - Number(a.answers === false));
+  const changes = silentFirst.flatMap((member) =>
+    [...member.recent.filter(isPart).reverse(), ...silenceOf(member)].map((change) => ({ ...change, member: nameOf(member) })),
+  );
+  return inCausalOrder(changes).map(({ ageMs, member, state, term }) => ({ ageMs, member, text: TEXTS[state]?.(count(term)) ?? "" }));
 }
 
 /** Format the time since the first step. It uses ages, because the members' clocks may differ. */

@@ -15,24 +15,24 @@ from selenium.webdriver.support import expected_conditions as until
 from selenium.webdriver.support.ui import WebDriverWait
 
 from tests.support.browser import errors, hosts, open_browser, requested
-from tests.support.net.tls_proxy import make_certificate, tls_proxy
+from tests.support.net.nginx import HOST, PATH, nginx
 from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.secured import require_tls, start_secured
 
 pytestmark = pytest.mark.deploy
 
 DEADLINE_S = 60
 """Swagger UI needs about 10 s of CPU time to open an operation on a slow machine."""
 
-OUTSIDE = "kv.example"
-"""The name at which an ingress serves the node."""
 PASSWORD = "correct hörse батарея"
 PUT = "#operations-keys-putKey"
 GET = "#operations-keys-getKey"
+WHO_AM_I = "#operations-users-whoAmI"
 
 
 @pytest.fixture
 def browser(tmp_path: Path) -> Iterator[Chrome]:
-    with open_browser(tmp_path / "profile", "1280,800", here=OUTSIDE) as chrome:
+    with open_browser(tmp_path / "profile", "1280,800", here=HOST) as chrome:
         yield chrome
 
 
@@ -45,7 +45,7 @@ class Page:
         self._wait = WebDriverWait(
             browser, DEADLINE_S, ignored_exceptions=(StaleElementReferenceException,)
         )
-        browser.get(f"{origin}/swagger/index.html")
+        browser.get(f"{origin}/swagger")
 
     def find(self, css: str) -> WebElement:
         return self._wait.until(until.visibility_of_element_located((By.CSS_SELECTOR, css)))
@@ -68,10 +68,13 @@ class Page:
         self.click(".modal-ux form:has([name=username]) .authorize")
         self.click(".modal-ux .close-modal")
 
-    def prepare(self, operation: str, key: str) -> None:
-        """Choose "Try it out", and enter the key."""
+    def try_out(self, operation: str) -> None:
         self.click(f"{operation} .opblock-summary-control")
         self.click(f"{operation} .try-out__btn")
+
+    def prepare(self, operation: str, key: str) -> None:
+        """Choose "Try it out", and enter the key."""
+        self.try_out(operation)
         self.fill(f"{operation} tr[data-param-name='key'] input", key)
 
     def execute(self, operation: str) -> str:
@@ -106,30 +109,37 @@ def operations_of(document: dict[str, Any]) -> set[str]:
 
 
 @pytest.mark.timeout(300)
-def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_path: Path) -> None:
-    """The ingress terminates TLS under its own host name, which the node must allow.
-
-    The node requires authentication, so the page must load without it, and then sign in.
-    """
-    users = tmp_path / "users"
-    users.mkdir()
-    (users / "root").write_text(PASSWORD, encoding="utf-8")
-    node_port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
-    with tls_proxy(node_port, *make_certificate(tmp_path)) as port:
-        origin = f"https://{OUTSIDE}:{port}"
-        node.start(ALLOWED_HOSTS=OUTSIDE, ALLOWED_ORIGINS=origin, AUTH_SETUP_DIR=str(users))
+def test_try_it_out_behind_a_proxy_with_a_path(
+    browser: Chrome, node: NodeProcess, tmp_path: Path
+) -> None:
+    """The proxy terminates TLS under its own host name, which the node must allow."""
+    start_secured(node, tmp_path, PASSWORD, ALLOWED_HOSTS=HOST)
+    with nginx(node.environ["REST_ADDRESS"], tmp_path) as origin:
         page = Page(browser, origin)
         page.authorize("root", PASSWORD)
-        page.prepare(PUT, "swagger/kéy")
+        page.prepare(PUT, "swagger//kéy")
         page.fill(f"{PUT} textarea.body-param__text", '{"value": 12345678901234567890}')
         page.execute(PUT)
-        page.prepare(GET, "swagger/kéy")
+        page.prepare(GET, "swagger//kéy")
         assert '"value": 12345678901234567890' in page.execute(GET)
         assert page.find(".servers select").text.startswith(f"{origin} - ")
 
+    assert node.request("GET", "/key/swagger//kéy", auth=("root", PASSWORD)).status_code == 200
     urls = requested(browser)
-    assert "/key/swagger%2Fk%C3%A9y" in {urlsplit(url).path for url in urls}
-    assert hosts(urls) == {OUTSIDE}
+    assert f"{PATH}/key/swagger%2F%2Fk%C3%A9y" in {urlsplit(url).path for url in urls}
+    assert hosts(urls) == {HOST}
+    assert errors(browser) == []
+
+
+@pytest.mark.timeout(300)
+def test_try_it_out_on_a_node_that_requires_tls(
+    browser: Chrome, node: NodeProcess, tmp_path: Path
+) -> None:
+    start_secured(node, tmp_path, PASSWORD, **require_tls(node, tmp_path))
+    page = Page(browser, node.url)
+    page.authorize("root", PASSWORD)
+    page.try_out(WHO_AM_I)
+    assert '"user": "root"' in page.execute(WHO_AM_I)
     assert errors(browser) == []
 
 

@@ -8,6 +8,7 @@ from selenium.webdriver import Chrome
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import errors, open_browser
+from tests.support.net.nginx import HOST
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import PodCluster
 
@@ -23,7 +24,8 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PodCluster]:
 
 @pytest.fixture(scope="package")
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    with open_browser(tmp_path_factory.mktemp("browser") / "profile", "1280,800") as chrome:
+    profile = tmp_path_factory.mktemp("browser") / "profile"
+    with open_browser(profile, "1280,800", here=HOST) as chrome:
         chrome.set_script_timeout(60)
         yield chrome
 

@@ -96,6 +96,7 @@ def test_without_a_leader_reads_continue_and_are_marked_stale(
     page.open("cluster")
     page.click("Download a backup")
     page.wait("the backup", lambda: [*tmp_path.glob("*.snapshot")])
+    page.sees("the backup may lack the newest writes")
     for number in (1, 2):
         nodes.start(number)
     page.sees("live")

@@ -314,7 +314,8 @@ def test_the_history_reverts_one_changeset_or_shows_a_rollback(
 ) -> None:
     put(store, "back/exact", EXACT)
     store.put("/key/back/sub/logo", content=b"\x00\xff", headers={"Content-Type": "image/png"})
-    deleted = store.delete("/keys?prefix=back/").json()["revision"]
+    unbroken = {"X-Kvorum-Message": "m" * 200}
+    deleted = store.delete("/keys?prefix=back/", headers=unbroken).json()["revision"]
     put(store, "back/extra", "1")
     put(store, "backup", "1")
     store.put("/key/back/worker", json={"value": 1, "ttlSeconds": 600}).raise_for_status()
@@ -331,6 +332,8 @@ def test_the_history_reverts_one_changeset_or_shows_a_rollback(
     choose_changeset(page, deleted)
     page.sees("Preview: 2 keys added.")
     assert not page.is_too_wide()
+    status = page.find("dialog [role=status]")
+    assert status.get_property("scrollWidth") == status.get_property("clientWidth")
     page.browser.execute_script(_LOSE_ONE_RESPONSE)
     page.click("Revert")
     page.sees("Done:")

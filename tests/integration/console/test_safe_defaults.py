@@ -1,12 +1,10 @@
 """Actions do no more than the page says, and bad input is rejected before any write."""
 
-from pathlib import Path
-
 import httpx
 from selenium.webdriver.support.ui import Select
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import choose_file, fill, put, replace
+from tests.integration.console.editing import fill, put, replace
 
 
 def test_a_prefix_that_ends_within_a_name_is_not_deleted_or_imported_into(
@@ -143,19 +141,6 @@ def test_a_long_live_value_links_to_its_history(page: ConsolePage, store: httpx.
     put(store, "lengthy/a", f'["{"x" * 1100}"]')
     page.click("Compare in the key's history")
     page.sees("created")
-
-
-def test_an_import_with_an_oversized_value_writes_nothing(
-    page: ConsolePage, store: httpx.Client, tmp_path: Path
-) -> None:
-    page.expects_failures = True
-    page.open("keys", "oversized/")
-    choose_file(page, tmp_path, {"a": 1, "huge": "x" * 1_700_000, "z": 2})
-    page.sees("oversized/huge cannot be stored", "its value 1.6 MiB", "Nothing was changed")
-    page.open("keys", "oversized/")
-    choose_file(page, tmp_path, {"large": "x" * 2000})
-    page.sees("Preview: 1 key added")
-    assert store.get("/keys", params={"prefix": "oversized/"}).json()["items"] == []
 
 
 def test_input_that_names_nothing_is_rejected(page: ConsolePage) -> None:

@@ -42,6 +42,11 @@ def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Clien
     page.open("keys")
     for _ in range(3):
         page.find("dialog [name=user]").send_keys(Keys.ESCAPE)
+    page.browser.execute_script("window.realNow = Date.now; Date.now = () => realNow() + 60_000")
+    outdated = "return document.querySelector('main.old')"
+    page.wait("the status is outdated", lambda: page.browser.execute_script(outdated))
+    assert "not responding" not in page.text, "a screen reader would announce it"
+    page.browser.execute_script("Date.now = realNow")
     sign_in(page, "ann", "not her password")
     page.sees("Incorrect user name or password")
     assert page.violations() == []
@@ -80,17 +85,10 @@ def test_a_user_who_loses_a_role_sees_the_rejection(page: ConsolePage, root: htt
     assert "confidential" not in page.text
 
     page.open("cluster")
-    link = page.button("Download a backup")
+    button = page.button("Download a backup")
     root.delete(f"{page.origin}/auth/users/leaver/roles/kvorum:backup").raise_for_status()
-    first = page.browser.current_window_handle
-    link.click()
-    [opened] = page.wait("a tab", lambda: {*page.browser.window_handles} - {first})
-    page.browser.switch_to.window(opened)
-    try:
-        page.sees("lacks the role kvorum:backup")
-    finally:
-        page.browser.close()
-        page.browser.switch_to.window(first)
+    button.click()
+    page.sees("No backup was saved", "lacks the role kvorum:backup")
     sign_out(page)
     root.delete("/auth/users/leaver").raise_for_status()
     root.delete("/key/jobs/kept").raise_for_status()
@@ -312,6 +310,13 @@ def test_without_a_leader_a_user_signs_out_and_is_told_what_to_do(
         assert page.find("main > *").text.startswith("Writes to this node fail")
         page.sees("ann Sign out")
         page.open("cluster")  # A page that loads now cannot learn who is signed in.
+        page.click("Download a backup")
+        page.sees("No backup was saved")
+        nodes[0].process.send_signal(signal.SIGSTOP)
+        try:
+            page.sees("is not responding. The data shown", "Sign out")
+        finally:
+            nodes[0].process.send_signal(signal.SIGCONT)
         sign_out(page)
         sign_in(page, "ann", PASSWORDS["ann"])
         page.sees("Signing in needs a leader", "kvorum status")

@@ -143,6 +143,10 @@ def test_imports_and_deletes_show_the_verdict(
     page.click("Delete 2 keys")
     page.wait("the take-back", lambda: "was taken back" in page.find("dialog").text)
     assert raw(root, KEY) == "50"
+    page.sees("Taken back: 2 keys deleted")
+    assert "undo" not in page.find("dialog").text.lower()
+    page.click("Apply it anyway…")
+    page.sees("Preview: 2 keys deleted")
 
 
 @pytest.mark.usefixtures("shop")
