@@ -1,4 +1,4 @@
-"""Compare the idle CPU use of kvorum and etcd: ``python -m bench.cost.idle [SECONDS]``."""
+"""Compare idle nodes of kvorum and etcd: ``python -m bench.cost.idle [SECONDS]``."""
 
 import sys
 import time
@@ -28,7 +28,8 @@ def main() -> None:
         time.sleep(seconds)  # noqa: TID251 - as above
         for name, system in systems.items():
             share = (processor_s(system) - before[name]) / seconds
-            print(f"{name}: {share:.1%} of a core")
+            resident_mib = max(map(system.resident_mib, system.cluster.running))
+            print(f"{name}: {share:.1%} of a core for all nodes, {resident_mib:.0f} MiB for each")
 
 
 if __name__ == "__main__":

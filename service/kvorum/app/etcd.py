@@ -8,6 +8,8 @@ from math import ceil
 from typing import cast
 
 from prometheus_client import CollectorRegistry
+from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
+from wsproto.events import Ping
 
 from kvorum.app.connected_node import Node
 from kvorum.app.options import listener_rules
@@ -48,8 +50,20 @@ def ttl_s_min(election_timeout_ms: int) -> int:
     return max(2, ceil(1.5 * election_timeout_ms / 1000))
 
 
+class _WebSocketProtocol(WSProtocol):
+    """uvicorn's WebSocket protocol, for clients that may not read."""
+
+    def handle_ping(self, event: Ping) -> None:
+        if self.writable.is_set():  # Pongs would otherwise fill the write buffer.
+            super().handle_ping(event)
+
+    def shutdown(self) -> None:
+        if not self.transport.is_closing():  # A second close frame is an error.
+            super().shutdown()
+
+
 class EtcdServer:
-    """The gRPC and HTTP server for etcd clients. ``sockets`` is empty if it is disabled."""
+    """The gRPC and HTTP server for etcd clients."""
 
     def __init__(
         self,
@@ -104,14 +118,14 @@ class EtcdServer:
             unknown_host=pages.unknown_host,
             body_bytes_max=body_bytes_max,
         )
-        if sockets:
-            registry.register(self._calls)
-            registry.register(http.health_counts)
+        registry.register(self._calls)
+        registry.register(http.health_counts)
         self._is_draining = node.service.drain.is_on
         self._web = WebServer(
             cast("ASGIApp", http),
             connections_max=connections_max,
             is_draining=self._is_draining,
+            websocket=_WebSocketProtocol,
             websocket_bytes_max=body_bytes_max,
             port="etcd",
         )
@@ -190,7 +204,7 @@ class EtcdServer:
 
         This repeats, because clients return until their load balancer has noticed the drain.
         """
-        while self._sockets:
+        while True:
             if self._is_draining():
                 self._go_away(spared=self._server.handlers.stream)
             await asyncio.sleep(_DRAIN_POLL_S)  # polled, because a drain can also expire

@@ -20,6 +20,7 @@ from asyncio import Event, Task, TaskGroup
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -28,7 +29,6 @@ from prometheus_client import CollectorRegistry, disable_created_metrics
 
 from kvorum.app.announcements import log_missing_majority, log_urls, notify_systemd
 from kvorum.app.connected_node import Node
-from kvorum.app.etcd import EtcdServer
 from kvorum.app.formation import hold_formation
 from kvorum.app.options import (
     machine_name,
@@ -57,7 +57,6 @@ from kvorum.app.signals import Terminal
 from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
-from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.mvcc.commands import Introduce
 from kvorum.mvcc.members import restore_record_id
 from kvorum.mvcc.state_machine import StateMachine
@@ -92,6 +91,7 @@ from kvorum.util.compiling import is_compiled
 from kvorum.version import full_version
 
 if TYPE_CHECKING:
+    from kvorum.app.etcd import EtcdServer
     from kvorum.app.oidc import OidcVerifier
     from kvorum.telemetry.otel import Tracing
 
@@ -201,6 +201,8 @@ def run(settings: Settings) -> int:
     disable_created_metrics()  # type: ignore[no-untyped-call]  # untyped upstream
     # Built before the ports open: later, this would compete with requests and heartbeats.
     create_api()
+    if settings.etcd_address:
+        import_module("kvorum.app.etcd")
     agent = RestoreAgent(settings)
     with agent.running():
         while (code := _run_once(settings, agent)) is None:
@@ -319,7 +321,7 @@ class _Process:
         self._directory = directory
         self._identity = directory.identity
         self._sockets = sockets
-        self._registry = EtcdAliasRegistry() if sockets.etcd else CollectorRegistry()
+        self._registry = _new_registry(has_etcd_api=bool(sockets.etcd))
         self._metrics = ServiceMetrics(
             self._registry,
             version=_RELEASE,
@@ -492,26 +494,9 @@ class _Process:
         if self._oidc is not None:
             node.member.auth.accept_oidc(self._oidc.verify)
         web = self._web(node)
-        etcd = EtcdServer(
-            node,
-            self._settings,
-            self._identity,
-            self._registry,
-            durations=self._metrics.grpc.durations,
-            sockets=self._sockets.etcd,
-            connections_max=self._connections_max,
-            spans=self._tracing,
-            make_gate=partial(self._tls.gate, "etcd"),
-        )
-        node.member.status.availability.when_changed(etcd.set_serving)
-        etcd.set_serving(node.member.status.availability.state)
+        etcd = self._etcd(node) if self._sockets.etcd else None
         node.member.kv.isolation.when_isolated(partial(_shed_clients, web, etcd))
         self._metrics.clients.sample_from("rest", web.sample)
-        if self._sockets.etcd:
-            self._metrics.clients.sample_from("etcd", etcd.sample)
-            node.member.limits.add(etcd.shares.limit)
-            self._metrics.grpc.add_call_source(etcd.ended)
-            self._metrics.grpc.expect(etcd.methods)
         pauses = self._metrics.gc_pauses
         pauses.start()
         _tune_gc()
@@ -520,7 +505,8 @@ class _Process:
         try:
             async with TaskGroup() as tasks:
                 serving = tasks.create_task(web.serve(sockets=self._sockets.rest), name="rest")
-                await etcd.start()
+                if etcd is not None:
+                    await etcd.start()
                 background = self._background(node, web, etcd)
                 others = [tasks.create_task(work, name=name) for name, work in background]
                 await self._stop.wait()
@@ -560,8 +546,30 @@ class _Process:
         )
         return web
 
+    def _etcd(self, node: Node) -> EtcdServer:
+        from kvorum.app.etcd import EtcdServer  # noqa: PLC0415 - loaded by run(), only if enabled
+
+        etcd = EtcdServer(
+            node,
+            self._settings,
+            self._identity,
+            self._registry,
+            durations=self._metrics.grpc.durations,
+            sockets=self._sockets.etcd,
+            connections_max=self._connections_max,
+            spans=self._tracing,
+            make_gate=partial(self._tls.gate, "etcd"),
+        )
+        node.member.status.availability.when_changed(etcd.set_serving)
+        etcd.set_serving(node.member.status.availability.state)
+        self._metrics.clients.sample_from("etcd", etcd.sample)
+        node.member.limits.add(etcd.shares.limit)
+        self._metrics.grpc.add_call_source(etcd.ended)
+        self._metrics.grpc.expect(etcd.methods)
+        return etcd
+
     def _background(
-        self, node: Node, web: WebServer, etcd: EtcdServer
+        self, node: Node, web: WebServer, etcd: EtcdServer | None
     ) -> Iterator[tuple[str, Coroutine[Any, Any, None]]]:
         """Yield the name and coroutine of each task that runs beside the REST server."""
         settings, auth = self._settings, node.member.auth
@@ -594,7 +602,8 @@ class _Process:
             yield "formation", hold_formation(node, sorted(awaited), self._agent)
         if settings.restore_request_file is not None:
             yield "restore", self._report_to_agent(node)
-        yield "etcd", etcd.run()
+        if etcd is not None:
+            yield "etcd", etcd.run()
         yield "trim memory", keep_trimmed(node)
 
     async def _find_peers(self, node: Node) -> None:
@@ -659,6 +668,14 @@ def _sighup_handler(handler: Callable[[], None]) -> Iterator[None]:
         signal.signal(signal.SIGHUP, before)
 
 
+def _new_registry(*, has_etcd_api: bool) -> CollectorRegistry:
+    if not has_etcd_api:
+        return CollectorRegistry()
+    from kvorum.etcd.metrics import EtcdAliasRegistry  # noqa: PLC0415 - only if enabled
+
+    return EtcdAliasRegistry()
+
+
 def _open_oidc(settings: Settings) -> OidcVerifier | None:
     if not settings.oidc_audience:
         return None
@@ -685,18 +702,22 @@ def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
             yield failure
 
 
-def _shed_clients(web: WebServer, etcd: EtcdServer, has_leader: bool) -> None:
+def _shed_clients(web: WebServer, etcd: EtcdServer | None, has_leader: bool) -> None:
     """Disconnect clients, so that a load balancer can route them to a healthy node.
 
     etcd clients stay connected without a leader, unless their calls require one.
     """
     web.shed_clients()
-    if has_leader:
+    if has_leader and etcd is not None:
         etcd.shed_while_lagging()
 
 
 async def _stop(
-    web: WebServer, serving: Task[None], etcd: EtcdServer, node: Node, others: list[Task[None]]
+    web: WebServer,
+    serving: Task[None],
+    etcd: EtcdServer | None,
+    node: Node,
+    others: list[Task[None]],
 ) -> None:
     """Shut the node down in order.
 
@@ -707,7 +728,9 @@ async def _stop(
     node.announce_stop()
     await node.member.hand_over()
     web.should_exit = True
-    ending = [serving, asyncio.create_task(etcd.stop(grace_s=_GRACE_S), name="etcd")]
+    ending = [serving]
+    if etcd is not None:
+        ending.append(asyncio.create_task(etcd.stop(grace_s=_GRACE_S), name="etcd"))
     await asyncio.wait(ending, timeout=_REQUESTS_END_S)
     # Respond to the remaining requests before the servers close their connections.
     node.member.fail_pending_requests()

@@ -7,9 +7,8 @@ from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 from functools import partial
 
-import uvicorn
-from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
-from wsproto.events import Ping
+from uvicorn.config import Config
+from uvicorn.server import Server
 
 from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
@@ -35,19 +34,7 @@ type MakeGate = Callable[[Callable[[], int]], Gate | None]
 """Builds a port's TLS acceptor, or None without TLS, given a function that counts free slots."""
 
 
-class _WebSocketProtocol(WSProtocol):
-    """uvicorn's WebSocket protocol, for clients that may not read."""
-
-    def handle_ping(self, event: Ping) -> None:
-        if self.writable.is_set():  # Pongs would otherwise fill the write buffer.
-            super().handle_ping(event)
-
-    def shutdown(self) -> None:
-        if not self.transport.is_closing():  # A second close frame is an error.
-            super().shutdown()
-
-
-class WebServer(uvicorn.Server):
+class WebServer(Server):
     """A uvicorn server that leaves signal handling to the node.
 
     Run it with :meth:`serve`, and set ``should_exit`` to stop it gracefully.
@@ -62,6 +49,7 @@ class WebServer(uvicorn.Server):
         is_draining: Callable[[], bool] = lambda: False,
         requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
+        websocket: type[asyncio.Protocol] | None = None,
         websocket_bytes_max: int = 0,
         port: str = "rest",
         make_gate: MakeGate = lambda _free: None,
@@ -69,7 +57,7 @@ class WebServer(uvicorn.Server):
     ) -> None:
         """Create the HTTP server for ``app``. Clients above ``connections_max`` get 503.
 
-        WebSockets are accepted if their message size limit ``websocket_bytes_max`` is set.
+        ``websocket`` is the protocol for WebSockets, whose messages ``websocket_bytes_max`` limits.
         ``make_gate`` enables TLS, and ``check_memory`` is described in ``UnreadResponses``.
         The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
@@ -83,11 +71,11 @@ class WebServer(uvicorn.Server):
             limiter=self.limiter,
             requires_certificate=requires_certificate,
         )
-        config = uvicorn.Config(
+        config = Config(
             app,
             loop="none",
             http=protocol,
-            ws=_WebSocketProtocol if websocket_bytes_max else "none",
+            ws=websocket or "none",
             ws_max_size=websocket_bytes_max,
             ws_per_message_deflate=False,
             ws_ping_interval=None,  # A client that is not reading would not respond.

@@ -13,6 +13,7 @@ from contextlib import contextmanager, nullcontext
 lazy from threading import Timer
 
 from kvorum.util.lazy_imports import EVERYTHING, lazy_imports, load_pending
+lazy from kvorum.app.unused_imports import unused_by
 
 _SHORT_COMMANDS = frozenset(
     {
@@ -59,6 +60,9 @@ def tuned_for(command: str) -> Iterator[None]:
             _import_msgspec()
             with _loading_later() if command in _LASTING_COMMANDS else nullcontext():
                 yield
+    elif command == "serve":
+        with lazy_imports(unused_by):
+            yield
     else:
         yield
 

@@ -35,6 +35,7 @@ from kvorum.mvcc.tables.leases import LEASES
 from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.types import KeyRange, Record
+from kvorum.restore.etcd_head import INDEX
 
 # --- bbolt ----------------------------------------------------------------------------------------
 
@@ -165,8 +166,6 @@ class _Database:
 
 # --- The file -------------------------------------------------------------------------------------
 
-INDEX: Final = 1
-"""The log index of the loaded state. The new cluster's log does not continue etcd's."""
 _HASH_BYTES: Final = 32
 _SECTOR_BYTES: Final = 512
 _CHUNK_BYTES: Final = 1 << 20

@@ -40,8 +40,9 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.tables.users import USERS
 from kvorum.raft.membership import Membership, decode_membership
-from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
-from kvorum.restore.etcd_snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
+from kvorum.raft.types import ORIGIN, Entry, EntryKind, NodeId
+from kvorum.restore.etcd_head import ETCD_HEAD
+from kvorum.restore.etcd_snapshot import database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
@@ -177,16 +178,12 @@ class Backup(Struct, frozen=True):
 
     @property
     def is_from_etcd(self) -> bool:
-        return self.head is _ETCD_HEAD
+        return self.head is ETCD_HEAD
 
     @property
     def damage(self) -> str:
         """Why the last writes of a data directory may be missing, or ""."""
         return "" if self.log_end is None else self.log_end.damage
-
-
-_ETCD_HEAD = Head("etcd", EntryId(Term(1), Index(INDEX)), Membership(()))
-"""The stand-in header for an etcd snapshot, which does not contain its cluster's ID."""
 
 
 class Download:
@@ -309,7 +306,7 @@ def load_backup(
     def load_etcd(database: BinaryIO, report: Progress) -> Backup:
         with _errors_with(path):
             machine, digest, warnings = read_snapshot(database, report, check_hash=check_hash)
-        return Backup(_ETCD_HEAD, machine, size_bytes, digest, warnings)
+        return Backup(ETCD_HEAD, machine, size_bytes, digest, warnings)
 
     with ExitStack() as stack:
         reader = stack.enter_context(closing(fs.open_to_read(path)))

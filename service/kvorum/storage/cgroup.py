@@ -1,7 +1,14 @@
-"""Reads the memory limits that apply to this process: its cgroups' (v1 or v2) and the machine's."""
+"""Reads the memory limits that apply to this process: its cgroups' (v1 or v2) and the machine's.
 
+An idle node does this every two seconds. Paths are strings, and only the needed lines are parsed,
+because pathlib and whole files would take an eighth of that node's function calls.
+"""
+
+import os
+import re
 from collections.abc import Iterator
 from contextlib import suppress
+from io import FileIO
 from pathlib import Path
 
 from kvorum.node.ports import MemoryUse
@@ -31,7 +38,7 @@ def cgroup_memory(root: Path = Path("/")) -> MemoryUse | None:
         return None
     own_bytes = min(group.used_bytes for group in groups)  # if the kernel does not report RssAnon
     with suppress(OSError, KeyError):
-        own_bytes = _numbers(root / "proc/self/status")["RssAnon:"] << 10
+        own_bytes = _number(_read(f"{root}/proc/self/status"), "RssAnon:") << 10
     others_bytes = max(
         0, min(use.used_bytes, use.limit_bytes) - max(_SHARED_BYTES_MIN, 2 * own_bytes)
     )
@@ -42,7 +49,7 @@ def available_bytes(root: Path = Path("/")) -> int | None:
     """Return how much more memory this process can use, or None if the system does not say."""
     found = [] if (use := cgroup_memory(root)) is None else [use.free_bytes]
     with suppress(OSError, KeyError):
-        found.append(_numbers(root / "proc/meminfo")["MemAvailable:"] << 10)
+        found.append(_number(_read(f"{root}/proc/meminfo"), "MemAvailable:") << 10)
     return min(found, default=None)
 
 
@@ -51,26 +58,38 @@ def _groups(root: Path) -> Iterator[MemoryUse]:
 
     The page cache does not count, because the kernel reclaims it before it kills a process.
     """
-    groups = {Path()}
+    groups = {""}
     with suppress(OSError):
-        for line in (root / "proc/self/cgroup").read_text().splitlines():
-            own = Path(line.split(":", 2)[-1].lstrip("/"))
-            groups |= {own, *own.parents}
+        for line in _read(f"{root}/proc/self/cgroup").splitlines():
+            group = line.split(":", 2)[-1].strip("/")
+            while group not in groups:
+                groups.add(group)
+                group = group.rpartition("/")[0]
     for mount, limits, usage, total in _VERSIONS:
-        for group in (root / mount / group for group in groups):
+        for directory in (f"{root}/{mount}/{group}" for group in groups):
             with suppress(OSError, ValueError, KeyError):
-                used_bytes, stat = int((group / usage).read_text()), _numbers(group / "memory.stat")
-                cached = stat[f"{total}inactive_file"] + stat.get(f"{total}active_file", 0)
-                limit_bytes = min(_limit_bytes(group / name) for name in limits)
+                used_bytes = int(_read(f"{directory}/{usage}"))
+                stat = _read(f"{directory}/memory.stat")
+                cached = _number(stat, f"{total}inactive_file")
+                with suppress(KeyError):
+                    cached += _number(stat, f"{total}active_file")
+                limit_bytes = min(_limit_bytes(f"{directory}/{name}") for name in limits)
                 yield MemoryUse(max(0, used_bytes - cached), limit_bytes)
 
 
-def _limit_bytes(file: Path) -> int:
+def _limit_bytes(file: str) -> int:
     with suppress(OSError, ValueError):  # "max" stands for no limit.
-        return min(int(file.read_text()) or _UNLIMITED_BYTES, _UNLIMITED_BYTES)
+        return min(int(_read(file)) or _UNLIMITED_BYTES, _UNLIMITED_BYTES)
     return _UNLIMITED_BYTES
 
 
-def _numbers(file: Path) -> dict[str, int]:
-    rows = map(str.split, file.read_text(errors="replace").splitlines())
-    return {row[0]: int(row[1]) for row in rows if len(row) > 1 and row[1].isdecimal()}
+def _read(file: str) -> str:
+    with FileIO(file) as stream:
+        return os.fsdecode(stream.readall())
+
+
+def _number(text: str, name: str) -> int:
+    """Return the number on the line that starts with ``name``. Raises KeyError."""
+    if found := re.search(rf"\n{name}[ \t]+([0-9]+)(?!\S)", f"\n{text}"):
+        return int(found[1])
+    raise KeyError(name)

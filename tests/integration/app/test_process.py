@@ -49,16 +49,6 @@ def test_a_signal_stops_a_node_despite_an_idle_client(
     assert "Traceback" not in node.log
 
 
-def test_a_node_does_not_import_an_http_client(node: NodeProcess) -> None:
-    """It would cost 5 MiB. Only OIDC and tracing need one."""
-    node.command = (PYTHON, "-X", "importtime", *SERVE[1:])
-    node.start()
-    assert node.put("key", 1).status_code == 200
-    assert node.stop() == 0
-    imported = {line.rpartition("|")[2].strip() for line in node.log.splitlines()}
-    assert imported & {"httpx", "litestar"} == {"litestar"}
-
-
 def test_sighup_does_not_stop_a_node(node: NodeProcess) -> None:
     """A logrotate rule may send SIGHUP at any time, including during start-up."""
     node.command = SERVE

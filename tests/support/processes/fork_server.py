@@ -9,7 +9,7 @@ from kvorum.cli import arguments
 from kvorum.cli.node.serve import GRPC_ENVIRONMENT
 
 os.environ.update(GRPC_ENVIRONMENT)  # before gRPC is imported
-for name in ("app.process", "cli.errors", "cli.node_setup"):
+for name in ("app.etcd", "app.process", "cli.errors", "cli.node_setup"):
     import_module(f"kvorum.{name}")
 import_module("kvorum.rest.app").create_api()
 arguments.make_parser = cache(arguments.make_parser)
