@@ -26,6 +26,7 @@ from kvorum.client.values import to_builtins
 
 
 _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need quoting.
+_PLAIN_KEY = re.compile(r"[\w/-][\w./-]*", re.ASCII)
 
 type Query = tuple[tuple[str, str], ...]
 
@@ -50,7 +51,8 @@ class Call[T](Struct, frozen=True):
     Attributes:
         operation: The name of the call in traces.
         read: Parses a successful response.
-        content: The JSON body.
+        content: The body.
+        content_type: The media type of the body.
         request_id: Sent as ``Idempotency-Key``. A write that has one is safe to retry.
         takes_request_id: Whether the public method accepts a request ID, so that its caller can
             retry after an unknown outcome.
@@ -58,6 +60,8 @@ class Call[T](Struct, frozen=True):
             only one endpoint.
         keeps_connection: Whether to reuse a connection that has been idle for minutes, so that a
             periodic call depends on neither DNS nor new connections.
+        is_joinable: Whether it is quick, and about one key, so that it may share a request with
+            concurrent calls.
         long_poll_s: How long the node is asked to hold the request. Extends the timeouts.
         first_byte_s: How long the node may take to start its response. If set, the call's timeout
             limits only the search for a node.
@@ -74,12 +78,14 @@ class Call[T](Struct, frozen=True):
     query: Query = ()
     headers: Query = ()
     content: bytes | None = None
+    content_type: str = JSON_TYPE
     request_id: str = ""
     takes_request_id: bool = True
     prefers_leader: bool = True
     reconnects: bool = False
     keeps_connection: bool = False
     is_stream: bool = False
+    is_joinable: bool = False
     long_poll_s: float = 0.0
     first_byte_s: float = 0.0
     read_timeout_s: float = 0.0
@@ -109,7 +115,7 @@ class Call[T](Struct, frozen=True):
         """Return the headers, including ``Content-Type`` and ``Idempotency-Key`` if they apply."""
         headers = self.headers
         if self.content is not None:
-            headers += (("content-type", JSON_TYPE),)
+            headers += (("content-type", self.content_type),)
         if self.request_id:
             headers += (("idempotency-key", self.request_id),)
         return headers
@@ -149,6 +155,8 @@ def without_bytes[T](given: T, what: str) -> T | str:
 
 def quoted(given: str, what: str) -> str:
     """Percent-encode text as one path segment that no proxy or library will normalise."""
+    if type(given) is str and _PLAIN_KEY.fullmatch(given):  # The usual case, five times as fast.
+        return given.replace("/", "%2F")
     text = to_text(given, what)
     if not text:
         raise InvalidRequest(f"the {what} is empty")

@@ -48,6 +48,7 @@ from kvorum.rest.framework import (
     validate_request,
 )
 from kvorum.rest.headers import combine_repeated
+from kvorum.rest.joined_route import JoinedMiddleware
 from kvorum.rest.middleware import (
     CONTEXT,
     OTHER,
@@ -69,6 +70,7 @@ from kvorum.rest.openapi import MsgspecSchemaPlugin, build_document, openapi_con
 from kvorum.rest.probes import Probes
 from kvorum.rest.types import RestOptions
 from kvorum.rest.urls import KEY_ROUTE, canonical_path, check_length, percent_decode, routing_path
+from kvorum.schemas.joined import JOINED_ROUTE
 from kvorum.telemetry.spans import RequestSpans
 
 _METHOD_ORDER = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS")
@@ -106,7 +108,8 @@ class RestApp:
         self.body_limit = backend.bodies.limit
         api = create_api()
         self._find_route = route_finder(api)
-        stack: HttpApp = ClusterMiddleware(BrowserMiddleware(AuthMiddleware(api)))
+        stack: HttpApp = JoinedMiddleware(api, backend, observer, spans)
+        stack = ClusterMiddleware(BrowserMiddleware(AuthMiddleware(stack)))
         stack = LoadMiddleware(CorsMiddleware(stack))
         if observer is not None:
             stack = MetricsMiddleware(stack, observer)
@@ -121,7 +124,8 @@ class RestApp:
             scope["headers"] = combine_repeated(headers)
         if method == "HEAD":  # The server omits the body.
             scope["method"] = "GET"
-        backend, route = self._backend, self._find_route(scope["path"])
+        is_trip = method == "POST" and scope["path"] == JOINED_ROUTE
+        backend, route = self._backend, JOINED_ROUTE if is_trip else self._find_route(scope["path"])
         context = RequestContext(backend, method, route, backend.auth.anonymous)
         scope.setdefault("state", {})[CONTEXT] = context
         await self._stack(scope, receive, send)

@@ -2,7 +2,8 @@
 
 It serves ``/key/{key}``, ``GET /keys``, ``/txn`` and ``/batch`` without an HTTP parser or an ASGI
 scope, and nearly always without a task. Writes to leases and locks run their controller's handler
-in a task.
+in a task. The calls that a client joins into one request pass through it one by one
+(:mod:`kvorum.rest.joined`).
 
 1. :class:`RequestParser` matches the request line with a regular expression. Clients repeat their
    headers, so a header block is validated once and then looked up as a whole.
@@ -70,6 +71,7 @@ from kvorum.rest.headers import (
     parse_label,
     parse_media_type,
 )
+from kvorum.rest.joined import Trip, parse_trip
 from kvorum.rest.json_body import EMPTY_BODIES, decode_body
 from kvorum.rest.key_columns import columns_response, wants_columns
 from kvorum.rest.keys import (
@@ -104,6 +106,7 @@ from kvorum.rest.types import (
     TxnRequest,
 )
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode
+from kvorum.schemas.joined import JOINED_ROUTE, REQUEST_BYTES_MAX, TRIP_BYTES_MAX
 from kvorum.telemetry.spans import RequestSpans, Span
 from kvorum.util.compiling import mypyc_attr
 from kvorum.util.futures import drop_traceback
@@ -121,7 +124,7 @@ _KEY_LINE: Final = re.compile(
     rb"(?:\?([\w.~!$&'()*+,;=:@/?%-]*))? HTTP/1\.1\r\n"
 )
 _OTHER_LINE: Final = re.compile(
-    rb"(?:POST (/txn|/batch)|GET /keys(?:\?([\w.~!$&'()*+,;=:@/?%-]*))?) HTTP/1\.1\r\n"
+    rb"(?:POST (/txn|/batch|/joined)|GET /keys(?:\?([\w.~!$&'()*+,;=:@/?%-]*))?) HTTP/1\.1\r\n"
 )
 _COORDINATION_LINE: Final = re.compile(
     rb"(POST|DELETE) (?:/leases(?:/([\w.-]+)(/keepalive)?)?"
@@ -379,7 +382,8 @@ class ResponseTemplates:
 
     def format(self, response: EncodedResponse, *, last: bool) -> bytes:
         """Serialize a response as HTTP/1.1 bytes. ``last`` adds ``Connection: close``."""
-        if response.status == 200 and not response.headers and not last:  # Always JSON.
+        is_usual = response.status == 200 and response.media_type == JSON_TYPE
+        if is_usual and not response.headers and not last:
             return b"%s%d\r\n\r\n%s" % (self._head, len(response.body), response.body)
         headers = [*self._default_headers, (CLUSTER, self._tag), *response.all_headers()]
         if last and CLOSE not in response.headers:
@@ -674,6 +678,39 @@ class _Handled(FastRequest):
         return Operation(f"{method} {route}", path_of(method, route, b""), keys, None)
 
 
+class _Joined(FastRequest):
+    """The outer request of joined calls, which are traced and accounted in its place."""
+
+    __slots__ = ("_requests", "_server", "_trip")
+
+    def __init__(self, parsed: ParsedRequest, server: FastPath) -> None:
+        super().__init__(parsed)
+        self._requests = parse_trip(parsed.head.content_type, parsed.body)
+        self._server = server
+        self._trip: Trip | None = None
+
+    def _submit(self, kv: KvService) -> None:
+        trip = self._trip = Trip(self._server, self.connection, self._complete)
+        trip.start(self._requests, kv)
+
+    def _complete(self, response: EncodedResponse) -> None:
+        self._trip = None
+        self.set_result(response)
+
+    def cancel(self) -> bool:
+        trip, self._trip = self._trip, None
+        if trip is not None:
+            trip.cancel()
+        return super().cancel()
+
+    def response(self) -> EncodedResponse:
+        response: EncodedResponse = self.result
+        return response
+
+    def operation(self) -> Operation:
+        raise AssertionError("only the calls of a trip are accounted")
+
+
 def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
     """Validate a parsed HTTP request, and return the fast path request that serves it.
 
@@ -834,13 +871,7 @@ class FastPath:
     def take(self, data: bytes, connection: Connection) -> bool:
         """Start serving the raw HTTP request in ``data``. Return False if it is declined."""
         parsed = self._parser.parse(data)
-        if parsed is None or (parsed.head.cluster and parsed.head.cluster != self._cluster_tag()):
-            return False
-        try:
-            request = prepare_request(parsed, self._options)
-        except Exception:  # noqa: BLE001 - Litestar will meet the same error and report it
-            return False
-        if request is None:
+        if parsed is None or (request := self._prepare(parsed)) is None:
             return False
         caller, head = connection.caller, parsed.head
         if (
@@ -858,17 +889,59 @@ class FastPath:
         kv = self._auth.cached_service(caller)
         if kv is None:
             return False
+        self._start(request, kv, connection, head, data)
+        return True
+
+    def take_joined(self, data: bytes, call: Connection, kv: KvService | None) -> bool:
+        """Do the same for a call of a trip, with ``kv`` if it has been admitted already.
+
+        It must be small and about one key. A write must have a small response too, so it cannot
+        have the query that asks for the previous value.
+        """
+        parsed = self._parser.parse(data) if len(data) <= REQUEST_BYTES_MAX else None
+        if parsed is None or not parsed.key or parsed.head.authorization:
+            return False
+        if (parsed.query and parsed.method != "GET") or (request := self._prepare(parsed)) is None:
+            return False
+        if kv is None:
+            kv = self._auth.cached_service(call.caller)
+        if kv is None:
+            return False
+        self._start(request, kv, call, parsed.head, data)
+        return True
+
+    def _prepare(self, parsed: ParsedRequest) -> FastRequest | None:
+        if parsed.head.cluster and parsed.head.cluster != self._cluster_tag():
+            return None
+        try:
+            if parsed.route != JOINED_ROUTE:
+                return prepare_request(parsed, self._options)
+            return _Joined(parsed, self) if len(parsed.body) <= TRIP_BYTES_MAX else None
+        except Exception:  # noqa: BLE001 - the ASGI application will meet it too, and report it
+            return None
+
+    def _start(
+        self,
+        request: FastRequest,
+        kv: KvService,
+        connection: Connection,
+        head: ParsedHead,
+        data: bytes,
+    ) -> None:
         connection.fast_request = request
         spans = self._spans
-        if spans is None or (admission := spans.admit(head.traceparent, head.tracestate)) is None:
+        if (
+            spans is None
+            or isinstance(request, _Joined)
+            or (admission := spans.admit(head.traceparent, head.tracestate)) is None
+        ):
             request.start(kv, connection, self._on_done)
-            return True
+            return
         host = _HOST.search(data)
         origin = RequestAddress(connection.scheme, "1.1", host[1] if host else b"", None)
         span = self._traced[request] = start_span(admission, request.method, request.route, origin)
         with spans.activate(span):
             request.start(kv, connection, self._on_done)
-        return True
 
     def _end_span(self, request: FastRequest, status: int) -> None:
         span = self._traced.pop(request, None)
@@ -882,6 +955,8 @@ class FastPath:
             self._end_span(request, CLIENT_CLOSED_REQUEST)
             seconds = perf_counter() - request.start_s
             self._observer.request(request.route, request.method, CLIENT_CLOSED_REQUEST, seconds)
+            if isinstance(request, _Joined):
+                return
             seconds = 0.0 if request.may_wait else seconds
             if weight := self._sampler.request(request.received_bytes, seconds, perf_counter()):
                 self._account(request, CLIENT_CLOSED_REQUEST, 0, seconds, weight)
@@ -918,6 +993,8 @@ class FastPath:
             now_s = perf_counter()
             seconds = now_s - request.start_s
             observe(request.route, request.method, status, seconds)
+            if isinstance(request, _Joined):
+                continue
             seconds = 0.0 if request.may_wait else seconds
             if weight := self._sampler.request(request.received_bytes + len(raw), seconds, now_s):
                 sent_bytes = len(raw) - raw.index(b"\r\n\r\n") - 4

@@ -45,6 +45,7 @@ from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, probl
 from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER, EXPIRES_IN
 from kvorum.rest.probes import PROBE_PATHS, Probes
 from kvorum.rest.types import RestOptions, TxnRequest
+from kvorum.schemas.joined import JOINED_ROUTE
 from kvorum.telemetry.spans import Admission, Attributes, RequestSpans, Span
 
 CALLER: Final = "kvorum.caller"
@@ -58,8 +59,9 @@ OTHER: Final = "other"
 
 _METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
 _SITE_DIRECTORIES: Final = tuple(f"{path}/" for path in load.SITE_FILES)
-_UNTRACED: Final = PROBE_PATHS | {"/swagger", "/swagger/{asset}", "/"}
-_UNACCOUNTED: Final = PROBE_PATHS | {"/cluster/info"}  # `kvorum dev` polls it to find the leader.
+_UNTRACED: Final = PROBE_PATHS | {"/swagger", "/swagger/{asset}", "/", JOINED_ROUTE}
+_UNACCOUNTED: Final = PROBE_PATHS | {"/cluster/info", JOINED_ROUTE}
+"""`kvorum dev` polls the one to find the leader. Joined calls are accounted one by one."""
 _EXPOSED: Final = (b"etag", b"idempotent-replayed", b"location", b"retry-after")
 """The response headers that other origins may read, besides kvorum's own."""
 _LEADER_HIDDEN: Final = Leadership(False, "")

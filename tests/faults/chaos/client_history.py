@@ -11,6 +11,9 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
+from tests.simulator import linearizability
+from tests.simulator.linearizability import Operation
+
 PUT, COUNTER, UPDATED, FENCED = "data/put", "data/counter", "data/updated", "data/fenced"
 MIRRORED = "data/mirrored/"
 LIMITS = {"lock": 1, "leader": 1, "semaphore": 2}
@@ -68,6 +71,7 @@ class ClientHistory(Struct):
 
     changes: list[Change] = []
     writes: list[Write] = []
+    operations: list[Operation] = []
     holds: list[Hold] = []
     onces: list[Once] = []
     registrations: list[Registered] = []
@@ -80,7 +84,13 @@ class ClientHistory(Struct):
 
 def violations(history: ClientHistory) -> list[str]:
     checks = (_retries, _updates, _holders, _fencing, _once, _registrations, _mirrors, _watches)
-    return [violation for check in checks for violation in check(history)]
+    return [violation for check in (*checks, _registers) for violation in check(history)]
+
+
+def _registers(history: ClientHistory) -> Iterator[str]:
+    """Check that concurrent calls are linearizable."""
+    if violation := linearizability.check(history.operations):
+        yield str(violation)
 
 
 def _applied(history: ClientHistory) -> Iterator[tuple[str, int, int]]:

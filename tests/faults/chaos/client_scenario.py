@@ -45,7 +45,7 @@ PEER_LINKS = {
     "from a follower to the leader": ((1, 0),),
 }
 """The senders and receivers of a broken link. The leader is 0."""
-_THREADS = 32  # Each activity of a sync client blocks one.
+_THREADS = 48  # Each call of a sync client blocks one.
 
 
 type Fault = Callable[[], Awaitable[None]]
@@ -104,7 +104,7 @@ class Faults:
 
     async def _hold_requests(self) -> str:
         """Hold back first attempts, and return the id of a write that followed their retries."""
-        writes = ("put", "increment", "update", "once", "mirror")
+        writes = ("put", "burst", "increment", "update", "once", "mirror")
         for each in self._applications:
             each.proxy.is_holding = True
         await self.progress(*writes)
@@ -287,6 +287,7 @@ async def play(
             history.changes = await _all_changes(direct)
             for each in applications:
                 await _finish_reading(each, history)
+                faults.injected["trip"] += each.proxy.trips
     return history, faults.injected
 
 

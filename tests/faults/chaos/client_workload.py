@@ -13,6 +13,7 @@ from kvorum.client import (
     Conflict,
     DeadlineExceeded,
     LeaseNotFound,
+    NotFound,
     OutcomeUnknown,
     Unavailable,
 )
@@ -32,6 +33,7 @@ from tests.faults.chaos.client_history import (
     Write,
 )
 from tests.faults.chaos.client_proxy import Proxy
+from tests.simulator.linearizability import Answer, Kind, Operation
 from tests.support.client.scripted import AnyClient, call, entered, first_of
 
 TTL_S = 3
@@ -39,6 +41,8 @@ STEADY_TTL_S = 15
 """Of a lease that must survive partial faults. Its keep-alives are 5 s apart."""
 PAUSE_S = 0.4
 """The time between two calls of one activity, and for which a lock is held."""
+BURST_KEY_S = 3
+"""How long the bursts of all applications use one key."""
 _EXPECTED = (DeadlineExceeded, OutcomeUnknown, Conflict, LeaseNotFound)
 """What faults and contention may cause. Any other error fails the scenario."""
 
@@ -80,6 +84,7 @@ class Application:
             "put": partial(self._write, PUT, self._put),
             "increment": partial(self._write, COUNTER, partial(call, client.increment, COUNTER)),
             "update": partial(self._write, UPDATED, self._update),
+            "burst": self._burst,
             "once": self._once,
             "lock": self._lock,
             "semaphore": self._semaphore,
@@ -136,6 +141,31 @@ class Application:
             return {"count": old["count"] + 1, "number": number}
 
         return int((await call(self._client.update, UPDATED, advance, {"count": 0}))["count"])
+
+    async def _burst(self) -> None:
+        """Make many calls at once, which the async client joins."""
+        key = f"burst/{int(time.monotonic() / BURST_KEY_S)}"  # Unknown outcomes must stay few.
+        calls = [self._write(PUT, self._put) for _ in range(4)]
+        calls += [self._operate(key, kind) for kind in (Kind.GET, Kind.PUT, Kind.GET) * 2]
+        calls += [self._operate(key, Kind.DELETE)]
+        for result in await asyncio.gather(*calls, return_exceptions=True):
+            if isinstance(result, BaseException) and not isinstance(result, _EXPECTED):
+                raise result
+
+    async def _operate(self, key: str, kind: Kind) -> None:
+        """Make one call on a register, and record it for the check of linearizability."""
+        value = str(next(self._numbers)).encode()
+        args = (value,) if kind is Kind.PUT else ()
+        start_s, result = time.monotonic(), Answer.OK
+        try:
+            returned = await call(getattr(self._client, kind), key, *args)
+            result = returned.value if kind is Kind.GET else result
+        except NotFound:
+            result = Answer.MISSING
+        except OutcomeUnknown:
+            result = Answer.UNKNOWN
+        operation = Operation(self.name, key, kind, args, result, start_s, time.monotonic())
+        self._history.operations.append(operation)
 
     async def _once(self) -> None:
         tick, is_chosen = int(time.monotonic()), None

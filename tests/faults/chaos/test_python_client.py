@@ -23,6 +23,7 @@ from tests.faults.chaos.client_history import (
 )
 from tests.faults.chaos.client_scenario import PEER_LINKS, run
 from tests.faults.chaos.places import why_no_namespaces
+from tests.simulator.linearizability import Answer, Kind, Operation
 
 
 @pytest.mark.long  # In CI, test_recipe_faults.py and test_three_nodes.py give clients faults.
@@ -32,6 +33,7 @@ async def test_retries_and_recipes_keep_their_guarantees_under_faults() -> None:
     assert not problems, "\n".join(problems)
     assert counts["late request"] >= 12
     assert counts["applied write"] > 100
+    assert counts["trip"] > 50
     assert min(counts[kind] for kind in ("lock", "leader", "semaphore")) > 5
 
 
@@ -71,6 +73,10 @@ def correct_history() -> ClientHistory:
             Write(PUT, 6, "rejected"),
             Write(PUT, 7, "unknown"),
         ],
+        operations=[
+            Operation("c", "k", Kind.PUT, (b"1",), Answer.OK, 0, 1),
+            Operation("c", "k", Kind.GET, (), b"1", 2, 3),
+        ],
         holds=[
             Hold("lock", 10, 0, 1),
             Hold("lock", 11, 1, 2),
@@ -109,6 +115,7 @@ BROKEN: dict[str, tuple[Callable[[ClientHistory], object], str]] = {
     "rejected write applied": (adding("changes", Change(9, PUT, 6)), "it was rejected"),
     "write from nowhere": (adding("changes", Change(9, PUT, 99)), "no client wrote"),
     "lost write": (adding("writes", Write(PUT, 8, "applied", 9)), "was lost"),
+    "stale read": (changing("operations", 1, result=Answer.MISSING), "not linearizable"),
     "wrong sum": (changing("writes", 2, result=3), "wrong result"),
     "lost update": (changing("changes", 4, value={"count": 1, "number": 5}), "outdated value"),
     "two lock holders": (changing("holds", 0, end_s=1.5), "too many holders"),

@@ -63,6 +63,8 @@ class _Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("content-length", "0")))
         if self.path.startswith("/key/"):
             response = ok(key=self.path[5:], value=self.path[5:], revision=1, version=1)
+        elif self.path == "/joined":
+            response = httpx.Response(404)  # As the last release does.
         else:
             asked = {"idempotency-key": self.headers.get("idempotency-key", "")}
             response = self.server.cluster(

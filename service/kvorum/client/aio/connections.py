@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol
 from weakref import WeakSet
 
 from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
+from kvorum.client.aio.joining import Joiner
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.coordination.admission import Admission
@@ -108,6 +109,7 @@ class _State:
         self.pid = os.getpid()
         self.closed = asyncio.Event()
         self.pool = pool
+        self.sender = Joiner(pool)
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = Cleanups()

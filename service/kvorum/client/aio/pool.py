@@ -7,11 +7,12 @@ from asyncio import Future
 from collections import defaultdict, deque
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing, closing, suppress
-from typing import Any, cast
+from typing import Any
 
+from kvorum.client.aio.http_connection import Connection, dial
 from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.request import Query, Response
+from kvorum.client.request import Call, Query, Response
 from kvorum.client.wire import http
 from kvorum.client.wire.cluster_tag import KnownCluster
 from kvorum.client.wire.dialing import DialPlan
@@ -20,12 +21,13 @@ from kvorum.client.wire.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
+    Deadline,
     FileName,
     HttpOrigin,
     ResponseReader,
 )
 from kvorum.client.wire.retry import NoResponse, Send
-from kvorum.util.dns import AddrInfo, host_and_port
+from kvorum.util.dns import AddrInfo
 from kvorum.util.dns_async import AsyncResolver
 
 _READABLE_ERRORS = (ssl.SSLError, TimeoutError)
@@ -38,7 +40,7 @@ class _HostPool:
     def __init__(self) -> None:
         self.connecting = 0
         self.was_reached = False  # Whether the last connection attempt succeeded.
-        self.idle: list[_Connection] = []
+        self.idle: list[Connection] = []
         self._waiting: deque[Future[None]] = deque()
 
     @property
@@ -87,10 +89,11 @@ class ConnectionPool:
         self._tls = tls
         self._socket_file = socket_file
         self._host_pools: defaultdict[str, _HostPool] = defaultdict(_HostPool)
-        self._busy: set[_Connection] = set()
+        self._busy: set[Connection] = set()
         self._families: dict[str, int] = {}
         """The address family that last worked, per host."""
         self._is_closed = False
+        self._clock = asyncio.get_running_loop().time
 
     async def exchange(
         self, step: Send, headers: Query, streams: list[OpenStream]
@@ -101,30 +104,21 @@ class ConnectionPool:
         open.
         """
         request = http.build_request(step, headers)
-        clock = asyncio.get_running_loop().time
-        started_s = clock()
+        now_s = self._clock()
+        deadline = Deadline(step, now_s)
         host_pool = self._host_pools[step.endpoint]
-
-        def extend_timeout() -> None:
-            if not limit.expired():
-                limit.reschedule(min(clock() + step.read_timeout_s, started_s + step.total_s))
-
-        due_s: float | None = started_s + step.read_timeout_s
-        if (connection := self._take(host_pool, http.idle_limit_s(step.call))) is None:
+        if (connection := self._take(host_pool, step.call, now_s)) is None:
             try:
-                async with asyncio.timeout_at(due_s) as limit:
-                    connection = await self._acquire(host_pool, step, extend_timeout)
+                connection = await self._acquire(host_pool, step, deadline)
             except OSError as error:
                 return self._connect_failure(step, error)
-            due_s = limit.when()
         self._busy.add(connection)
         if self._is_closed:
             connection.close()
         reader = ResponseReader(is_stream=step.call.is_stream)
         stream = None
         try:
-            async with asyncio.timeout_at(due_s) as limit:
-                await connection.roundtrip(request, reader, extend_timeout)
+            await connection.roundtrip(request, reader, deadline)
             if reader.is_streaming:
                 stream = _Stream(step, connection, reader, self._busy)
                 streams.append(stream)
@@ -192,10 +186,9 @@ class ConnectionPool:
         reader, options = ResponseReader(), self._tls_options(http.parse_origin(step.endpoint))
         try:
             async with asyncio.timeout(connect_s):
-                connection = await _dial(address, **options)
+                connection = await dial(address, **options)
             with closing(connection):
-                async with asyncio.timeout(probe.total_s):
-                    await connection.roundtrip(request, reader, lambda: None)
+                await connection.roundtrip(request, reader, Deadline(probe, self._clock()))
         except OSError, UnexpectedAnswer:
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
@@ -205,11 +198,21 @@ class ConnectionPool:
             return {}
         return {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}
 
-    async def _acquire(
+    async def _acquire(self, host_pool: _HostPool, step: Send, deadline: Deadline) -> Connection:
+        """Return a new connection, or one that is released meanwhile. Raise ``OSError``."""
+
+        def extend_timeout() -> None:
+            if not limit.expired():
+                deadline.extend(self._clock())
+                limit.reschedule(deadline.at_s)
+
+        async with asyncio.timeout_at(deadline.at_s) as limit:
+            return await self._take_or_connect(host_pool, step, extend_timeout)
+
+    async def _take_or_connect(
         self, host_pool: _HostPool, step: Send, extend_timeout: Callable[[], None]
-    ) -> _Connection:
-        idle_s = http.idle_limit_s(step.call)
-        while (connection := self._take(host_pool, idle_s)) is None:
+    ) -> Connection:
+        while (connection := self._take(host_pool, step.call, self._clock())) is None:
             if self._is_closed:
                 raise ConnectionError("the client was closed")
             if host_pool.connecting >= CONNECTING_MAX:
@@ -229,35 +232,35 @@ class ConnectionPool:
                 host_pool.wake()
         return connection
 
-    def _take(self, host_pool: _HostPool, idle_s: float) -> _Connection | None:
-        """Return the most recently used connection that is open and was idle for under ``idle_s``.
+    def _take(self, host_pool: _HostPool, call: Call[Any], now_s: float) -> Connection | None:
+        """Return the most recently used connection that is open, and not too old for ``call``.
 
         An older one stays for a keep-alive, until a call on another connection ends.
         """
-        now_s = asyncio.get_running_loop().time()
         while host_pool.idle:
             connection = host_pool.idle[-1]
-            if connection.can_be_used:
-                return host_pool.idle.pop() if now_s - connection.idle_since_s < idle_s else None
+            idle_s = now_s - connection.idle_since_s
+            if connection.can_be_used(polls=http.needs_poll(call, idle_s)):
+                return host_pool.idle.pop() if idle_s < http.idle_limit_s(call) else None
             host_pool.idle.pop().close()
         return None
 
-    async def _connect(self, step: Send, extend_timeout: Callable[[], None]) -> _Connection:
+    async def _connect(self, step: Send, extend_timeout: Callable[[], None]) -> Connection:
         """Open a connection to the first of the host's addresses that accepts one."""
         loop, origin = asyncio.get_running_loop(), http.parse_origin(step.endpoint)
         options = self._tls_options(origin)
-        connection: _Connection
+        connection: Connection
         if self._socket_file is not None:
             async with asyncio.timeout(step.connect_s):
                 path = str(self._socket_file)
-                _, connection = await loop.create_unix_connection(_Connection, path, **options)
+                _, connection = await loop.create_unix_connection(Connection, path, **options)
             return connection
         failure = OSError("the host has no address")
         async with aclosing(self._addresses(step, extend_timeout)) as addresses:
             async for address, connect_s in addresses:
                 try:
                     async with asyncio.timeout(connect_s):
-                        connection = await _dial(address, **options)
+                        connection = await dial(address, **options)
                 except OSError as error:
                     failure = failure if isinstance(failure, ssl.SSLError) else error
                 else:
@@ -267,13 +270,12 @@ class ConnectionPool:
             raise failure
         raise ConnectionError(os.strerror(failure.errno)) from failure
 
-    def _release(self, host_pool: _HostPool, connection: _Connection, *, is_reusable: bool) -> None:
+    def _release(self, host_pool: _HostPool, connection: Connection, *, is_reusable: bool) -> None:
         self._busy.discard(connection)
-        now_s = asyncio.get_running_loop().time()
+        now_s = self._clock()
         while host_pool.idle and now_s - host_pool.idle[0].idle_since_s >= IDLE_S:
             host_pool.idle.pop(0).close()
         if is_reusable and not self._is_closed and host_pool.room > 0:
-            connection.idle_since_s = now_s
             host_pool.idle.append(connection)
         else:
             connection.close()
@@ -286,9 +288,9 @@ class _Stream(OpenStream):
     def __init__(
         self,
         step: Send,
-        connection: _Connection,
+        connection: Connection,
         reader: ResponseReader,
-        busy: set[_Connection],
+        busy: set[Connection],
     ) -> None:
         super().__init__(reader.response(step.endpoint))
         self._connection = connection
@@ -327,119 +329,3 @@ class _Stream(OpenStream):
             self._busy.discard(self._connection)
             with suppress(RuntimeError):  # The loop is closed, and has closed the pool.
                 self._loop.call_soon_threadsafe(self._connection.close)
-
-
-async def _dial(address: AddrInfo, **options: Any) -> _Connection:
-    _, connection = await asyncio.get_running_loop().create_connection(
-        _Connection, *host_and_port(address), family=address[0], **options
-    )
-    return connection
-
-
-class _Connection(asyncio.Protocol):
-    """One HTTP/1.1 connection."""
-
-    _transport: asyncio.Transport  # Set before the pool gets the connection.
-
-    def __init__(self) -> None:
-        self.is_open = False
-        self.idle_since_s = 0.0
-        self._reader: ResponseReader | None = None
-        self._on_part: Callable[[], object] | None = None
-        self._done: Future[None] | None = None
-        self._failure: Exception = ConnectionError("the connection was closed")
-
-    async def roundtrip(
-        self, request: bytes, reader: ResponseReader, on_part: Callable[[], None]
-    ) -> None:
-        """Send a request and read the response, or the headers of a stream. Raise ``OSError``.
-
-        ``on_part`` is called after each chunk except the last.
-        """
-        if not self.is_open:
-            raise ConnectionError("the connection was closed")
-        self._reader, self._on_part = reader, on_part
-        self._done = asyncio.get_running_loop().create_future()
-        self._transport.write(request)  # A no-op if the transport has just closed.
-        await self._done
-
-    async def receive(self) -> None:
-        """Wait until the reader has taken more of a stream. Raise ``OSError`` if it breaks."""
-        if self._reader is None or self._transport.is_closing():
-            raise self._failure
-        self._done = asyncio.get_running_loop().create_future()
-        self._transport.resume_reading()
-        await self._done
-
-    @property
-    def can_be_used(self) -> bool:
-        """Whether the last request was fully sent and the node has not closed the connection.
-
-        This polls the socket, because a busy event loop may not have noticed the close yet.
-        """
-        transport = self._transport
-        if not self.is_open or transport.is_closing():
-            return False
-        return not transport.get_write_buffer_size() and not http.is_readable(
-            transport.get_extra_info("socket").fileno()
-        )
-
-    def close(self) -> None:
-        """Close the connection without waiting for the peer. Reset it if a request is pending."""
-        if self._reader is not None and not self._transport.is_closing():
-            http.reset_on_close(self._transport.get_extra_info("socket"))
-        self._transport.abort()
-
-    # --- asyncio.Protocol callbacks ----------------------------------------------------------
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast("asyncio.Transport", transport)  # uvloop's is no subclass.
-        self.is_open = True
-
-    def data_received(self, data: bytes) -> None:
-        if self._reader is None:  # Unsolicited data.
-            self.close()
-            return
-        self._feed(data)
-
-    def connection_lost(self, error: Exception | None) -> None:
-        self.is_open = False
-        if error is None:
-            self._feed(b"")
-        else:
-            self._complete(error)
-
-    def _feed(self, data: bytes) -> None:
-        reader = self._reader
-        if reader is None:
-            return
-        try:
-            if data:
-                reader.take(data)
-            else:
-                reader.end()
-            if not (reader.is_complete or reader.is_streaming) and self._on_part is not None:
-                self._on_part()
-        except Exception as error:  # noqa: BLE001 - passed on to the waiting call
-            self._complete(error)
-        else:
-            if reader.is_complete:
-                self._complete(None)
-            elif reader.is_streaming and not self._wake(None):
-                self._transport.pause_reading()  # This bounds what a slow consumer buffers.
-
-    def _complete(self, error: Exception | None) -> None:
-        self._reader, self._on_part = None, None
-        self._failure = error or self._failure
-        self._wake(error)
-
-    def _wake(self, error: Exception | None) -> bool:
-        """Wake the task that is waiting for data, and return whether there was one."""
-        done, self._done = self._done, None
-        if done is None or done.done():
-            return False
-        if error is None:
-            done.set_result(None)
-        else:
-            done.set_exception(error)
-        return True

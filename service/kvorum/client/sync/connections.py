@@ -130,6 +130,9 @@ class _State:
         thread = threading.get_native_id()
         return self.pools.get(thread) or self.pools.setdefault(thread, self._new_pool())
 
+    sender = pool
+    """The sender of all attempts. Threads do not join their calls, as tasks do."""
+
     @property
     def is_closed(self) -> bool:
         return self.closed.is_set()

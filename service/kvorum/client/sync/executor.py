@@ -18,7 +18,7 @@ from kvorum.client.errors import (
     Taken,
 )
 from kvorum.client.model import Change, Duration
-from kvorum.client.request import Call, Query, Response
+from kvorum.client.request import Call, Response
 from kvorum.client.sync.connections import Closable, Connections
 from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.sync.runtime import started
@@ -231,22 +231,21 @@ class Executor(Connections):
             value: T = end.value
             return value
 
-    def _exchange(self, step: Send, streams: list[OpenStream]) -> Response | NoResponse:
+    def _exchange(self, step: Send, streams: list[OpenStream]) -> Reply:
         """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
         A stream is appended to ``streams`` and left open.
         """
-        headers = self._config.identity.current_headers()
-        reply = self._send(step, headers, streams)
-        if self._config.identity.is_renewed(headers, reply):
-            return self._send(step, self._config.identity.headers, streams)
-        self._config.identity.check_expiry(headers, reply)
+        identity = self._config.identity
+        sender = self._state.sender if self._config.transport is None else self._adapter
+        headers = identity.current_headers()
+        reply = sender.exchange(step, headers, streams)
+        if not isinstance(reply, Response):
+            return reply
+        if reply.status == 401 and identity.is_renewed(headers):
+            return sender.exchange(step, identity.headers, streams)
+        identity.check_expiry(headers, reply)
         return reply
-
-    def _send(self, step: Send, headers: Query, streams: list[OpenStream]) -> Response | NoResponse:
-        if self._config.transport is None:
-            return self._state.pool.exchange(step, headers, streams)
-        return self._adapter.exchange(step, headers, streams)
 
     def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress."""

@@ -13,7 +13,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.request import Query, Response
+from kvorum.client.request import Call, Query, Response
 from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.wire import http
 from kvorum.client.wire.cluster_tag import KnownCluster
@@ -23,6 +23,7 @@ from kvorum.client.wire.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
+    Deadline,
     FileName,
     HttpOrigin,
     ResponseReader,
@@ -34,21 +35,6 @@ if TYPE_CHECKING:
     from kvorum.client.wire.tls import FileContext
 
 _READ_BYTES = 64 << 10
-
-
-class _Deadline:
-    """The time at which an attempt ends unless the node sends something."""
-
-    __slots__ = ("_end_s", "_read_timeout_s", "at_s")
-
-    def __init__(self, step: Send) -> None:
-        now_s = monotonic()
-        self.at_s = now_s + step.read_timeout_s
-        self._read_timeout_s = step.read_timeout_s
-        self._end_s = now_s + step.total_s
-
-    def extend(self) -> None:
-        self.at_s = min(monotonic() + self._read_timeout_s, self._end_s)
 
 
 class _HostPool:
@@ -91,7 +77,8 @@ class _HostPool:
 
     def wake(self, *, wake_all: bool = False) -> None:
         """Wake the next call that is waiting for a connection, or all of them."""
-        self._changed.notify(self.waiting if wake_all else 1)
+        if self.waiting:
+            self._changed.notify(self.waiting if wake_all else 1)
 
 
 class ConnectionPool:
@@ -124,7 +111,7 @@ class ConnectionPool:
         open.
         """
         request = http.build_request(step, headers)
-        deadline = _Deadline(step)
+        deadline = Deadline(step, monotonic())
         if (host_pool := self._host_pools.get(step.endpoint)) is None:
             with self._lock:
                 host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
@@ -139,7 +126,7 @@ class ConnectionPool:
             if left_s <= 0:
                 reader.is_reusable = True  # Nothing was sent, so keep the connection.
                 return http.connection_failure(TimeoutError(), was_sent=False)
-            connection.settimeout(left_s)
+            _set_timeout(connection, left_s)
             _roundtrip(connection, request, reader, deadline)
             if reader.is_streaming:
                 stream = _Stream(step, connection, reader, self._busy)
@@ -167,7 +154,7 @@ class ConnectionPool:
                 shut_down(connection)
         self.resolver.close()
 
-    def _addresses(self, step: Send, deadline: _Deadline) -> Iterator[tuple[AddrInfo, float]]:
+    def _addresses(self, step: Send, deadline: Deadline) -> Iterator[tuple[AddrInfo, float]]:
         """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
         A successful probe extends the deadline. Raises ``LookupFailed``.
@@ -186,7 +173,7 @@ class ConnectionPool:
                     tag = self._cluster_tag_at(address, step, connect_s, deadline.at_s)
                     if not plan.accepts(tag):
                         continue
-                    deadline.extend()
+                    deadline.extend(monotonic())
                 yield address, connect_s
 
     def _connect_failure(self, step: Send, error: OSError) -> NoResponse:
@@ -212,16 +199,15 @@ class ConnectionPool:
         try:
             with self._open(origin, address[0], address[4], connect_s, deadline_s) as connection:
                 probe, request = http.probe_for(step, _time_left_s(step.read_timeout_s, deadline_s))
-                _roundtrip(connection, request, reader, _Deadline(probe))
+                _roundtrip(connection, request, reader, Deadline(probe, monotonic()))
         except OSError, UnexpectedAnswer:
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
-    def _acquire(self, host_pool: _HostPool, step: Send, deadline: _Deadline) -> socket.socket:
-        idle_s = http.idle_limit_s(step.call)
+    def _acquire(self, host_pool: _HostPool, step: Send, deadline: Deadline) -> socket.socket:
         with self._lock:
             while (
-                connection := self._take(host_pool, idle_s)
+                connection := self._take(host_pool, step.call)
             ) is None and host_pool.connecting >= CONNECTING_MAX:
                 if self._is_closed:
                     raise ConnectionError("the client was closed")
@@ -240,16 +226,17 @@ class ConnectionPool:
                 host_pool.was_reached = was_reached
                 host_pool.wake()
 
-    def _take(self, host_pool: _HostPool, idle_s: float) -> socket.socket | None:
-        """Return the most recently used connection that is open and was idle for under ``idle_s``.
+    def _take(self, host_pool: _HostPool, call: Call[Any]) -> socket.socket | None:
+        """Return the most recently used connection that is open, and not too old for ``call``.
 
         An older one stays for a keep-alive, until a call on another connection ends.
         """
         while (free := host_pool.pop()) is not None:
             connection, since_s = free
-            if http.is_readable(connection.fileno()):
+            idle_s = monotonic() - since_s
+            if http.needs_poll(call, idle_s) and http.is_readable(connection.fileno()):
                 connection.close()
-            elif monotonic() - since_s < idle_s:
+            elif idle_s < http.idle_limit_s(call):
                 self._use(connection)
                 return connection
             else:
@@ -257,7 +244,7 @@ class ConnectionPool:
                 break
         return None
 
-    def _connect(self, step: Send, deadline: _Deadline) -> socket.socket:
+    def _connect(self, step: Send, deadline: Deadline) -> socket.socket:
         """Open a connection to the first of the host's addresses that accepts one."""
         origin = http.parse_origin(step.endpoint)
 
@@ -395,8 +382,17 @@ def _time_left_s(limit_s: float, deadline_s: float) -> float:
     return min(limit_s, left_s)
 
 
+def _set_timeout(connection: socket.socket, left_s: float) -> None:
+    """Set a socket's timeout, unless it is right already or longer by at most a hundredth.
+
+    Setting it is a system call, during which another thread takes the interpreter's lock.
+    """
+    if not left_s <= (connection.gettimeout() or 0.0) <= left_s * 1.01:
+        connection.settimeout(left_s * 1.005)
+
+
 def _roundtrip(
-    connection: socket.socket, request: bytes, reader: ResponseReader, deadline: _Deadline
+    connection: socket.socket, request: bytes, reader: ResponseReader, deadline: Deadline
 ) -> None:
     """Send a request and read the response, or the headers of a stream. Raise ``OSError``.
 
@@ -414,10 +410,10 @@ def _roundtrip(
         while not (reader.is_complete or reader.is_streaming):
             if (left_s := deadline.at_s - monotonic()) <= 0:
                 raise TimeoutError
-            connection.settimeout(left_s)
+            _set_timeout(connection, left_s)
             if data := connection.recv(_READ_BYTES):
                 reader.take(data)
-                deadline.extend()
+                deadline.extend(monotonic())
             else:
                 reader.end()
     except ConnectionError as error:

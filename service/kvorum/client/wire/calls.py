@@ -92,8 +92,16 @@ def write_call[T](
     does not accept an ID. ``options`` are further fields of the call.
     """
     content = None if body is None else encode(body)
-    options |= {"request_id": write_id(request_id), "takes_request_id": request_id is not None}
-    return Call(operation, method, path, read, content=content, **options)
+    return Call(
+        operation,
+        method,
+        path,
+        read,
+        content=content,
+        request_id=write_id(request_id),
+        takes_request_id=request_id is not None,
+        **options,
+    )
 
 
 # --- Keys ------------------------------------------------------------------------------------
@@ -133,7 +141,8 @@ def get(key: str, *, revision: int = 0, stale: bool = False) -> Call[KeyValue]:
     def read(response: Response) -> KeyValue:
         return decoded(response, WireKeyValue).item(key)
 
-    return read_call("get", key_path(key), read, revision=revision, stale=stale)
+    path = key_path(key)
+    return read_call("get", path, read, revision=revision, stale=stale, is_joinable=not revision)
 
 
 def find(key: str) -> Call[KeyValue | None]:
@@ -143,7 +152,7 @@ def find(key: str) -> Call[KeyValue | None]:
         if not isinstance(error, NotFound):
             raise error
 
-    return Call("get", "GET", key_path(key), get(key).read, on_error=missing)
+    return Call("get", "GET", key_path(key), get(key).read, is_joinable=True, on_error=missing)
 
 
 def read_call[T](
@@ -154,13 +163,16 @@ def read_call[T](
     *,
     revision: int = 0,
     stale: bool = False,
+    is_joinable: bool = False,
 ) -> Call[T]:
     """Build a read, which is linearizable unless ``stale`` is set."""
     if revision:
         query += (("revision", str(revision)),)
     if stale:
         query += (("consistency", "stale"),)
-    return Call(operation, "GET", path, read, query=query, prefers_leader=not stale)
+    return Call(
+        operation, "GET", path, read, query, prefers_leader=not stale, is_joinable=is_joinable
+    )
 
 
 def put(
@@ -184,6 +196,7 @@ def put(
         value_fields(value, content_type) | lifetime_fields(ttl_s, lease),
         query=flag("previous", previous),
         headers=_conditions(if_revision, if_absent),
+        is_joinable=not previous,
         request_id=request_id,
     )
 
@@ -198,6 +211,7 @@ def delete(
         _read_written(key, previous=previous),
         query=flag("previous", previous),
         headers=_conditions(if_revision, if_absent=False),
+        is_joinable=not previous,
         request_id=request_id,
         on_error=_ignore_missing if missing_ok else None,
     )
@@ -207,7 +221,9 @@ def cas(key: str, old: object, new: object, *, request_id: str = "") -> Call[Wri
     """Build a compare-and-swap that sets ``key`` to ``new`` if its value is ``old``."""
     body = {"oldValue": Raw(json_text(old)), "newValue": Raw(json_text(new))}
     read = _read_written(key)
-    return write_call("cas", "PATCH", key_path(key), read, body, request_id=request_id)
+    return write_call(
+        "cas", "PATCH", key_path(key), read, body, request_id=request_id, is_joinable=True
+    )
 
 
 def increment(

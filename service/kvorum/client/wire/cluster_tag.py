@@ -96,6 +96,10 @@ class KnownCluster:
         """Return whether a request to ``endpoint`` might be served without a check of its tag."""
         return endpoint not in self._confirmed and bool(self.uid)
 
+    def is_confirmed(self, endpoint: str, tag: str) -> bool:
+        """Return whether ``endpoint`` has already led to the cluster with this, the known tag."""
+        return tag == self.tag and endpoint in self._confirmed
+
     def observe(self, endpoint: str, tag: str) -> Mismatch | None:
         """Learn from a node's tag, which is "" if it sent none. Return None to accept it."""
         if tag != self.tag or self.pinned_uid:

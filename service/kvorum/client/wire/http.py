@@ -18,7 +18,7 @@ from base64 import b64encode, urlsafe_b64decode
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -42,6 +42,7 @@ from kvorum.util.saved_text import with_home
 if TYPE_CHECKING:
     import httpx
     from opentelemetry.context import Context
+    from opentelemetry.propagators.textmap import TextMapPropagator
     from opentelemetry.trace import Tracer
 
 _log = logging.getLogger("kvorum.client")
@@ -185,11 +186,16 @@ def context_headers() -> tuple[tuple[str, str], ...]:
     """Return the W3C Trace Context headers of the current span, if there is one."""
     if "opentelemetry.trace" not in sys.modules:  # No span can exist.
         return ()
+    carrier: dict[str, str] = {}
+    _propagator().inject(carrier, _parent_context())
+    return tuple(carrier.items())
+
+
+@cache
+def _propagator() -> TextMapPropagator:
     from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator  # noqa: PLC0415  # optional
 
-    carrier: dict[str, str] = {}
-    TraceContextTextMapPropagator().inject(carrier, _parent_context())
-    return tuple(carrier.items())
+    return TraceContextTextMapPropagator()
 
 
 class WaitingCaller:
@@ -247,6 +253,11 @@ been received, which leaves the outcome of a write without a request ID unknown.
 """
 KEPT_IDLE_S = 600.0
 """The same for keep-alives, which are safe to retry. Nodes close it after 620 seconds."""
+FRESH_S = 0.001
+"""A connection that has received data this recently is not polled before a repeatable call.
+
+The poll would miss a close that is on its way anyway, and that takes about as long.
+"""
 _WITH_BODY = ("PATCH", "POST", "PUT")
 _RECONNECT_STATUSES = (421, 503, 504)
 """The node may be partitioned, or in another cluster.
@@ -325,6 +336,25 @@ def idle_limit_s(call: Call[Any]) -> float:
     return KEPT_IDLE_S if call.keeps_connection else IDLE_S
 
 
+class Deadline:
+    """The time at which an attempt ends unless the node sends something."""
+
+    __slots__ = ("_end_s", "_read_timeout_s", "at_s")
+
+    def __init__(self, step: Send, now_s: float) -> None:
+        self.at_s = now_s + step.read_timeout_s
+        self._read_timeout_s = step.read_timeout_s
+        self._end_s = now_s + step.total_s
+
+    def extend(self, now_s: float) -> None:
+        self.at_s = min(now_s + self._read_timeout_s, self._end_s)
+
+
+def needs_poll(call: Call[Any], idle_s: float) -> bool:
+    """Return whether to check that a connection is still open, before it carries a call."""
+    return idle_s >= FRESH_S or not call.is_repeatable
+
+
 def probe_for(step: Send, within_s: float) -> tuple[Send, bytes]:
     """Return an attempt and its request, which ask a server for its cluster without credentials."""
     probe = Send(step.endpoint, PROBE, within_s, within_s, within_s)
@@ -338,21 +368,31 @@ def cluster_tag_of(response: Response) -> str:
 def build_request(step: Send, default_headers: Query) -> bytes:
     """Serialise an attempt as an HTTP/1.1 request. Raise ``InvalidRequest`` for a bad header."""
     call = step.call
-    headers = (*default_headers, *call.header_list(), *step.headers, *context_headers())
     content = call.content or b""
+    headers = (
+        ("host", parse_origin(step.endpoint).name),
+        *default_headers,
+        *call.header_list(),
+        *step.headers,
+        *context_headers(),
+    )
     if content or call.method in _WITH_BODY:
         headers += (("content-length", str(len(content))),)
-    lines = [f"{call.method} {call.target} HTTP/1.1", f"host: {parse_origin(step.endpoint).name}"]
-    lines += [f"{name}: {value}" for name, value in headers]
-    head = "\r\n".join(lines) + "\r\n\r\n"
+    lines = "\r\n".join(map(": ".join, headers))
+    head = f"{call.method} {call.target} HTTP/1.1\r\n{lines}\r\n\r\n"
     try:
         encoded = head.encode("ascii")
     except UnicodeEncodeError as error:
         raise InvalidRequest(f"a header is not ASCII text: {error}") from error
-    breaks = len(lines) + 1
-    if (head.count("\r"), head.count("\n"), "\0" in head) != (breaks, breaks, False):
+    if len(encoded) - len(encoded.translate(None, b"\r\n\0")) != 2 * (len(headers) + 2):
         raise InvalidRequest("a header must not contain line breaks")
     return encoded + content
+
+
+@lru_cache(256)
+def _decoded_field(field: tuple[bytes, bytes]) -> tuple[str, str]:
+    """Decode a header. Most are the same in every response."""
+    return field[0].decode("latin-1").lower(), field[1].decode("latin-1")
 
 
 class ResponseReader:
@@ -360,10 +400,13 @@ class ResponseReader:
 
     With ``is_stream``, a response with status 200 is ready once its headers have arrived. Its body
     then has no size limit, because the caller removes it in parts with :meth:`take_body`.
+
+    Of a repeated header, the last value counts. The client reads no header that is a list.
     """
 
     __slots__ = (
         "_body",
+        "_fields",
         "_has_head",
         "_headers",
         "_is_stream",
@@ -374,9 +417,12 @@ class ResponseReader:
         "is_complete",
         "is_reusable",
         "is_streaming",
+        "on_header",
     )
 
     def __init__(self, *, is_stream: bool = False) -> None:
+        self._fields: dict[bytes, bytes] = {}
+        self.on_header = self._fields.__setitem__  # A method would be called for each header.
         self._parser = HttpResponseParser(self)
         self._is_stream = is_stream
         self._status = 0
@@ -397,9 +443,18 @@ class ResponseReader:
         Raises ``ConnectionError`` for invalid HTTP, and ``UnexpectedAnswer`` if the response is too
         large.
         """
+        if self.is_complete:
+            self.is_reusable = False
+            return
         if not self.has_started and data[:1] < b" ":
             raise NotHttpError
         self.has_started = True
+        self._feed(data)
+        if not self.is_streaming:
+            self._size_bytes += len(data)
+            check_response_size(self._size_bytes)
+
+    def _feed(self, data: bytes) -> None:
         try:
             self._parser.feed_data(data)
         except HttpParserCallbackError as error:  # Wraps, for example, KeyboardInterrupt.
@@ -409,9 +464,8 @@ class ResponseReader:
             if not self.is_complete:
                 raise ConnectionError(f"the response is not valid HTTP: {error}") from error
             self.is_reusable = False
-        if not self.is_streaming:
-            self._size_bytes += len(data)
-            check_response_size(self._size_bytes)
+        if self.is_complete:
+            del self._parser  # It refers to this object, so only a collection would free the two.
 
     def end(self) -> None:
         """Handle end of file. Raise ``ConnectionError`` if the response is incomplete."""
@@ -431,7 +485,7 @@ class ResponseReader:
     def take_body(self) -> bytes:
         """Remove and return the part of the body that has arrived."""
         body = b"".join(self._body)
-        self._body.clear()  # The parser refers to this object, so only a collection frees it.
+        self._body.clear()
         return body
 
     # --- httptools callbacks -----------------------------------------------------------------
@@ -440,16 +494,12 @@ class ResponseReader:
         if self.is_complete:
             self.is_reusable = False
 
-    def on_header(self, name: bytes, value: bytes) -> None:
+    def on_headers_complete(self) -> None:
         if self.is_complete:
             return
-        key, text = name.decode("latin-1").lower(), value.decode("latin-1")
-        former = self._headers.get(key)
-        self._headers[key] = text if former is None else f"{former}, {text}"
-
-    def on_headers_complete(self) -> None:
         self._has_head = True
-        if self._is_stream and not self.is_complete and self._parser.get_status_code() == 200:
+        self._headers = dict(map(_decoded_field, self._fields.items()))
+        if self._is_stream and self._parser.get_status_code() == 200:
             self._status = 200
             self.is_streaming = True
 
@@ -462,7 +512,7 @@ class ResponseReader:
             return
         status = self._parser.get_status_code()
         if status < 200:  # An interim response; the final one follows.
-            self._headers.clear()
+            self._fields.clear()
             self._has_head = False
             return
         self._status = status
@@ -562,17 +612,15 @@ class Identity:
             self._renew_at_s = max(self._renew_at_s, now_s + _RENEW_PAUSE_S)
         return self.headers
 
-    def is_renewed(self, headers: Query, reply: Response | NoResponse) -> bool:
+    def is_renewed(self, headers: Query) -> bool:
         """After a 401, try to renew the token. Return whether ``headers`` are now outdated."""
-        if self._renew_token is None or not isinstance(reply, Response) or reply.status != 401:
-            return False
         if self.headers == headers:
             self._renew()
         return self.headers != headers
 
-    def check_expiry(self, headers: Query, reply: Response | NoResponse) -> None:
+    def check_expiry(self, headers: Query, response: Response) -> None:
         """If the node says that ``headers`` expire soon, renew the token, or else warn once."""
-        left = reply.headers.get(_EXPIRES_IN) if isinstance(reply, Response) else None
+        left = response.headers.get(_EXPIRES_IN)
         if left is None or not left.isdecimal() or self.headers != headers:
             return
         if (now_s := time.monotonic()) >= self._reload_at_s:

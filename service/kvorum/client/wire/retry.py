@@ -22,7 +22,6 @@ rejection, and then retries at once.
 import json
 import math
 import re
-from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
@@ -142,6 +141,11 @@ class Router:
         ``failures`` counts the current call's failures per endpoint, and those with the fewest come
         first. Otherwise two endpoints that fail slowly could alternate and starve a third.
         """
+        if not failures:  # The usual case needs no list of candidates.
+            is_any = not (prefers_leader and self._leader_id)
+            best = self.current if is_any else self._endpoint_by_node.get(self._leader_id)
+            if best is not None and self._health[best].backoff_until_s <= now_s:
+                return Choice(best, 0.0)
         candidates = self._candidates(prefers_leader)
         candidates.sort(key=lambda endpoint: failures.get(endpoint, 0))
         for endpoint in candidates:
@@ -362,6 +366,9 @@ class Send(Struct, frozen=True):
 
     ``read_timeout_s`` limits the wait for the first byte and between reads. ``total_s`` limits the
     whole attempt. ``headers`` are sent in addition to the call's.
+
+    With ``may_join``, the call may share a request with others (:mod:`kvorum.client.wire.trips`).
+    The reply is then None if it had no effect, and has to be sent again by itself.
     """
 
     endpoint: str
@@ -370,6 +377,7 @@ class Send(Struct, frozen=True):
     read_timeout_s: float
     total_s: float
     headers: Query = ()
+    may_join: bool = False
 
 
 class Pause(Struct, frozen=True):
@@ -430,7 +438,7 @@ class _RetryState[T](Struct):
     router: Router
     clock: Callable[[], float]
     started_s: float
-    deadline_s: float
+    allowed_s: float
     tag: str  # The cluster that the attempts are meant for.
     after_index: int
     sent_s: float = 0.0  # When the last attempt was sent, by the outer clock.
@@ -440,7 +448,7 @@ class _RetryState[T](Struct):
     faults: int = 0
     reasons: dict[str, str] = field(default_factory=dict)
     causes: dict[str, Cause] = field(default_factory=dict)
-    failures: Counter[str] = field(default_factory=Counter)
+    failures: dict[str, int] = field(default_factory=dict)
     failed_permanently: set[str] = field(default_factory=set)  # endpoints
     foreign: dict[str, int] = field(default_factory=dict)  # Responses from other clusters.
     without_livez: set[str] = field(default_factory=set)  # endpoints
@@ -461,7 +469,8 @@ class _RetryState[T](Struct):
 
     def headers(self) -> Query:
         """Return the headers by which a node recognizes a misdirected or late attempt."""
-        self.refresh_tag()
+        if self.router.cluster.tag != self.tag:
+            self.refresh_tag()
         headers: Query = (("x-kvorum-cluster", self.tag),) if self.tag else ()
         if self.call.request_id:
             headers += (("x-kvorum-after-index", str(self.after_index)),)
@@ -486,7 +495,7 @@ class _RetryState[T](Struct):
     ) -> None:
         self.router.failed(endpoint, self.clock(), retry_after_s)
         self.reasons[endpoint], self.causes[endpoint] = reason, cause
-        self.failures[endpoint] += 1
+        self.failures[endpoint] = self.failures.get(endpoint, 0) + 1
         if is_unknown and not self.is_unknown:
             self.is_unknown = True
             if self.call.is_write:
@@ -567,57 +576,74 @@ def attempts[T](
     ``WriteCutOff`` if a write may have been applied.
     """
     allowed_s = (limits.timeout_s if timeout_s is None else timeout_s) + call.long_poll_s
-    started_s = clock()
-    deadline_s, cluster = started_s + allowed_s, router.cluster
-    state = _RetryState(
-        call, router, clock, started_s, deadline_s, cluster.tag, cluster.after_index
-    )
+    now_s, cluster, may_join = clock(), router.cluster, call.is_joinable
+    state = _RetryState(call, router, clock, now_s, allowed_s, cluster.tag, cluster.after_index)
     try:
-        return (yield from _attempts(state, limits, outer_clock))
+        while True:
+            step = _next_step(state, limits, now_s, outer_clock(), may_join=may_join)
+            reply = yield step
+            if isinstance(step, Send) and reply is not None:
+                if (response := _record_attempt(state, step, reply)) is not None:
+                    return _result(state, response)
+                _give_up_early(state, limits)
+            now_s, may_join = clock(), False
     except errors.ClientClosed as closed:
         raise state.cut_off(closed) from closed
 
 
-def _attempts[T](
-    state: _RetryState[T], limits: Limits, outer_clock: Callable[[], float]
-) -> Steps[T]:
-    call, router, clock = state.call, state.router, state.clock
-    halfway_s = (state.started_s + state.deadline_s - call.long_poll_s) / 2
-    while True:
-        left_s = min(state.deadline_s - clock(), state.retry_until_s - outer_clock())
-        choice = router.choose(clock(), prefers_leader=call.prefers_leader, failures=state.failures)
-        if left_s <= 0 or (choice.wait_s + ATTEMPT_S_MIN > left_s and state.attempts):
-            raise state.timed_out()
-        if choice.wait_s > 0 and (state.attempts or clock() + choice.wait_s < halfway_s):
-            yield Pause(choice.wait_s)
-            continue
-        state.attempts += 1
-        state.sent_s = outer_clock()
-        connect_s = min(limits.connect_s, left_s)
-        endpoint, is_probe = choice.endpoint, router.cluster.needs_probe(choice.endpoint)
-        sent, headers = state.probe(endpoint) if is_probe else (call, state.headers())
-        read_timeout_s = _read_timeout_s(sent, limits, left_s, len(router.endpoints))
-        total_s = max(read_timeout_s, left_s)
-        reply = yield Send(endpoint, sent, connect_s, read_timeout_s, total_s, headers)
-        assert reply is not None, "the reply to Send is never None"
-        if isinstance(reply, Response) or not reply.no_server:
-            router.was_reached = True
-        if isinstance(reply, NoResponse):
-            _record_failure(state, endpoint, replace(reply, was_sent=False) if is_probe else reply)
-        elif is_probe:
-            _record_probe(state, endpoint, reply)
-        elif _is_for_us(state, endpoint, reply) and _is_final(state, endpoint, reply):
-            return _result(state, reply)
-        have_all_failed = state.failed_permanently.issuperset(router.endpoints)
-        is_late = clock() - state.started_s >= limits.unreached_s
-        is_unreached = not router.was_reached and (have_all_failed or is_late)
-        is_round_over = len(state.reasons) == len(router.endpoints)
-        if (
-            is_unreached
-            or (limits.one_round and is_round_over)
-            or state.is_all_foreign(FOREIGN_MAX)
-        ):
-            raise state.timed_out()
+def _next_step(
+    state: _RetryState[Any], limits: Limits, now_s: float, outer_now_s: float, *, may_join: bool
+) -> Send | Pause:
+    """Choose the next attempt, or the pause before it. Raise if the call has no time left."""
+    call, router, passed_s = state.call, state.router, now_s - state.started_s
+    left_s = min(state.allowed_s - passed_s, state.retry_until_s - outer_now_s)
+    choice = router.choose(now_s, prefers_leader=call.prefers_leader, failures=state.failures)
+    if left_s <= 0 or (state.attempts and choice.wait_s + ATTEMPT_S_MIN > left_s):
+        raise state.timed_out()
+    if choice.wait_s > 0:
+        halfway_s = (state.allowed_s - call.long_poll_s) / 2
+        if state.attempts or passed_s + choice.wait_s < halfway_s:
+            return Pause(choice.wait_s)
+    state.sent_s, endpoint = outer_now_s, choice.endpoint
+    if router.cluster.needs_probe(endpoint):
+        sent, headers = state.probe(endpoint)
+        may_join = False
+    else:
+        sent, headers = call, state.headers()
+    connect_s = min(limits.connect_s, left_s)
+    read_timeout_s = _read_timeout_s(sent, limits, left_s, len(router.endpoints))
+    total_s = max(read_timeout_s, left_s)
+    return Send(endpoint, sent, connect_s, read_timeout_s, total_s, headers, may_join)
+
+
+def _record_attempt(
+    state: _RetryState[Any], step: Send, reply: Response | NoResponse
+) -> Response | None:
+    """Learn from the reply to an attempt, and return the response if it ends the call."""
+    endpoint, is_probe = step.endpoint, step.call is not state.call
+    state.attempts += 1
+    if isinstance(reply, NoResponse):
+        if not reply.no_server:
+            state.router.was_reached = True
+        _record_failure(state, endpoint, replace(reply, was_sent=False) if is_probe else reply)
+        return None
+    state.router.was_reached = True
+    if is_probe:
+        _record_probe(state, endpoint, reply)
+    elif _is_for_us(state, endpoint, reply) and _is_final(state, endpoint, reply):
+        return reply
+    return None
+
+
+def _give_up_early(state: _RetryState[Any], limits: Limits) -> None:
+    """Raise if further attempts are pointless, although the call has time left."""
+    router = state.router
+    have_all_failed = state.failed_permanently.issuperset(router.endpoints)
+    is_late = state.clock() - state.started_s >= limits.unreached_s
+    is_unreached = not router.was_reached and (have_all_failed or is_late)
+    is_round_over = len(state.reasons) == len(router.endpoints)
+    if is_unreached or (limits.one_round and is_round_over) or state.is_all_foreign(FOREIGN_MAX):
+        raise state.timed_out()
 
 
 def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: int) -> float:
@@ -625,9 +651,9 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
     if call.first_byte_s:
         return call.first_byte_s
     share_s = left_s
-    if call.is_repeatable and (endpoints > 1 or call.reconnects):
+    if (endpoints > 1 or call.reconnects) and call.is_repeatable:
         share_s = max(left_s / 2 + call.long_poll_s / 2, 1.0)
-    upload_s = len(call.content or b"") / SLOWEST_BYTES_S
+    upload_s = len(call.content or b"") // SLOWEST_BYTES_S
     return min(left_s, share_s, limits.attempt_s + call.long_poll_s + upload_s)
 
 
@@ -659,6 +685,8 @@ def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bo
     tag = response.headers.get("kvorum-cluster", "")
     if not tag and classify(response, is_write=False) is not RetryDecision.DONE:
         return True  # It may be from a proxy, and says nothing about the cluster.
+    if response.status == 200 and state.router.cluster.is_confirmed(endpoint, tag):
+        return True
     is_misdirected = response.status == 421 and bool(tag)
     # Only a write that was sent before any tag was known can have reached another cluster.
     is_unknown = state.call.is_write and not is_misdirected
@@ -686,8 +714,10 @@ def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bo
 def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
     """Record a response and return whether it ends the call. Raise if a retry cannot help."""
     _learn_leader(response, endpoint, state.router)
-    decision = classify(response, is_write=state.call.is_write)
-    if decision is RetryDecision.DONE:
+    if (
+        response.status == 200
+        or (decision := classify(response, is_write=state.call.is_write)) is RetryDecision.DONE
+    ):
         state.router.served(endpoint)
         return True
     problem = parse_problem(response)

@@ -11,7 +11,11 @@ from kvorum.telemetry.metrics.meters import ANONYMOUS_USER, PORT, Counts, Label,
 
 # --- HTTP ------------------------------------------------------------------------------------
 
-_ROUTE = Label("route", "the route template from `api/swagger.yaml`, else `other`")
+_ROUTE = Label(
+    "route",
+    "the route template from `api/swagger.yaml`, `/joined` for a request that carries several "
+    "calls, else `other`",
+)
 _METHOD = Label(
     "method", "`GET`, `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE`, `OPTIONS`, else `other`"
 )

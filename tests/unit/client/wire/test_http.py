@@ -58,7 +58,7 @@ def test_a_header_holds_one_line_of_ascii(value: str) -> None:
 
 @pytest.mark.parametrize(
     "part",
-    ["message_begin", "header", "headers_complete", "body", "message_complete"],
+    ["message_begin", "headers_complete", "body", "message_complete"],
 )
 def test_keyboard_interrupt_passes_through_the_response_parser(
     part: str, monkeypatch: pytest.MonkeyPatch

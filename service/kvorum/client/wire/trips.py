@@ -1,0 +1,93 @@
+"""The rules by which concurrent calls share a request, which is called a trip. No I/O.
+
+A call joins a trip only with its first attempt, and only if it is small and about one key. The trip
+carries the call's own HTTP request and response (:mod:`kvorum.schemas.joined`), so the call keeps
+its request ID, conditions, changeset, trace and error. Whatever a node does not serve in a trip is
+sent again by itself. So are all retries, which is why this module needs no retry rules.
+"""
+
+from collections.abc import Hashable, Sequence
+
+import msgspec
+from msgspec.structs import replace
+
+from kvorum.client.request import Call, Query, Response
+from kvorum.client.wire.http import ResponseReader
+from kvorum.client.wire.retry import NoResponse, Reply, RetryDecision, Send, classify
+from kvorum.schemas.joined import JOINED_ROUTE, JOINED_TYPE
+
+PAUSE_S_MIN = 0.1
+PAUSE_S_MAX = 60.0
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(list[bytes | None]).decode
+
+
+def kind_of(step: Send, default_headers: Query) -> Hashable:
+    """Return what the calls of one trip have in common.
+
+    Writes, linearizable reads and stale reads travel apart, because each kind can succeed while the
+    one before it waits. All calls of a trip have the same timeout, so the trip's is also theirs.
+    """
+    call = step.call
+    return step.endpoint, call.is_write, call.prefers_leader, step.total_s, default_headers
+
+
+def trip_step(first: Send, requests: Sequence[bytes]) -> Send:
+    """Return the attempt that carries ``requests``, of which the first belongs to ``first``."""
+    content = _encode(requests)
+    call = Call(
+        "trip", "POST", JOINED_ROUTE, lambda _: None, content=content, content_type=JOINED_TYPE
+    )
+    return replace(first, call=call)
+
+
+def replies_in(reply: Response | NoResponse, count: int, *, is_write: bool) -> list[Reply]:
+    """Split the reply to a trip into those to its calls. None means to send a call by itself."""
+    if isinstance(reply, NoResponse):
+        return [reply] * count
+    if reply.status != 200:  # Such as a 404 from a node or a proxy that does not know the route.
+        may_be_applied = is_write and classify(reply, is_write=True) is RetryDecision.UNSURE
+        return [reply if may_be_applied else None] * count
+    try:
+        return _split(reply, count)
+    except (msgspec.DecodeError, ConnectionError) as error:
+        return [NoResponse(f"the response is not valid: {error}", was_sent=True)] * count
+
+
+def _split(response: Response, count: int) -> list[Reply]:
+    parts = _decode(response.body)
+    if len(parts) != count:
+        raise ConnectionError(f"it has {len(parts)} parts instead of {count}")
+    return [None if raw is None else _parse(raw, response.endpoint) for raw in parts]
+
+
+def _parse(raw: bytes, endpoint: str) -> Response:
+    reader = ResponseReader()
+    reader.take(raw)
+    if not reader.is_complete:
+        raise ConnectionError("one of its parts is incomplete")
+    return reader.response(endpoint)
+
+
+class JoinPauses:
+    """The endpoints at which trips have been useless, so that calls go there singly for a while.
+
+    That happens with an older node, with a proxy that routes only keys, and with large values.
+    """
+
+    def __init__(self) -> None:
+        self._pauses: dict[str, tuple[float, float]] = {}  # The length and the end of each.
+
+    def is_paused(self, endpoint: str, now_s: float) -> bool:
+        return endpoint in self._pauses and now_s < self._pauses[endpoint][1]
+
+    def record(self, endpoint: str, replies: Sequence[Reply], now_s: float) -> None:
+        """End the pauses at an endpoint if most calls of a trip were served, or double them."""
+        served = sum(isinstance(reply, Response) and reply.status < 500 for reply in replies)
+        if 2 * served > len(replies):
+            self._pauses.pop(endpoint, None)
+        elif not self.is_paused(endpoint, now_s):  # Concurrent trips usually fail together.
+            last_s, _ = self._pauses.get(endpoint, (0.0, 0.0))
+            pause_s = min(max(2 * last_s, PAUSE_S_MIN), PAUSE_S_MAX)
+            self._pauses[endpoint] = pause_s, now_s + pause_s
