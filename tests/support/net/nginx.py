@@ -1,4 +1,4 @@
-"""nginx in front of a node, with the configuration that the manual shows."""
+"""nginx in front of a node, with the configuration that the manual shows, or with a test's."""
 
 import os
 import re
@@ -44,19 +44,27 @@ def _is_listening(port: int) -> bool:
 
 @contextmanager
 def nginx(node_address: str, directory: Path) -> Iterator[str]:
-    """Run nginx for the duration of the block, and yield the URL at which it serves the node."""
+    """Run nginx as the manual shows, and yield the URL at which it serves the node."""
+    port = free_port()
+    with running_nginx(_site(node_address, port, directory), port, directory):
+        yield f"https://{HOST}:{port}{PATH}"
+
+
+@contextmanager
+def running_nginx(site: str, port: int, directory: Path) -> Iterator[None]:
+    """Run nginx for the duration of the block. ``site`` configures it to listen on ``port``."""
     program = shutil.which("nginx", path=os.pathsep.join([os.environ["PATH"], *SYSTEM_DIRECTORIES]))
     assert program, "nginx is missing; run: make programs"
-    port, file = free_port(), directory / "nginx.conf"
+    file = directory / "nginx.conf"
     temporary = "".join(f"{name}_temp_path {name};\n" for name in _TEMPORARY_FILES)
     file.write_text(
         "daemon off; master_process off; pid nginx.pid; error_log stderr; events {}\n"
-        f"http {{\naccess_log off;\n{temporary}{_site(node_address, port, directory)}}}\n"
+        f"http {{\naccess_log off;\n{temporary}{site}}}\n"
     )
     with subprocess.Popen([program, "-e", "stderr", "-p", directory, "-c", file]) as process:
         try:
             eventually("nginx listens", lambda: process.poll() is not None or _is_listening(port))
             assert process.poll() is None, "nginx has rejected its configuration"
-            yield f"https://{HOST}:{port}{PATH}"
+            yield
         finally:
             process.kill()

@@ -1,0 +1,76 @@
+"""Concurrent calls work behind nginx, joined or not."""
+
+import asyncio
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from kvorum.client import AsyncClient, PermissionDenied
+from tests.support.net.nginx import running_nginx
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
+
+pytestmark = pytest.mark.deploy
+
+KEEP_ALIVE = 'proxy_http_version 1.1; proxy_set_header Connection "";'
+CALLS = 100
+
+
+@contextmanager
+def proxied(node: NodeProcess, directory: Path, options: str, other: str = "") -> Iterator[str]:
+    port = free_port()
+    site = f"""
+        upstream kvorum {{ server {node.environ["REST_ADDRESS"]}; keepalive 8; }}
+        server {{
+            listen 127.0.0.1:{port};
+            location / {{ proxy_pass http://kvorum; proxy_set_header Host $host; {options} }}
+            {other}
+        }}
+    """
+    with running_nginx(site, port, directory):
+        yield f"http://127.0.0.1:{port}"
+
+
+def trips(node: NodeProcess) -> int:
+    metrics = node.request("GET", "/metrics").text
+    return sum(map(int, re.findall(r'_total{.*route="/joined",status="200"} (\d+)', metrics)))
+
+
+@pytest.mark.parametrize(
+    ("options", "other", "is_joined"),
+    [
+        ("proxy_http_version 1.0;", "", True),
+        (KEEP_ALIVE, "", True),
+        (KEEP_ALIVE, "location = /joined { return 404; }", False),
+        (KEEP_ALIVE, "location = /joined { return 444; }", False),
+    ],
+    ids=["HTTP/1.0", "keep-alive", "rejected", "dropped"],
+)
+async def test_each_call_gets_its_own_result(
+    one_node: NodeProcess, tmp_path: Path, options: str, other: str, is_joined: bool
+) -> None:
+    keys, before = [f"nginx/{tmp_path.name}/{n}//ü" for n in range(CALLS)], trips(one_node)
+    with proxied(one_node, tmp_path, options, other) as url:
+        async with AsyncClient(url) as client:
+            await client.put("nginx/first", 0)
+            written = await asyncio.gather(*(client.put(key, key) for key in keys))
+            found = await asyncio.gather(*map(client.get, keys))
+    assert [(each.value, each.mod_revision, each.version) for each in found] == [
+        (key, each.revision, 1) for key, each in zip(keys, written, strict=True)
+    ]
+    assert (trips(one_node) > before) == is_joined
+
+
+async def test_a_forwarded_anonymous_caller_is_denied_each_call(
+    one_node: NodeProcess, tmp_path: Path
+) -> None:
+    options = KEEP_ALIVE + "proxy_set_header X-Forwarded-For 127.0.0.2;"
+    with proxied(one_node, tmp_path, options) as url:
+        async with AsyncClient(url) as client:
+            puts = (client.put("nginx/denied", number) for number in range(CALLS))
+            errors = await asyncio.gather(*puts, return_exceptions=True)
+    assert set(map(type, errors)) == {PermissionDenied}
+    assert one_node.request("GET", "/key/nginx/denied").status_code == 404
