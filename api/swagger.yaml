@@ -1286,7 +1286,7 @@ paths:
       - keys
       summary: List the changes of a range, with old and new values
       description: Returns writes and deletions, newest first, back to the last page's `oldestRevision`.
-        A page may examine 5,000 changes of other keys, so it can be empty and still have a `cursor`.
+        A page examines at most 5,000 changes, so it can be empty and still have a `cursor`.
       operationId: listChanges
       parameters:
       - name: key
@@ -1325,6 +1325,55 @@ paths:
           maximum: 9223372036854775807
           minimum: 1
           format: int64
+      - name: user
+        in: query
+        required: false
+        description: Return only the changes by this user.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: author
+        in: query
+        required: false
+        description: Return only the changes by this kind of author.
+        schema:
+          type:
+          - 'null'
+          - string
+          enum:
+          - user
+          - admin
+          - anonymous
+          - expiry
+          - null
+      - name: message
+        in: query
+        required: false
+        description: Return only the changes whose message contains this text, regardless of case.
+        example: deploy
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: sinceMs
+        in: query
+        required: false
+        description: Return only the changes at or after this Unix time in milliseconds.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          format: int64
+      - name: untilMs
+        in: query
+        required: false
+        description: Return only the changes at or before this Unix time in milliseconds.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          format: int64
       - name: limit
         in: query
         required: false
@@ -1338,7 +1387,7 @@ paths:
       - name: cursor
         in: query
         required: false
-        description: The `cursor` of the previous page. Select the same keys again.
+        description: The `cursor` of the previous page. Repeat its selection and filters.
         schema:
           type: string
       - name: preview
@@ -1439,6 +1488,227 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /history/changesets:
+    get:
+      tags:
+      - keys
+      summary: List the changesets of a range, with their totals
+      description: Returns each changeset that has a matching change, newest first. Its totals count all
+        of its changes in the range. kvorum's own keys, such as those of locks, count only if the range
+        starts among them. A page examines at most 5,000 changes, so it can be empty and still have a
+        `cursor`.
+      operationId: listChangesets
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: changeset
+        in: query
+        required: false
+        description: Return only the changes of this changeset. Without a selection of keys, those that
+          the caller may not read are omitted.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
+      - name: user
+        in: query
+        required: false
+        description: Return only the changes by this user.
+        example: ann
+        schema:
+          type: string
+          minLength: 1
+      - name: author
+        in: query
+        required: false
+        description: Return only the changes by this kind of author.
+        schema:
+          type:
+          - 'null'
+          - string
+          enum:
+          - user
+          - admin
+          - anonymous
+          - expiry
+          - null
+      - name: message
+        in: query
+        required: false
+        description: Return only the changes whose message contains this text, regardless of case.
+        example: deploy
+        schema:
+          type: string
+          maxLength: 256
+          minLength: 1
+      - name: sinceMs
+        in: query
+        required: false
+        description: Return only the changes at or after this Unix time in milliseconds.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          format: int64
+      - name: untilMs
+        in: query
+        required: false
+        description: Return only the changes at or before this Unix time in milliseconds.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          format: int64
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous page. Repeat its selection and filters.
+        schema:
+          type: string
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A page of changesets, ordered by `firstChange`, newest first.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChangesetsAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                revision: 42
+                oldestRevision: 7
+                oldestTimeMs: 1795357869000
+                retention:
+                  prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                retainedPrefixes:
+                - text
+                items:
+                - changeset: 40
+                  timeMs: 1795444269000
+                  author: user
+                  user: ann
+                  message: deploy 1a2b
+                  added: 2
+                  changed: 1
+                  deleted: 0
+                  unchanged: 0
+                  complete: true
+                  firstChange:
+                    revision: 42
+                    key: colour
+                    old:
+                      key: colour
+                      value:
+                        colour: green
+                      createRevision: 7
+                      modRevision: 42
+                      version: 3
+                    new:
+                      key: colour
+                      value:
+                        colour: green
+                      createRevision: 7
+                      modRevision: 42
+                      version: 3
+                    unchanged: true
+                    timeMs: 1795444269000
+                    author: user
+                    user: ann
+                    changeset: 40
+                    message: deploy 1a2b
+                    ageMs: 120000
+                    ageMaxMs: 120000
+                oldestAgeMs: 86400000
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /history/keys:
     get:
       tags:
@@ -1497,7 +1767,7 @@ paths:
       - name: cursor
         in: query
         required: false
-        description: The `cursor` of the previous page. Select the same keys again.
+        description: The `cursor` of the previous page. Repeat its selection and filters.
         schema:
           type: string
       - name: preview
@@ -6819,6 +7089,198 @@ components:
       - requestId
       - revision
       - changed
+    ChangesetItem:
+      title: ChangesetItem
+      description: 'A changeset, with the totals of its changes to the selected keys.
+
+
+        `firstChange` is from its oldest revision that matches the filters, and so is the time.'
+      type: object
+      properties:
+        changeset:
+          description: The revision at which the changeset starts.
+          examples:
+          - 40
+          type: integer
+          format: int64
+        timeMs:
+          description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
+            is older than the history, or was made below format level 10.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        author:
+          description: '`user`, `admin` (a node''s admin socket), `anonymous`, or `expiry` (of a lease
+            or a TTL). Null if `timeMs` is.'
+          examples:
+          - user
+          anyOf:
+          - type: string
+          - type: 'null'
+        user:
+          description: The name of the user, if `author` is `user`.
+          examples:
+          - ann
+          anyOf:
+          - type: string
+          - type: 'null'
+        message:
+          description: The message of the changeset, if it has one.
+          examples:
+          - deploy 1a2b
+          anyOf:
+          - type: string
+          - type: 'null'
+        added:
+          description: The writes that created a key.
+          examples:
+          - 2
+          type: integer
+          format: int64
+        changed:
+          description: The writes that changed a value or a content type.
+          examples:
+          - 1
+          type: integer
+          format: int64
+        deleted:
+          description: The deletions.
+          examples:
+          - 0
+          type: integer
+          format: int64
+        unchanged:
+          description: The writes of the value that a key had.
+          examples:
+          - 0
+          type: integer
+          format: int64
+        complete:
+          description: False if its start is compacted, so the totals may be short.
+          type: boolean
+        firstChange:
+          $ref: '#/components/schemas/KeyChange'
+      required:
+      - changeset
+      - timeMs
+      - author
+      - user
+      - message
+      - added
+      - changed
+      - deleted
+      - unchanged
+      - complete
+      - firstChange
+    ChangesetsAnswer:
+      title: ChangesetsAnswer
+      description: A page of changesets, ordered by `firstChange`, newest first.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        oldestRevision:
+          description: The history has all changes after this revision.
+          examples:
+          - 7
+          type: integer
+          format: int64
+        oldestTimeMs:
+          description: Unix time from which the history is complete, if known.
+          examples:
+          - 1795357869000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        retention:
+          description: The declaration that contains all selected keys, if any.
+          anyOf:
+          - $ref: '#/components/schemas/RetentionItem'
+          - type: 'null'
+        retainedPrefixes:
+          description: Declarations that contain only some selected keys. Their history may be longer.
+          type: array
+          items:
+            type: string
+        lastContactMs:
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
+          examples:
+          - 12
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        behindMs:
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
+            node has not caught up since it started.'
+          examples:
+          - 15
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        appliedIndex:
+          description: 'Stale reads: last log index applied on this node.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        commitIndex:
+          description: 'Stale reads: last log index known to be committed.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/ChangesetItem'
+        cursor:
+          description: Start of the next page, if any.
+          examples:
+          - '17.0'
+          type: string
+        oldestAgeMs:
+          description: The history reaches back at least this far.
+          examples:
+          - 86400000
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - revision
+      - oldestRevision
+      - oldestTimeMs
+      - retention
+      - retainedPrefixes
+      - items
+      - oldestAgeMs
     ClaimItem:
       title: ClaimItem
       description: A holder, waiter, leader or candidate.

@@ -110,6 +110,7 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listKeys (search)", "/keys?prefix=keys/&contains=absent", SOME)
     yield Operation("keyHistory", lambda n: Rest("GET", f"/history?key={key(n)}"))
     yield _get("listChanges", "/history/changes?prefix=keys/&limit=1000", SOME)
+    yield _get("listChangesets", "/history/changesets?prefix=keys/&limit=1000", SOME)
     # The revisions of this cluster are not known here. ``bench.scale.retention`` reads full pages.
     yield _get("listPastKeys (compacted)", "/history/keys?revision=1", errors=("410",))
     yield _fixed("setRetention", Rest("PUT", "/retention?prefix=batch/", {"bytesMax": 16 << 20}))

@@ -21,6 +21,7 @@ test("more than fifty changes per second are counted by key, and none is lost", 
   equal(sizeOf(entries), 242);
   const [top] = entries;
   equal(top && "keys" in top && top.keys.get("k0"), 70);
+  deepEqual(top && "keys" in top && [top.firstRevision, top.revision], [40, 249]);
   equal(entries.length, 33, "one summary, the thirty before it, and the first two");
 });
 

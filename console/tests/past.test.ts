@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { authorOf, reachText, retentionCommand } from "../src/keys/past.ts";
+import { authorOf, filterQuery, reachText, retentionCommand } from "../src/keys/past.ts";
 
 test("an author is named only if it was recorded", () => {
   deepEqual([{ author: "user", user: "ann" } as const, { author: "expiry" } as const, { author: null }, {}].map(authorOf), [
@@ -27,4 +27,13 @@ test("retention is advised only where it can be declared", () => {
   for (const other of [{ oldestRevision: 0 }, { retention: { prefix: "a/" } }, { retainedPrefixes: ["a/b/"] }]) {
     equal(retentionCommand("a/", { ...compacted, ...other }), "");
   }
+});
+
+test("the fields of a search become the parameters of the node", () => {
+  const given = (fields: Parameters<typeof filterQuery>[0]): unknown => JSON.parse(JSON.stringify(filterQuery(fields)));
+  deepEqual(given({ message: " ", author: "", changeset: "", since: "", until: "" }), {});
+  deepEqual(given({ author: " ann ", changeset: "2\u202f046" }), { user: "ann", changeset: "2046" });
+  deepEqual(given({ author: "(expired)" }), { author: "expiry" });
+  const sinceMs = new Date(2026, 10, 23, 14, 30).getTime();
+  deepEqual(given({ since: "2026-11-23T14:30", until: "2026-11-23T14:30" }), { sinceMs, untilMs: sinceMs + 59_999 });
 });

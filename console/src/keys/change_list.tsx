@@ -40,11 +40,13 @@ interface ListProperties<T> {
   items: T[];
   /** The number of further keys, which were only counted. */
   unlisted?: number;
+  /** Show all items, because the caller loads them in pages. */
+  isPaged?: boolean;
   children: (item: T) => ComponentChildren;
 }
 
-function List<T>({ items, unlisted = 0, children }: ListProperties<T>) {
-  const shown = useSignal(SHOWN_FIRST);
+function List<T>({ items, unlisted = 0, isPaged = false, children }: ListProperties<T>) {
+  const shown = useSignal(isPaged ? Infinity : SHOWN_FIRST);
   const hidden = items.length - shown.value;
   return (
     <div>
@@ -63,9 +65,9 @@ function List<T>({ items, unlisted = 0, children }: ListProperties<T>) {
   );
 }
 
-export function ChangeList({ changes, unlisted = 0 }: { changes: KeyChange[]; unlisted?: number }) {
+export function ChangeList({ changes, unlisted = 0, isPaged = false }: { changes: KeyChange[]; unlisted?: number; isPaged?: boolean }) {
   return (
-    <List items={changes} unlisted={unlisted}>
+    <List items={changes} unlisted={unlisted} isPaged={isPaged}>
       {(change) => (
         <>
           {isEffective(change) ? <span class={`is-${kindOf(change)}`}>{kindOf(change)}</span> : <span class="muted">unchanged</span>}

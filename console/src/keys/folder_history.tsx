@@ -1,92 +1,128 @@
-/** The changesets of a folder and its subfolders, newest first. Each can be reverted. */
+/** The changesets of a folder and its subfolders, newest first. The node filters and counts them. */
 
-import { signal, useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useSignal } from "@preact/signals";
+import { useEffect, useId, useMemo } from "preact/hooks";
 
-import { text as ask } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
-import { count, folderName, timeOfAge, visibleValue } from "../format.ts";
-import { parse } from "../json_text.ts";
+import { count, folderName, plural, timeOfAge, visibleValue } from "../format.ts";
+import { child, type Node } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { below, may, mayWriteBelow } from "../session.ts";
-import { consistency } from "../status.ts";
-import { failure } from "../texts.ts";
 import { Revert, RevertButton } from "./bulk.tsx";
 import { ChangeList } from "./change_list.tsx";
-import { changeOf, type KeyChange } from "./changes.ts";
+import { changeOf, type Counts, type KeyChange, summary, totalOf } from "./changes.ts";
 import { Command } from "./command.tsx";
 import { rollbackWords } from "./commands.ts";
-import { isInternal } from "./internal.ts";
-import { elementsOf } from "./item.ts";
-import { originOf, type Reach, type Stamp } from "./past.ts";
+import { AUTHOR_KINDS, type FilterFields, filterQuery, originOf, type Stamp } from "./past.ts";
+import { PastChanges } from "./past_changes.tsx";
+import { PastPages } from "./past_pages.ts";
 import { ReachNote } from "./reach_note.tsx";
 
-const PAGE = 500;
-/** Pages can be short or empty, so they are read until they have this many changes. */
-const CHANGES_MIN = 20;
+const PAGE = 20;
 
-interface Listed extends Stamp {
-  key: string;
+interface Listed extends Stamp, Counts {
   changeset: number;
   message: string | null;
-  ageMs: number;
-  ageMaxMs: number | null;
+  unchanged: number;
+  complete: boolean;
+  firstChange: { ageMs: number; ageMaxMs: number | null };
 }
 
-interface Changeset {
-  /** When its last change was made, and by whom if that is known. */
+interface Changeset extends Listed {
+  /** When it was made, and by whom if that is known. */
   origin: string;
-  message: string | null;
-  changes: KeyChange[];
+  change: KeyChange;
 }
 
-class Changesets {
-  /** The changesets by number, in the order of their last changes. */
-  readonly found = signal(new Map<number, Changeset>());
-  readonly reach = signal<Reach | null>(null);
-  readonly cursor = signal<string | undefined>(undefined);
-  readonly isLoading = signal(true);
-  readonly problem = signal("");
-  readonly closed = new AbortController();
-  private readonly prefix: string;
+function changesetOf(listed: Listed, node: Node, source: string): Changeset {
+  const { ageMs, ageMaxMs } = listed.firstChange;
+  const origin = originOf(listed) || timeOfAge(Date.now(), ageMs, ageMaxMs);
+  return { ...listed, origin, change: changeOf(child(node, "firstChange")!, source) };
+}
 
-  constructor(prefix: string) {
-    this.prefix = prefix;
-  }
+function Filters({ onSearch }: { onSearch: (fields: FilterFields) => void }) {
+  const kinds = useId();
+  return (
+    <form
+      class="history-filters"
+      onSubmit={(event) => {
+        event.preventDefault();
+        onSearch(Object.fromEntries(new FormData(event.currentTarget)));
+      }}
+      onReset={() => onSearch({})}
+    >
+      <label class="field">
+        Message
+        <input name="message" maxLength={256} placeholder="any part of it" autocomplete="off" />
+      </label>
+      <label class="field">
+        Author
+        <input name="author" list={kinds} placeholder="user name" autocomplete="off" autocapitalize="off" />
+      </label>
+      <datalist id={kinds}>
+        {[...AUTHOR_KINDS.keys()].map((name) => (
+          <option key={name} value={name} />
+        ))}
+      </datalist>
+      <label class="field">
+        Changeset
+        <input name="changeset" inputMode="numeric" pattern="\s*[1-9][\d\s]*" title="The number of a changeset" placeholder="number" autocomplete="off" />
+      </label>
+      <label class="field">
+        From
+        <input name="since" type="datetime-local" />
+      </label>
+      <label class="field">
+        Until
+        <input name="until" type="datetime-local" />
+      </label>
+      <div class="buttons">
+        <button class="main">Search</button>
+        <button type="reset">Clear</button>
+      </div>
+    </form>
+  );
+}
 
-  async loadMore(): Promise<void> {
-    this.isLoading.value = true;
-    this.problem.value = "";
-    try {
-      let changes = 0;
-      do changes += await this.loadPage();
-      while (this.cursor.value && changes < CHANGES_MIN);
-    } catch (error) {
-      this.problem.value = failure(error);
-    }
-    this.isLoading.value = false;
-  }
+/** Show the only change of a changeset, or else its totals, which open its changes. */
+function Changes({ prefix, item }: { prefix: string; item: Changeset }) {
+  const isOpen = useSignal(false);
+  if (totalOf(item) + item.unchanged === 1) return <ChangeList changes={[item.change]} />;
+  const totals = [summary(item), item.unchanged && `${plural(item.unchanged, "key", "keys")} unchanged`];
+  return (
+    <div>
+      {totals.filter(Boolean).join(", ")}.{" "}
+      <button type="button" class="link" aria-expanded={isOpen.value} onClick={() => (isOpen.value = !isOpen.value)}>
+        {isOpen.value ? "Hide" : "Show"} the changes
+      </button>
+      {isOpen.value && <PastChanges selection={{ prefix, changeset: item.changeset }} firstRevision={item.changeset} />}
+    </div>
+  );
+}
 
-  /** Load the next page, and return the number of changes that it adds. */
-  private async loadPage(): Promise<number> {
-    const query = { prefix: this.prefix, limit: PAGE, cursor: this.cursor.value, ...consistency() };
-    const source = await ask("GET", "history/changes", { query, signal: this.closed.signal });
-    const { items, cursor, ...reach } = JSON.parse(source) as Reach & { items: Listed[]; cursor?: string };
-    const nodes = elementsOf(parse(source), "items");
-    const found = new Map(this.found.value);
-    let added = 0;
-    for (const [index, item] of items.entries()) {
-      if (isInternal(item.key) && !isInternal(this.prefix)) continue;
-      const origin = originOf(item) || timeOfAge(Date.now(), item.ageMs, item.ageMaxMs);
-      if (!found.has(item.changeset)) found.set(item.changeset, { origin, message: item.message, changes: [] });
-      found.get(item.changeset)!.changes.push(changeOf(nodes[index]!, source));
-      added += 1;
-    }
-    this.found.value = found;
-    this.cursor.value = cursor;
-    this.reach.value = reach;
-    return added;
-  }
+function Row({ prefix, item, onRevert }: { prefix: string; item: Changeset; onRevert: () => void }) {
+  const { changeset, message } = item;
+  const hasRollback = useSignal(false);
+  return (
+    <div class="changeset">
+      <h3>{`Changeset ${count(changeset)}`}</h3>
+      <span class="muted">{item.origin}</span>
+      {!item.complete && <span class="muted">incomplete: its start is compacted</span>}
+      {mayWriteBelow(prefix) && <RevertButton onClick={onRevert} />}
+      {may("both", below(prefix)) && changeset > 1 && (
+        <button type="button" class="link" aria-expanded={hasRollback.value} onClick={() => (hasRollback.value = !hasRollback.value)}>
+          Roll back to before this…
+        </button>
+      )}
+      {message && <bdi class="quoted">{visibleValue(message)}</bdi>}
+      {hasRollback.value && (
+        <Command name="rollback" words={rollbackWords(prefix, changeset - 1)}>
+          This command also takes back all later changes to {folderName(prefix)}. It lists those of other users first, and asks.
+        </Command>
+      )}
+      <Changes prefix={prefix} item={item} />
+    </div>
+  );
 }
 
 interface Properties {
@@ -95,48 +131,39 @@ interface Properties {
 }
 
 export function FolderHistory({ prefix, onClose }: Properties) {
-  const changesets = useSignal(new Changesets(prefix)).value;
+  const filters = useSignal(filterQuery({}));
+  const pages = useMemo(() => new PastPages("history/changesets", { prefix, ...filters.value }, changesetOf), [filters.value]);
   const reverted = useSignal(0);
-  /** The changeset below which the rollback command is shown. */
-  const rolledBack = useSignal(0);
   useEffect(() => {
-    void changesets.loadMore();
-    return () => changesets.closed.abort();
-  }, []);
+    void pages.load(PAGE);
+    return () => pages.stop();
+  }, [pages]);
   if (reverted.value) return <Revert changeset={reverted.value} onClose={onClose} />;
 
-  const reach = changesets.reach.value;
-  const isEmpty = !changesets.found.value.size && !changesets.cursor.value;
+  const page = pages.page.value;
+  const isLoading = pages.isLoading.value;
+  const isFiltered = Object.values(filters.value).some(Boolean);
+  const isEmpty = page && !pages.items.value.length && !pages.nextRevision;
   return (
     <Dialog title={`History of ${folderName(prefix)}`} isWide onClose={onClose}>
-      {reach && <ReachNote folder={prefix} reach={reach} more={isEmpty ? "It has no changes to this folder." : ""} />}
-      {[...changesets.found.value].map(([number, { origin, message, changes }]) => (
-        <div key={number} class="changeset">
-          <h3>{`Changeset ${count(number)}`}</h3>
-          <span class="muted">{origin}</span>
-          {number <= (reach?.oldestRevision ?? 0) && <span class="muted">incomplete: its start is compacted</span>}
-          {mayWriteBelow(prefix) && <RevertButton onClick={() => (reverted.value = number)} />}
-          {may("both", below(prefix)) && number > 1 && (
-            <button type="button" class="link" aria-expanded={rolledBack.value === number} onClick={() => (rolledBack.value = number)}>
-              Roll back to before this…
-            </button>
-          )}
-          {message && <bdi class="quoted">{visibleValue(message)}</bdi>}
-          {rolledBack.value === number && (
-            <Command name="rollback" words={rollbackWords(prefix, number - 1)}>
-              This command also takes back all later changes to {folderName(prefix)}. It lists those of other users first, and asks.
-            </Command>
-          )}
-          <ChangeList changes={[...changes]} />
-        </div>
+      <Filters onSearch={(fields) => (filters.value = filterQuery(fields))} />
+      {page && !filters.value.changeset && (
+        <ReachNote folder={prefix} reach={page} more={isEmpty && !isFiltered ? "It has no changes to this folder." : ""} />
+      )}
+      {pages.items.value.map((item) => (
+        <Row key={item.changeset} prefix={prefix} item={item} onRevert={() => (reverted.value = item.changeset)} />
       ))}
-      {changesets.cursor.value && <p class="muted">Older changes are not loaded yet. They may belong to these changesets.</p>}
-      {changesets.isLoading.value && <p role="status">Loading…</p>}
-      <Problem text={changesets.problem.value} />
+      {isEmpty && isFiltered && <p role="status">No changeset of this folder matches.</p>}
+      {isLoading && (
+        <p role="status">
+          {page ? `Searching… ${plural(pages.nextRevision - page.oldestRevision, "revision", "revisions")} left.` : "Loading…"}
+        </p>
+      )}
+      <Problem text={pages.problem.value} />
       <div class="buttons pinned">
-        {changesets.cursor.value && (
-          <button type="button" disabled={changesets.isLoading.value} onClick={() => void changesets.loadMore()}>
-            Show older changes
+        {pages.nextRevision > 0 && (
+          <button type="button" onClick={() => (isLoading ? pages.stop() : void pages.load(PAGE))}>
+            {isLoading ? "Stop" : "Show older changesets"}
           </button>
         )}
         <button type="button" onClick={onClose}>

@@ -22,6 +22,32 @@ export function authorOf({ author, user }: Stamp): string {
 /** Return the time and the author of a change, or "" if they are unknown. */
 export const originOf = (stamp: Stamp): string => (stamp.timeMs ? `${stampTime(stamp.timeMs)} ${authorOf(stamp)}` : "");
 
+/** The kinds of authors that are not users, by the names that `kvorum history` gives them. */
+export const AUTHOR_KINDS = new Map([
+  ["(anonymous)", "anonymous"],
+  ["(admin socket)", "admin"],
+  ["(expired)", "expiry"],
+]);
+
+/** The texts of the fields that filter a history. Times are local, as in "2026-11-23T14:30". */
+export type FilterFields = Partial<Record<"message" | "author" | "changeset" | "since" | "until", string>>;
+
+const MINUTE_MS = 60_000;
+
+/** Convert the fields to query parameters. The period includes all of its last minute. */
+export function filterQuery({ message, author = "", changeset, since, until }: FilterFields) {
+  const kind = AUTHOR_KINDS.get(author.trim());
+  const unixMs = (time: string): number => Math.max(0, new Date(time).getTime());
+  return {
+    message: message?.trim() || undefined,
+    author: kind,
+    user: (!kind && author.trim()) || undefined,
+    changeset: changeset?.replace(/\s/g, "") || undefined, // Numbers are shown in groups of digits.
+    sinceMs: since ? unixMs(since) : undefined,
+    untilMs: until ? unixMs(until) + MINUTE_MS - 1 : undefined,
+  };
+}
+
 /** The start of a history. */
 export interface Reach {
   oldestRevision: number;

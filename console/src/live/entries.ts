@@ -13,6 +13,8 @@ export interface Single {
 export interface Several {
   id: string;
   at: number;
+  /** The revisions of its oldest and its newest change. */
+  firstRevision: number;
   revision: number;
   counts: Record<Change["type"], number>;
   /** The number of changes of each of the first {@link KEYS_MAX} keys. */
@@ -63,7 +65,8 @@ export function gather(entries: Entry[], changes: Change[], now: number): Entry[
     counts[type] += 1;
     if (keys.size < KEYS_MAX || keys.has(key)) keys.set(key, (keys.get(key) ?? 0) + 1);
   }
-  const counted: Several = { id: joined?.id ?? `many ${last.revision}`, at: now, revision: last.revision, counts, keys };
+  const firstRevision = joined?.firstRevision ?? changes[0]!.revision;
+  const counted: Several = { id: joined?.id ?? `many ${last.revision}`, at: now, firstRevision, revision: last.revision, counts, keys };
   return [counted, ...entries.slice(joined ? 1 : 0)].slice(0, KEPT);
 }
 

@@ -3,10 +3,12 @@
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 
+import { Dialog } from "../dialog.tsx";
 import { Differences, type Text } from "../differences.tsx";
 import { clock, commonPrefix, count, plural, visible } from "../format.ts";
 import { folderOf } from "../keys/create.tsx";
 import { FolderHistory } from "../keys/folder_history.tsx";
+import { PastChanges } from "../keys/past_changes.tsx";
 import { inLive, Places } from "../places.tsx";
 import { go, route, to } from "../route.ts";
 import { below, may } from "../session.ts";
@@ -98,9 +100,31 @@ function scopeOf({ keys }: Several): string {
   return folder.startsWith(prefix) ? folder : prefix;
 }
 
-type OnHistory = (prefix: string) => void;
+type OnOpen = (entry: Several) => void;
 
-function Many({ entry, onHistory }: { entry: Several; onHistory: OnHistory }) {
+/** The changes of a summary as it was when it was opened, and the way to their changesets. */
+function Opened({ entry, onClose }: { entry: Several; onClose: () => void }) {
+  const { firstRevision, revision } = entry;
+  const prefix = scopeOf(entry);
+  const isHistory = useSignal(false);
+  if (isHistory.value) return <FolderHistory prefix={prefix} onClose={onClose} />;
+  const revisions = firstRevision < revision ? `revisions ${count(firstRevision)} to` : "revision";
+  return (
+    <Dialog title={`Changes of ${revisions} ${count(revision)}`} isWide onClose={onClose}>
+      <PastChanges selection={{ prefix }} firstRevision={firstRevision} lastRevision={revision} />
+      <div class="buttons pinned">
+        <button type="button" onClick={() => (isHistory.value = true)}>
+          History…
+        </button>
+        <button type="button" onClick={onClose}>
+          Close
+        </button>
+      </div>
+    </Dialog>
+  );
+}
+
+function Many({ entry, onOpen }: { entry: Several; onOpen: OnOpen }) {
   const keys = [...entry.keys].sort((a, b) => b[1] - a[1]);
   const counts = TYPES.filter((type) => entry.counts[type]).map((type) => plural(entry.counts[type], type, `${type}s`));
   return (
@@ -119,8 +143,8 @@ function Many({ entry, onHistory }: { entry: Several; onHistory: OnHistory }) {
             {count(times)}×{" "}
           </span>
         ))}
-        <button type="button" class="link" onClick={() => onHistory(scopeOf(entry))}>
-          History…
+        <button type="button" class="link" onClick={() => onOpen(entry)}>
+          Show the changes…
         </button>
       </div>
     </li>
@@ -141,9 +165,9 @@ function Skipped({ gap }: { gap: Gap }) {
   );
 }
 
-function Row({ entry, onHistory }: { entry: Entry; onHistory: OnHistory }) {
+function Row({ entry, onOpen }: { entry: Entry; onOpen: OnOpen }) {
   if ("change" in entry) return <One change={entry.change} at={entry.at} />;
-  return "keys" in entry ? <Many entry={entry} onHistory={onHistory} /> : <Skipped gap={entry} />;
+  return "keys" in entry ? <Many entry={entry} onOpen={onOpen} /> : <Skipped gap={entry} />;
 }
 
 function emptyText(changes: Changes, prefix: string): string {
@@ -210,8 +234,7 @@ function Live() {
   const { prefix = "" } = query;
   const changes = useMemo(() => new Changes(), [prefix]);
   const isAll = useSignal(false);
-  /** The prefix whose history is open. */
-  const history = useSignal<string | null>(null);
+  const opened = useSignal<Several | null>(null);
   useEffect(
     () =>
       follow(
@@ -241,10 +264,10 @@ function Live() {
       {entries.length === 0 && <p class="empty">{emptyText(changes, prefix)}</p>}
       <ol class="changes">
         {shown.map((entry) => (
-          <Row key={entry.id} entry={entry} onHistory={(folder) => (history.value = folder)} />
+          <Row key={entry.id} entry={entry} onOpen={(several) => (opened.value = several)} />
         ))}
       </ol>
-      {history.value !== null && <FolderHistory prefix={history.value} onClose={() => (history.value = null)} />}
+      {opened.value && <Opened entry={opened.value} onClose={() => (opened.value = null)} />}
       {shown.length === entries.length && changes.entries.value.length === KEPT && (
         <p class="more muted">Only the newest {count(KEPT)} rows are kept.</p>
       )}

@@ -11,18 +11,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from kvorum.bulk.formats.entries import (
-    INCOMPLETE,
-    INTERNAL_PREFIXES,
-    LOCK_PREFIXES,
-    Skipped,
-    is_internal,
-)
+from kvorum.bulk.formats.entries import INCOMPLETE, Skipped
 from kvorum.bulk.formats.writers import delete_line, lines_of
 from kvorum.bulk.recovery.merging import Transition
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
 from kvorum.schemas.lease_ids import is_lock_entry
+from kvorum.schemas.own_keys import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
 from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written

@@ -6,10 +6,8 @@ A selection has either ``names``, or else ``bounds`` for the client's calls that
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypedDict
 
-from kvorum.bulk.formats.entries import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
+from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 from kvorum.util.text import printable
-
-_NOT_SETTINGS = (*INTERNAL_PREFIXES, *LOCK_PREFIXES)
 
 
 class Bounds(TypedDict, total=False):
@@ -34,14 +32,14 @@ class Scope(NamedTuple):
 
     def covers(self, key: str) -> bool:
         """Return whether a key is selected. kvorum's own keys must be selected explicitly."""
-        if _is_own(key) and not self.name.startswith(_NOT_SETTINGS):
+        if is_own(key) and not self.name.startswith(OWN_PREFIXES):
             return False
         return key.startswith(self.name) if self.is_prefix else key == self.name
 
     @property
     def overlaps_own_keys(self) -> bool:
         """Whether a prefix of this name would share keys with kvorum's own prefixes."""
-        return any(own.startswith(self.name) or self.name.startswith(own) for own in _NOT_SETTINGS)
+        return any(own.startswith(self.name) or self.name.startswith(own) for own in OWN_PREFIXES)
 
     def __str__(self) -> str:
         return printable(self.name) or "the store"
@@ -69,7 +67,7 @@ class Span(NamedTuple):
     def covers(self, key: str) -> bool:
         """Return whether a key is selected. kvorum's own keys must be selected explicitly."""
         start = self.start or ""
-        if _is_own(key) and not start.startswith(_NOT_SETTINGS):
+        if is_own(key) and not start.startswith(OWN_PREFIXES):
             return False
         return start <= key and (self.end is None or key < self.end)
 
@@ -109,7 +107,3 @@ def ranged(prefix: str | None, start: str | None, end: str | None) -> Selection:
     if prefix is None and (start, end) != (None, None):
         return Span(start, end)
     return Scope(prefix or "", is_prefix=True)
-
-
-def _is_own(key: str) -> bool:
-    return is_internal(key) or key.startswith(LOCK_PREFIXES)

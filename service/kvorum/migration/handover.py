@@ -11,7 +11,6 @@ from typing import Final, Literal, NamedTuple
 
 from google.protobuf.message import Message
 
-from kvorum.bulk.formats.entries import LOCK_PREFIXES
 from kvorum.client import AsyncClient
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Permission, Role, User
@@ -19,6 +18,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.migration.etcd_store import ALL, FailoverClient, StoreFailed, Unreachable
 from kvorum.mvcc.types import prefix_range
 from kvorum.net.http2.calls import CallFailed
+from kvorum.schemas.own_keys import LOCK_PREFIXES
 from kvorum.util.text import counted
 
 type Access = Literal["read", "write", "both"]

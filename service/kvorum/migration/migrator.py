@@ -17,7 +17,6 @@ from uuid import uuid4
 
 from msgspec import Struct
 
-from kvorum.bulk.formats.entries import LOCK_PREFIXES, is_internal
 from kvorum.bulk.writing.journal import Journal
 from kvorum.migration.etcd_store import (
     Change,
@@ -31,6 +30,7 @@ from kvorum.migration.etcd_store import (
     Unreachable,
     WriteRejected,
 )
+from kvorum.schemas.own_keys import LOCK_PREFIXES, is_internal
 from kvorum.util.reporting import Progress
 
 # --- Planning writes -------------------------------------------------------------------------

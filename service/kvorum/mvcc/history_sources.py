@@ -88,14 +88,25 @@ type _Examined = tuple[tuple[int, int], PastEvent | None]
 """The revision and ordinal of a change, and the change if its key is selected."""
 
 
-def _page_of(changes: Iterator[_Examined], limits: PageLimits, store: StoreReads) -> ChangesPage:
+class PageFilter(Protocol):
+    """Decides which changes of the selected keys a page lists, and when its time is up."""
+
+    def matches(self, past: PastEvent) -> bool: ...
+    def is_due(self) -> bool: ...
+
+
+def _page_of(
+    changes: Iterator[_Examined], limits: PageLimits, store: StoreReads, wanted: PageFilter | None
+) -> ChangesPage:
     events: list[PastEvent] = []
     size_bytes = 0
     steps_max = store.history_steps + STEPS_MAX
     for examined, (position, past) in enumerate(changes):
         if examined == EXAMINED_MAX or (examined and store.history_steps > steps_max):
             return ChangesPage(events, position)
-        if past is not None:
+        if examined and wanted is not None and wanted.is_due():
+            return ChangesPage(events, position)
+        if past is not None and (wanted is None or wanted.matches(past)):
             if len(events) == limits.count or size_bytes >= limits.size_bytes:
                 return ChangesPage(events, position)
             events.append(past)
@@ -137,11 +148,13 @@ class HistorySource(ABC):
         check_readable(before - 1, self.oldest_revision, self.revision)
         return self._changes_of_key(self.keys.start, before, limit)
 
-    def changes(self, revision: int, ordinal: int, limits: PageLimits) -> ChangesPage:
+    def changes(
+        self, revision: int, ordinal: int, limits: PageLimits, wanted: PageFilter | None = None
+    ) -> ChangesPage:
         """Return a page of changes, back from ``ordinal`` in ``revision`` (0: the newest one)."""
         revision = revision or self.revision
         check_readable(revision, 0, self.revision)
-        return _page_of(self.back_from(revision, ordinal), limits, self.store)
+        return _page_of(self.back_from(revision, ordinal), limits, self.store, wanted)
 
     def changes_in(
         self,
@@ -149,12 +162,13 @@ class HistorySource(ABC):
         position: tuple[int, int],
         limits: PageLimits,
         is_selected: Callable[[bytes], bool],
+        wanted: PageFilter | None = None,
     ) -> ChangesPage:
         """Like :meth:`changes`, but read only the revisions of a changeset, and only some keys."""
         revision = position[0] or self.revision
         check_readable(revision, 0, self.revision)
         changes = self._back_in(changeset, revision, position[1], is_selected)
-        return _page_of(changes, limits, self.store)
+        return _page_of(changes, limits, self.store, wanted)
 
     def _back_in(
         self, changeset: int, newest: int, ordinal: int, is_selected: Callable[[bytes], bool]

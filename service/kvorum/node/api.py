@@ -17,6 +17,7 @@ from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.authenticator import SERVICES_MAX, Authenticator
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.consensus.timeline import Path
+from kvorum.node.kv.history_search import keeps_value
 from kvorum.node.kv.holders import QueueName
 from kvorum.node.kv.locks import (
     Item,
@@ -62,7 +63,11 @@ from kvorum.node.types import (
     ATTEMPT,
     Action,
     Age,
+    ChangesetsPosition,
+    ChangesetsQuery,
     ChangesQuery,
+    ChangesRead,
+    HistoryFilter,
     HistoryPosition,
     KeyQuery,
     KeyRead,
@@ -73,5 +78,7 @@ from kvorum.node.types import (
     Reach,
     ReadResult,
     Staleness,
+    Totals,
+    Walk,
 )
 from kvorum.node.waiters import Waiter

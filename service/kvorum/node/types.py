@@ -11,7 +11,16 @@ from msgspec import Struct
 
 from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Change as UserChange
-from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, Level, RangePage, Record
+from kvorum.mvcc.types import (
+    Attribution,
+    AuthorKind,
+    Change,
+    Event,
+    KeyRange,
+    Level,
+    RangePage,
+    Record,
+)
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft import membership
 from kvorum.schemas.retention import RetentionItem
@@ -172,6 +181,39 @@ class ChangesRead(Struct, frozen=True):
     hidden: int = 0  # the changeset's changes that this page omits for lack of permission
 
 
+class Totals(NamedTuple):
+    """The numbers of a changeset's changes, by kind. ``unchanged`` writes kept their values."""
+
+    added: int = 0
+    changed: int = 0
+    deleted: int = 0
+    unchanged: int = 0
+
+
+class Walk(NamedTuple):
+    """A position within a changeset, and its totals so far if it is being counted."""
+
+    revision: int
+    ordinal: int
+    totals: Totals | None
+
+
+class ChangesetsPosition(NamedTuple):
+    """A change in the history, and the unfinished walk over its changeset, if any."""
+
+    revision: int = 0
+    ordinal: int = 0
+    walk: Walk | None = None
+
+
+class ChangesetsRead(Struct, frozen=True):
+    """One page of changesets. ``oldest`` has a change of each, in the order of ``totals``."""
+
+    oldest: ChangesRead
+    totals: Sequence[Totals]
+    rest: ChangesetsPosition | None
+
+
 class LevelRead(Struct, frozen=True, gc=False):
     """One page of a directory listing, at the current revision."""
 
@@ -252,6 +294,22 @@ class HistoryQuery(Query[KeyHistory], frozen=True):
     is_retained: bool = True
 
 
+class HistoryFilter(Struct, frozen=True):
+    """The conditions that a listed change must meet. Both times are inclusive Unix times.
+
+    ``message`` is a part of its message, regardless of case and of the kind of white space.
+    """
+
+    author: AuthorKind | None = None
+    user: str = ""
+    message: str = ""
+    since_ms: int | None = None
+    until_ms: int | None = None
+
+
+UNFILTERED: Final = HistoryFilter()
+
+
 class ChangesQuery(Query[ChangesRead], frozen=True):
     """A read of a range's changes, backward from position ``ordinal`` of ``revision``.
 
@@ -264,6 +322,21 @@ class ChangesQuery(Query[ChangesRead], frozen=True):
     ordinal: int = 0
     value_bytes_max: int | None = None
     changeset: int = 0
+    wanted: HistoryFilter = UNFILTERED
+
+
+class ChangesetsQuery(Query[ChangesetsRead], frozen=True):
+    """A read of the changesets that changed a range. The fields are as in :class:`ChangesQuery`.
+
+    ``revision`` is the newest one that ``start`` refers to.
+    """
+
+    keys: KeyRange
+    limit: int
+    start: ChangesetsPosition
+    value_bytes_max: int | None = None
+    changeset: int = 0
+    wanted: HistoryFilter = UNFILTERED
 
 
 class PastKeysQuery(Query[KeyRead], frozen=True):

@@ -54,7 +54,7 @@ def keys_in_url(route: str, raw_path: bytes, query: bytes) -> KeyRange | None:
         return single_key(unquote_to_bytes(name))
     if "/{name}" in route and resource in (b"locks", b"elections"):
         return prefix_range(b"_%s/%s/" % (resource, unquote_to_bytes(name.partition(b"/")[0])))
-    if route in ("/keys", "/watch", "/history", "/history/changes", "/history/keys"):
+    if route in ("/keys", "/watch") or route.startswith("/history"):
         with suppress(InvalidRequest):
             key, prefix, start, end = map(Query(query).take, _SELECTORS)
             selection = select(key, prefix, start, end, len(query))

@@ -53,6 +53,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Scripts that rely on `import --replace` to delete or overwrite keys with a lease"),
     Break("Programs that send a body other than `{}`"),
     Break("Scripts that run `kvorum revert`"),
+    Break("Scripts that run `kvorum history` with `--changesets` or `--since`"),
     Break("Python programs that catch `Refused` or `Unavailable` around `client.revert`"),
     Break("Applications files with `locks: yes` or `on`"),
     Break("Users with their own keys below `_deploy_bases/`"),

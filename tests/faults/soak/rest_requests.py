@@ -135,6 +135,7 @@ async def _ranges(rest: Rest, unique: str) -> None:
         await rest(f"GET /keys?prefix=r/&{query}")
     await rest("GET /history?key=r/a&limit=3")
     await rest("GET /history/changes?prefix=r/&limit=3")
+    await rest("GET /history/changesets?prefix=r/&limit=3")
     await rest(f"GET /history/keys?prefix=r/&revision={page['revision']}&limit=3")
     mistake = await rest(f"PUT /key/reverted/{unique}", {"value": 1})
     await rest(f"GET /changesets/{mistake['revision']}/revert?values=true")

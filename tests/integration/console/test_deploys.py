@@ -5,7 +5,7 @@ from pathlib import Path
 
 import httpx
 
-from kvorum.bulk.formats.entries import INTERNAL_PREFIXES
+from kvorum.schemas.own_keys import INTERNAL_PREFIXES
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_file
 from tests.support.cli.command_line import CommandLine

@@ -302,8 +302,7 @@ def test_a_large_import_stops_at_a_conflict_and_can_continue(
     page.click("Close")
 
     page.click("History…")
-    page.sees("Older changes are not loaded yet")
-    page.click("Show older changes")
+    page.sees("599 keys added, 1 key changed")
     page.wait("the import and the put", lambda: len(page.all(".changeset")) == 2)
     page.all(".changeset .link")[0].click()
     page.sees("Preview: 1 key changed, 599 keys deleted")
@@ -322,6 +321,8 @@ def test_the_history_reverts_one_changeset_or_shows_a_rollback(
     page.emulate(360, is_dark=True)
     page.open("keys", "back/")
     page.click("History…")
+    page.sees("2 keys deleted")
+    choose_changeset(page, deleted, "Show the changes")
     page.sees("The history reaches back", "deleted\nback/sub/logo", "image/png, 2 bytes")
     assert "backup" not in page.text
     assert page.violations() == []

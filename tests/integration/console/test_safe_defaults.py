@@ -168,6 +168,7 @@ def test_a_summary_of_live_changes_opens_their_history(
     page.sees("No changes under summed/")
     fill(store, "summed/inner/", 51)
     page.sees("too many to list")
+    page.click("Show the changes…")
     page.click("History…")
     page.sees("Changeset")
     assert "summed/inner/" in page.find("dialog h2").text

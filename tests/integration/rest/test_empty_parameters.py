@@ -109,6 +109,7 @@ EXAMPLES: dict[str, list[Request]] = {
     "deleteKeys": queries(*SELECTIONS),
     "keyHistory": queries({"key": "k"}),
     "listChanges": queries(*SELECTIONS),
+    "listChangesets": queries(*SELECTIONS),
     "listPastKeys": queries(*SELECTIONS, revision=3),
     "keyUsage": queries(*SELECTIONS),
     "listVerdicts": queries({}, *SELECTIONS[:2]),
@@ -356,6 +357,7 @@ async def matches_no_bytes(operation: str, _place: Place, request: Request) -> N
 
 OTHER_SELECTIONS = (
     *("listKeys query", "listChanges query", "listPastKeys query", "keyUsage query"),
+    "listChangesets query",
     *("watchKeys query", "txn body.compare", "txn body.then.get", "txn body.else.get"),
 )
 MEANINGS: dict[str, Check] = {

@@ -105,6 +105,7 @@ ROWS = (
     Row("GET", "/keys?start=k&end=k%00&countOnly=true", (READ, KEY)),
     Row("GET", "/keys?prefix=k&delimiter=/", (READ, prefix_range(b"k"))),
     Row("GET", "/history/changes?prefix=k", (READ, prefix_range(b"k"))),
+    Row("GET", "/history/changesets?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/history/keys?prefix=k&revision=1", (READ, prefix_range(b"k"))),
     Row("GET", "/changesets/{number}/revert", (BOTH, KEY)),
     Row("POST", "/changesets/{number}/revert", (BOTH, KEY)),

@@ -17,11 +17,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.bulk.formats import source
-from kvorum.bulk.formats.entries import LOCK_PREFIXES, Entry, InvalidEntry
+from kvorum.bulk.formats.entries import Entry, InvalidEntry
 from kvorum.bulk.formats.json_files import Content, content_of
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions, format_of
 from kvorum.bulk.formats.writers import lines_of
 from kvorum.client.model import KeyValue
+from kvorum.schemas.own_keys import LOCK_PREFIXES
 from kvorum.util.reporting import ToolError
 
 

@@ -87,26 +87,3 @@ def test_changes_of_internal_keys_do_not_take_a_request_each() -> None:
     history = ChangeHistory(client, Scope("", is_prefix=True), lambda: 0)
     assert [past.change.key for past in history.read(1, values=True)] == ["a"]
     assert (history.has_more(), history.has_more(), len(requests) < 30) == (True, False, True)
-
-
-def test_since_finds_a_change_behind_older_stamps_and_reads_only_its_values() -> None:
-    times_ms = [NOW_MS - 9000] * 5000
-    times_ms[4000] = NOW_MS
-    pages_with_values = []
-
-    def run(call: Call[ChangesPage]) -> ChangesPage:
-        query = dict(call.query)
-        start = int(query["cursor"] or 0)
-        end = min(start + int(query["limit"]), len(times_ms))
-        if "preview" not in query:
-            pages_with_values.append(range(start, end))
-        items = [
-            WireChange(5000 - index, "a", None, None, 0, 0, times_ms[index], "anonymous")
-            for index in range(start, end)
-        ]
-        return ChangesPage(items, 5000, 0, 0, str(end) if end < len(times_ms) else "")
-
-    client = SimpleNamespace(executor=SimpleNamespace(run=run))
-    history = ChangeHistory(client, Scope("a", is_prefix=False), lambda: 0, since_ms=NOW_MS)
-    assert [past.revision for past in history.read(50, values=True)] == [1000]
-    assert [4000 in page for page in pages_with_values] == [True]

@@ -1,4 +1,4 @@
-"""The entries of a file, and the keys that imports and exports leave out."""
+"""The entries of a file."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -7,8 +7,6 @@ import msgspec
 from msgspec import Raw, Struct
 
 from kvorum.client.model import JSON_TYPE
-from kvorum.schemas.conventions import DEPLOY_BASES
-from kvorum.schemas.verdicts import RECORDS, is_record
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
@@ -22,16 +20,6 @@ INCOMPLETE_ERROR = (
     "the export that wrote this input has failed, so keys are missing. If a later attempt "
     "succeeded, remove this line"
 )
-
-LOCK_PREFIXES = ("_locks/", "_elections/")
-"""Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-INTERNAL_PREFIXES = ("_backups/", DEPLOY_BASES, "_moves/", RECORDS)
-"""Prefixes of backup, deploy, migration and mirror records, which suit only their own cluster."""
-
-
-def is_internal(key: str) -> bool:
-    """Return whether a key is one of those records. A user may have keys below ``RECORDS`` too."""
-    return is_record(key) if key.startswith(RECORDS) else key.startswith(INTERNAL_PREFIXES)
 
 
 class Entry(NamedTuple):

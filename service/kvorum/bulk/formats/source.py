@@ -17,8 +17,6 @@ import msgspec
 from kvorum.bulk.formats.entries import (
     INCOMPLETE,
     INCOMPLETE_ERROR,
-    INTERNAL_PREFIXES,
-    LOCK_PREFIXES,
     SETTINGS_BYTES_MAX,
     Entry,
     EtcdEntry,
@@ -26,7 +24,6 @@ from kvorum.bulk.formats.entries import (
     SeveralDocuments,
     Unreadable,
     flattened,
-    is_internal,
 )
 from kvorum.bulk.formats.env_files import read_env
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
@@ -35,6 +32,7 @@ from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
+from kvorum.schemas.own_keys import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT
 from kvorum.util.sizes import size_text

@@ -1,13 +1,13 @@
 """Reading the history of some keys: its changes, their authors, and its state at a revision."""
 
 import time
-from collections import Counter, defaultdict, deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from heapq import heappop, heappush, merge
 from itertools import chain, groupby, islice, takewhile
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kvorum.bulk.caller import caller_of
 from kvorum.bulk.formats.spool import Spool, Spooled
@@ -15,18 +15,20 @@ from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.selection import Scope, Selection, Span, named
 from kvorum.client.errors import Compacted, InvalidRequest, PermissionDenied
 from kvorum.client.model import Author, KeyValue
-from kvorum.client.request import Query
+from kvorum.client.request import Call, Query
 from kvorum.client.sync.streams import Items
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import history_calls, revert_calls
 from kvorum.client.wire.feeds import PAGE_SIZE, Pager
-from kvorum.client.wire.history_calls import ChangesPage, WireChange
+from kvorum.client.wire.history_calls import NO_FILTERS, Filters, HistoryPage, WireChange
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
 
 EXACT_MS = 2000
 """A time counts as known if its bounds are at most this far apart."""
 _CHOOSE_A_REVISION = "Choose a revision with `kvorum history`, and pass it to --to."
+
+type OnPage = Callable[[HistoryPage[Any]], None]
 
 
 class BeyondHistory(ToolError):
@@ -74,10 +76,8 @@ class ChangeHistory:
     ``page`` is the last page read, which says after which revision the history is complete.
     ``oldest_ms`` is a time at which that revision existed already.
 
-    With ``since_ms``, the changes that are certainly older are skipped. The reader does not stop at
-    the first of them, because stamps can decrease when leaders' clocks differ.
-
-    With ``changeset``, only that one is read. ``hidden`` counts its unreadable keys.
+    The node applies ``filters``. ``hidden`` counts the unreadable keys of their changeset.
+    ``on_page`` is called with each page, which can be empty.
     """
 
     def __init__(
@@ -85,18 +85,17 @@ class ChangeHistory:
         client: ToolClient,
         scope: Scope | Span,
         time_s: Callable[[], float],
-        *,
-        since_ms: int | None = None,
-        changeset: int | None = None,
+        filters: Filters = NO_FILTERS,
+        on_page: OnPage = lambda _page: None,
     ) -> None:
-        self.changeset = changeset
+        self.filters = filters
         self.hidden = 0
         self.scope = scope
-        self.since_ms = since_ms
-        self.page: ChangesPage | None = None
+        self.page: HistoryPage[Any] | None = None
         self.oldest_ms = 0
         self._client = client
         self._time_s = time_s
+        self._on_page = on_page
         self.first_revision = 0
         self._unread: deque[DatedChange] = deque()
         self._skipped = 0
@@ -123,36 +122,52 @@ class ChangeHistory:
         """Return whether there are older changes than those read. This skips one of them."""
         return any(self.read(1, values=False))
 
+    def changesets(self, page_size: int = PAGE_SIZE) -> Iterator[RevisionSummary]:
+        """Yield a summary of each changeset, newest first. Do not combine it with :meth:`read`."""
+        while self.page is None or self.page.cursor:
+            size = min(page_size, PAGE_SIZE)
+            call = history_calls.changesets(self._selection, self._cursor, size)
+            page, date = self._request(call)
+            for item in page.items:
+                counts = Counter(
+                    added=item.added,
+                    changed=item.changed,
+                    deleted=item.deleted,
+                    unchanged=item.unchanged,
+                )
+                sample = date(item.first_change)
+                yield RevisionSummary(sample, counts, sample.revision, item.complete)
+
+    @property
+    def _selection(self) -> Query:
+        return (*_query(self.scope), *self.filters.query)
+
+    @property
+    def _cursor(self) -> str:
+        return "" if self.page is None else self.page.cursor
+
     def _read_page(self, limit: int, *, values: bool) -> None:
-        # With a start time, most pages have no selected change, and their values are not needed.
-        has_values = values and self.since_ms is None
-        page, selected, received_ms = self._request(limit, values=has_values)
-        if values and not has_values and selected:
-            page, selected, received_ms = self._request(limit, values=True)
+        call = history_calls.changes(self._selection, self._cursor, limit, values=values)
+        page, date = self._request(call)
+        for item in page.items:
+            if self.filters.changeset or self.scope.covers(item.key):
+                self._unread.append(date(item))
+            else:
+                self._skipped += 1
+
+    def _request[Page: HistoryPage[Any]](
+        self, call: Call[Page]
+    ) -> tuple[Page, Callable[[WireChange], DatedChange]]:
+        """Read the next page. Return it, and the function that dates its changes."""
+        sent_ms = int(self._time_s() * 1000)
+        page = self._client.executor.run(call)
+        received_ms = int(self._time_s() * 1000)
         self.page = page
         self.hidden += page.hidden
         self.first_revision = self.first_revision or page.revision
         self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
-        self._skipped += len(page.items) - len(selected)
-        self._unread += selected
-
-    def _request(self, limit: int, *, values: bool) -> tuple[ChangesPage, list[DatedChange], int]:
-        """Return the page after ``page``, its selected changes, and the time of the response."""
-        cursor = "" if self.page is None else self.page.cursor
-        query = _query(self.scope)
-        if self.changeset is not None:
-            query += (("changeset", str(self.changeset)),)
-        call = history_calls.changes(query, cursor, limit, values=values)
-        sent_ms = int(self._time_s() * 1000)
-        page = self._client.executor.run(call)
-        received_ms = int(self._time_s() * 1000)
-        selected = []
-        for item in page.items:
-            if self.changeset or self.scope.covers(item.key):
-                past = _dated(item, sent_ms, received_ms)
-                if self.since_ms is None or past.latest_ms >= self.since_ms:
-                    selected.append(past)
-        return page, selected, received_ms
+        self._on_page(page)
+        return page, partial(_dated, sent_ms=sent_ms, received_ms=received_ms)
 
     @property
     def reach(self) -> str:
@@ -175,23 +190,24 @@ class ChangeHistory:
 
 
 class PartialHistory(ChangeHistory):
-    """The history of the store for a caller who may read only ``spans``, which do not overlap.
+    """The changesets of the store for a caller who may read only ``spans``, which do not overlap.
 
     It reaches back as far as the shortest of their histories.
     """
 
-    def __init__(self, client: ToolClient, spans: Sequence[Span], since_ms: int | None) -> None:
-        super().__init__(client, Scope("", is_prefix=True), time.time, since_ms=since_ms)
-        self._parts = [ChangeHistory(client, span, time.time, since_ms=since_ms) for span in spans]
+    def __init__(
+        self, client: ToolClient, spans: Sequence[Span], filters: Filters, on_page: OnPage
+    ) -> None:
+        super().__init__(client, Scope("", is_prefix=True), time.time, filters)
+        self._parts = [ChangeHistory(client, span, time.time, filters, on_page) for span in spans]
 
-    def read(self, limit: int | None = None, *, values: bool) -> Iterator[DatedChange]:
-        assert limit is None, "merging reads ahead, so a second call would miss changes"
-        each = [part.read(values=values) for part in self._parts]
-        changes = merge(*each, key=lambda past: -past.revision)
-        first = list(islice(changes, 1))  # This reads a page of each part.
+    def changesets(self, page_size: int = PAGE_SIZE) -> Iterator[RevisionSummary]:
+        each = [part.changesets(page_size) for part in self._parts]
+        summaries = merge(*each, key=lambda summary: -summary.revision)
+        first = list(islice(summaries, 1))  # This reads a page of each part.
         shortest = max(self._parts, key=lambda part: part.oldest_revision)
         self.page, self.oldest_ms = shortest.page, shortest.oldest_ms
-        return (past for past in chain(first, changes) if self.scope.covers(past.change.key))
+        return _joined(chain(first, summaries))
 
 
 def _query(scope: Scope | Span) -> Query:
@@ -209,7 +225,7 @@ def histories_of(client: ToolClient, selection: Selection) -> list[ChangeHistory
 
 
 def changes_of_changeset(client: ToolClient, changeset: int) -> ChangeHistory:
-    return ChangeHistory(client, Scope("", is_prefix=True), time.time, changeset=changeset)
+    return ChangeHistory(client, Scope("", is_prefix=True), time.time, Filters(changeset))
 
 
 def revert_preview(
@@ -371,41 +387,46 @@ def _origin_of(row: DatedChange | RevisionSummary) -> tuple[object, ...] | None:
     return None
 
 
-def summarize_changesets(history: ChangeHistory) -> Iterator[RevisionSummary]:
-    """Yield a summary of each changeset, highest number first, with its oldest change as sample.
+def _joined(parts: Iterable[RevisionSummary]) -> Iterator[RevisionSummary]:
+    """Add up the summaries of each changeset, and yield them with the highest number first.
 
-    The changes are read newest first, so a summary is ready when they have passed its start.
+    ``parts`` are newest first, so a changeset is ready when they have passed its start.
     """
-    counts: dict[int, Counter[str]] = defaultdict(Counter)
-    oldest: dict[int, DatedChange] = {}
+    found: dict[int, RevisionSummary] = {}
     unfinished: list[int] = []  # a heap of negated numbers
-
-    def finished(revision: int) -> Iterator[RevisionSummary]:
-        while unfinished and -unfinished[0] > revision:
-            number = -heappop(unfinished)
-            sample = oldest.pop(number)
-            is_complete = sample.revision == number or number > history.oldest_revision
-            yield RevisionSummary(sample, counts.pop(number), sample.revision, is_complete)
-
-    for past in history.read(values=False):
-        yield from finished(past.revision)
-        if past.changeset not in oldest:
-            heappush(unfinished, -past.changeset)
-        oldest[past.changeset] = past
-        counts[past.changeset][_kind_of(past)] += 1
-    yield from finished(0)
+    for part in parts:
+        while unfinished and -unfinished[0] > part.revision:
+            yield found.pop(-heappop(unfinished))
+        number = part.sample.changeset
+        if newer := found.get(number):
+            is_complete = part.is_complete and newer.is_complete
+            counts = part.counts + newer.counts
+            found[number] = part._replace(counts=counts, is_complete=is_complete)
+        else:
+            found[number] = part
+            heappush(unfinished, -number)
+    yield from (found[number] for number in sorted(found, reverse=True))
 
 
 def _kind_of(past: DatedChange) -> str:
     return "unchanged" if past.is_unchanged else past.change.kind
 
 
-_KINDS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(expired)"}
+_KINDS: dict[Author, str] = {
+    "admin": "(admin socket)",
+    "anonymous": "(anonymous)",
+    "expiry": "(expired)",
+}
 
 
 def author_name(author: Author | None, user: str | None) -> str:
     """Name an author as the history does, or return "" if it is unknown."""
-    return user or _KINDS.get(author or "", "")
+    return user or ("" if author is None else _KINDS.get(author, ""))
+
+
+def author_kind(name: str) -> Author | None:
+    """Return the kind that :func:`author_name` shows as ``name``, or None for a user's name."""
+    return next((kind for kind, shown in _KINDS.items() if shown == name), None)
 
 
 class OtherAuthors:

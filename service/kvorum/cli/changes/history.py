@@ -2,17 +2,19 @@
 
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack
 from itertools import compress, islice
+from typing import Any
 
 from kvorum.bulk.history.past_states import (
     ChangeHistory,
     DatedChange,
     PartialHistory,
     RevisionSummary,
+    author_kind,
     author_name,
     merge_bursts,
     summarize,
-    summarize_changesets,
 )
 from kvorum.bulk.key_changes import KINDS
 from kvorum.bulk.selection import Scope, Selection, Span
@@ -28,7 +30,8 @@ from kvorum.cli.shell_commands import positional
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.history_calls import utc
+from kvorum.client.wire.history_calls import Filters, HistoryPage, utc
+from kvorum.schemas.own_keys import OWN_PREFIXES
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import InvalidOption, Progress
 
@@ -83,21 +86,63 @@ def _scope_of(arguments: HistoryArguments) -> Scope:
     raise InvalidOption("give either a KEY or --prefix PREFIX")
 
 
-def _history_of(client: ToolClient, arguments: HistoryArguments) -> ChangeHistory:
-    scope, since_ms, changeset = _scope_of(arguments), arguments.since, arguments.changeset
-    return ChangeHistory(client, scope, time.time, since_ms=since_ms, changeset=changeset)
+def _filters_of(arguments: HistoryArguments) -> Filters:
+    since_ms, until_ms = arguments.since, arguments.until
+    if since_ms is not None and until_ms is not None and until_ms < since_ms:
+        raise InvalidOption("--until is before --since; swap the two times")
+    kind = author_kind(arguments.author or "")
+    return Filters(
+        changeset=arguments.changeset,
+        user=None if kind else arguments.author,
+        author=kind,
+        message=arguments.message or None,
+        since_ms=since_ms and max(0, since_ms),
+        until_ms=until_ms and max(0, until_ms),
+    )
+
+
+class _SearchProgress(ExitStack):
+    """Shows progress while a search returns empty pages, until it is closed or finds something."""
+
+    def __init__(self, console: Console, *, is_shown: bool) -> None:
+        super().__init__()
+        self._console = console
+        self._is_shown = is_shown
+        self._report: Progress | None = None
+
+    def on_page(self, page: HistoryPage[Any]) -> None:
+        if page.items or not page.cursor:  # Output may follow, which a bar would overwrite.
+            self.close()
+            self._report = None
+        elif self._report is not None:
+            self._report(page.revisions_searched)
+        elif self._is_shown:
+            total = page.revision - page.oldest_revision
+            self._report = self.enter_context(progress(self._console, "searching revisions", total))
 
 
 @with_client
 def run_history(client: ToolClient, arguments: HistoryArguments, console: Console) -> None:
-    try:
-        _print_history(client, _history_of(client, arguments), arguments, console)
-    except PermissionDenied as denied:
-        if not arguments.changesets or arguments.key or arguments.prefix or arguments.changeset:
-            raise
-        ranges = own_ranges(client, denied, arguments, console)
-        spans = [Span(start, end) for _, start, end in ranges]
-        _print_history(client, PartialHistory(client, spans, arguments.since), arguments, console)
+    scope, filters = _scope_of(arguments), _filters_of(arguments)
+    is_parsed = arguments.output == "json" and not console.stderr.isatty()
+    with _SearchProgress(console, is_shown=not is_parsed) as searching:
+        history = ChangeHistory(client, scope, time.time, filters, searching.on_page)
+        try:
+            _print_history(client, history, arguments, console)
+        except PermissionDenied as denied:
+            if not arguments.changesets or arguments.key or arguments.prefix or arguments.changeset:
+                raise
+            ranges = own_ranges(client, denied, arguments, console)
+            # The node would count kvorum's own keys in a range that starts among them.
+            spans = [
+                Span(start, end)
+                for _, start, end in ranges
+                if not (start or "").startswith(OWN_PREFIXES)
+            ]
+            if not spans:
+                raise
+            history = PartialHistory(client, spans, filters, searching.on_page)
+            _print_history(client, history, arguments, console)
 
 
 def _print_history(
@@ -110,7 +155,7 @@ def _print_history(
     values = shows_values(arguments, console.stdout) and not arguments.changesets
     rows: Sequence[Row]
     if arguments.changesets:
-        summaries = list(islice(summarize_changesets(history), limit + 1))
+        summaries = list(islice(history.changesets(limit + 1), limit + 1))
         rows = summaries[:limit]
         more = len(summaries) > limit
     else:
@@ -118,7 +163,7 @@ def _print_history(
         more = history.has_more()
         shares_revisions = len({row.revision for row in rows}) < len(rows)
         if more and shares_revisions and arguments.output != "raw" and not arguments.changeset:
-            longer = _history_of(client, arguments)
+            longer = ChangeHistory(client, history.scope, time.time, history.filters)
             summarized, has_more = _read_summarized(longer, len(rows), console, values=values)
             if any(row.revision < rows[-1].revision for row in summarized):
                 history = longer
@@ -136,7 +181,7 @@ def _print_json(history: ChangeHistory, arguments: HistoryArguments, console: Co
     limit, values = arguments.limit, arguments.values
     items: Iterator[dict[str, object]]
     if arguments.changesets:
-        summaries = summarize_changesets(history)
+        summaries = history.changesets() if limit is None else history.changesets(limit + 1)
         items = map(_changeset_fields, islice(summaries, limit))
     else:
         items = (_past_fields(past, values=values) for past in history.read(limit, values=values))
@@ -149,6 +194,19 @@ def _print_json(history: ChangeHistory, arguments: HistoryArguments, console: Co
     console.say_lines(json_block_from_list(name, items, last_fields))
 
 
+def _conditions(arguments: HistoryArguments) -> str:
+    """Describe the filters, as in `` by ann since 2026-11-23 14:30:00``."""
+    since_ms, until_ms = arguments.since, arguments.until
+    phrases = (
+        f" in changeset {arguments.changeset}" if arguments.changeset else "",
+        f" by {printable(arguments.author)}" if arguments.author else "",
+        f" with {arguments.message!r} in their message" if arguments.message else "",
+        "" if since_ms is None else f" since {local_time(since_ms)}",
+        "" if until_ms is None else f" until {local_time(until_ms)}",
+    )
+    return "".join(phrases)
+
+
 def _print_reach(
     client: ToolClient,
     history: ChangeHistory,
@@ -157,9 +215,7 @@ def _print_reach(
     *,
     is_empty: bool,
 ) -> None:
-    since = "" if arguments.since is None else f" since {local_time(arguments.since)}"
-    within = f" in changeset {arguments.changeset}" if arguments.changeset else ""
-    nothing = f", and has no changes of {history.scope}{within}{since}"
+    nothing = f", and has no changes of {history.scope}{_conditions(arguments)}"
     console.say(history.reach + nothing if is_empty else history.reach)
     hints = [prefix_hint(arguments.key or "")] if is_empty else []
     advice = [] if arguments.changeset else retention_advice(client, history, arguments)
@@ -190,7 +246,7 @@ def _dated(row: Row) -> DatedChange:
 def _warnings(history: ChangeHistory, *, more: bool) -> list[str]:
     """Warn if selected changes may have been dropped, or are omitted for lack of permission."""
     warnings = []
-    since_ms, number = history.since_ms, history.changeset
+    since_ms, number = history.filters.since_ms, history.filters.changeset
     if (
         since_ms is not None
         and since_ms < history.oldest_ms

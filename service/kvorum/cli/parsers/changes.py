@@ -45,11 +45,15 @@ revisions. That line counts once towards --limit. JSON lists every change.
 A changeset is all that one command wrote, and has the number of its first revision. --changesets
 lists one line for each, and counts only the selected keys. Neither option needs a KEY or a prefix.
 
+--author, --message, --since and --until filter either list. --author takes what the column USER
+shows: a user's name, '(anonymous)', '(admin socket)' or '(expired)'.
+
 examples:
   kvorum history shop/settings/rate_limit
   kvorum history --prefix shop/settings/
   kvorum history --prefix shop/settings/ --since '2h ago'
   kvorum history --prefix shop/settings/ --changesets
+  kvorum history --changesets --author ci --message deploy --until 'yesterday 18:00'
   kvorum history --changeset 46
   kvorum history --prefix shop/settings/ --values -o json
 """
@@ -109,12 +113,20 @@ def _since(text: str) -> int:
     return _past_ms(text, "not a time")
 
 
-def _past_ms(text: str, complaint: str) -> int:
-    """Parse a past time to Unix milliseconds. ``complaint`` says what an invalid text is."""
+def _until(text: str) -> int:
+    return _time_ms(text, "not a time")
+
+
+def _time_ms(text: str, complaint: str) -> int:
+    """Parse a time to Unix milliseconds. ``complaint`` says what an invalid text is."""
     try:
-        point_ms = time_ms(text)
+        return time_ms(text)
     except NotATime:
         raise ArgumentTypeError(f"{text!r} is {complaint} such as {EXAMPLES}") from None
+
+
+def _past_ms(text: str, complaint: str) -> int:
+    point_ms = _time_ms(text, complaint)
     if point_ms > time.time() * 1000 + _ROUNDING_MS:
         raise ArgumentTypeError(f"{text!r} is in the future; give a past date, or use 'yesterday'")
     return point_ms
@@ -149,6 +161,13 @@ class HistoryArguments(ValuesArguments):
         "--since TIME",
         "list only the changes from TIME on, such as '2h ago' or 'yesterday 14:30'",
         type=_since,
+    )
+    until = optional("--until TIME", "list only the changes up to TIME", type=_until)
+    author = optional("--author NAME", "list only the changes by this user")
+    message = optional(
+        "-m --message TEXT",
+        "list only the changes whose message contains TEXT, in any case",
+        default="",
     )
     limit = optional(
         "--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT

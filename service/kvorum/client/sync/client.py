@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
 from typing import Any, Self, TypeForm, Unpack, overload
@@ -23,6 +23,7 @@ from kvorum.client.errors import ClientError, NotFound, TypeMismatch
 from kvorum.client.fork_locks import import_lock
 from kvorum.client.model import (
     MISSING,
+    Author,
     BatchResult,
     Duration,
     Json,
@@ -553,6 +554,11 @@ class Client:
         start: str | None = None,
         end: str | None = None,
         changeset: int | None = None,
+        user: str | None = None,
+        author: Author | None = None,
+        message: str | None = None,
+        since: datetime | None = None,
+        until: datetime | None = None,
         limit: int | None = None,
         keys_only: bool = False,
         timeout_s: Duration | None = None,
@@ -566,15 +572,19 @@ class Client:
 
         A selection inside one retained prefix gets that prefix's history. Any other reaches back to
         the last compaction. ``changeset`` selects the changes of one changeset, and without a range
-        those of all keys that the user may read. The other arguments are those of :meth:`range`.
+        those of all keys that the user may read.
+
+        The node filters by ``user``, by the kind of ``author``, by a part of the ``message`` in any
+        case, and by the inclusive times ``since`` and ``until``, which are local without a zone.
+        The other arguments are those of :meth:`range`.
         """
         selection = tuple(selector(key=key, prefix=prefix, start=start, end=end).items())
-        if changeset is not None:
-            selection += (("changeset", str(changeset)),)
         with import_lock:
             from kvorum.client.sync.streams import PastChanges
-            from kvorum.client.wire.history_calls import HistoryPager
-        pager = HistoryPager(selection, limit, values=not keys_only)
+            from kvorum.client.wire.history_calls import Filters, HistoryPager, unix_ms
+        since_ms, until_ms = unix_ms("since", since), unix_ms("until", until)
+        filters = Filters(changeset, user, author, message, since_ms, until_ms)
+        pager = HistoryPager(selection + filters.query, limit, values=not keys_only)
         return PastChanges(self._executor, pager, timeout_s)
 
     def count(

@@ -2,6 +2,7 @@
 
 import math
 from datetime import UTC, datetime, timedelta
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -26,6 +27,38 @@ def utc(time_ms: int) -> datetime:
 
 
 # --- Reading ---------------------------------------------------------------------------------
+
+
+class Filters(NamedTuple):
+    """The conditions that a node applies to changes and changesets. None stands for no condition.
+
+    A node that does not know a parameter rejects the request, so none is ever ignored.
+    """
+
+    changeset: int | None = None
+    user: str | None = None
+    author: Author | None = None
+    message: str | None = None
+    since_ms: int | None = None
+    until_ms: int | None = None
+
+    @property
+    def query(self) -> Query:
+        names = ("changeset", "user", "author", "message", "sinceMs", "untilMs")
+        pairs = zip(names, self, strict=True)
+        return tuple((name, str(value)) for name, value in pairs if value is not None)
+
+
+NO_FILTERS = Filters()
+
+
+def unix_ms(name: str, time: datetime | None) -> int | None:
+    """Convert the argument ``name``. A time without a zone is local."""
+    if time is None:
+        return None
+    if not isinstance(time, datetime):
+        raise TypeError(f"{name} must be a datetime, not {type(time).__name__}")
+    return max(0, (time.astimezone(UTC) - _EPOCH) // timedelta(milliseconds=1))
 
 
 class WireChange(Struct, rename="camel"):
@@ -60,10 +93,21 @@ class WireChange(Struct, rename="camel"):
         )
 
 
-class ChangesPage(Struct, rename="camel"):
-    """A response of `GET /history/changes`."""
+class WireChangeset(Struct, rename="camel"):
+    """An item of `GET /history/changesets`."""
 
-    items: list[WireChange]
+    added: int
+    changed: int
+    deleted: int
+    unchanged: int
+    complete: bool
+    first_change: WireChange
+
+
+class HistoryPage[Item](Struct, rename="camel"):
+    """A page of changes or changesets, with the start of their history."""
+
+    items: list[Item]
     revision: int
     oldest_revision: int
     oldest_age_ms: int
@@ -73,6 +117,20 @@ class ChangesPage(Struct, rename="camel"):
     retained_prefixes: tuple[str, ...] = ()
     complete: bool | None = None
     hidden: int = 0
+
+    @property
+    def revisions_searched(self) -> int:
+        """How far the search has gone back from the newest revision."""
+        reached = int(self.cursor.partition(".")[0]) if self.cursor else self.oldest_revision
+        return self.revision - reached
+
+
+class ChangesPage(HistoryPage[WireChange]):
+    """A response of `GET /history/changes`."""
+
+
+class ChangesetsPage(HistoryPage[WireChangeset]):
+    """A response of `GET /history/changesets`."""
 
 
 def cursor_at(revision: int) -> str:
@@ -86,6 +144,12 @@ def changes(selection: Query, cursor: str, limit: int, *, values: bool) -> Call[
     if not values:
         query += (("preview", "1"),)
     return read_call("history", "/history/changes", reader(ChangesPage), query)
+
+
+def changesets(selection: Query, cursor: str, limit: int) -> Call[ChangesetsPage]:
+    """Build the read of one page of changesets, without values."""
+    query = (*selection, ("limit", str(limit)), ("cursor", cursor), ("preview", "1"))
+    return read_call("history_changesets", "/history/changesets", reader(ChangesetsPage), query)
 
 
 class HistoryPager(Pager[PastChange]):

@@ -18,17 +18,22 @@ from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.history_sources import ChangesPage, HistorySource, PageLimits
+from kvorum.mvcc.history_sources import ChangesPage, HistorySource, PageLimits, PastEvent
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import check_readable
 from kvorum.mvcc.types import Attribution, Change, KeyRange, StartReason, single_key
+from kvorum.node.kv.history_search import ChangesetList, Search
 from kvorum.node.options import RANGE_BYTES_MAX
 from kvorum.node.ports import Clock
 from kvorum.node.types import (
+    UNFILTERED,
     Age,
+    ChangesetsQuery,
+    ChangesetsRead,
     ChangesQuery,
     ChangesRead,
+    HistoryFilter,
     HistoryPosition,
     HistoryQuery,
     KeyHistory,
@@ -37,6 +42,7 @@ from kvorum.node.types import (
     Reach,
     Staleness,
 )
+from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 from kvorum.schemas.retention import SHORT_HISTORY_S, RetentionItem
 
 
@@ -98,11 +104,13 @@ class HistoryReader:
         ages: RevisionAges,
         log_now_ms: Callable[[], int],
         unix_ms: Callable[[], int],
+        clock: Clock,
     ) -> None:
         self._machine = machine
         self.ages = ages
         self._log_now_ms = log_now_ms
         self._unix_ms = unix_ms
+        self._clock = clock
 
     def of_key(self, query: HistoryQuery, staleness: Staleness | None) -> KeyHistory:
         source = self._machine.history_of(single_key(query.key))
@@ -120,7 +128,8 @@ class HistoryReader:
     def of_range(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
         source = self._machine.history_of(query.keys)
         limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
-        page = source.changes(query.revision, query.ordinal, limits)
+        search = None if query.wanted == UNFILTERED else self._search(query.wanted, source)
+        page = source.changes(query.revision, query.ordinal, limits, search)
         return self._read_of(page, source, self._reach(source), staleness)
 
     def of_changeset(
@@ -139,10 +148,52 @@ class HistoryReader:
             return key in query.keys
 
         limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
-        page = source.changes_in(number, (query.revision, query.ordinal), limits, is_selected)
+        search = None if query.wanted == UNFILTERED else self._search(query.wanted, source)
+        position = query.revision, query.ordinal
+        page = source.changes_in(number, position, limits, is_selected, search)
         reach = Reach(source.oldest_revision, source.oldest_unix_ms, None, ())
         read = self._read_of(page, source, reach, staleness)
         return replace(read, is_complete=source.has_all_of(number), hidden=len(hidden))
+
+    def changesets(
+        self,
+        query: ChangesetsQuery,
+        may_read: Callable[[KeyRange], bool],
+        staleness: Staleness | None,
+    ) -> ChangesetsRead:
+        """Read a page of changesets. kvorum's own keys count only if the range starts in them."""
+        keys, number = query.keys, query.changeset
+        source = self._machine.history_of(keys)
+        may_read_all = may_read(keys)
+        reach = self._reach(source)
+        if number:
+            own_source = self._machine.history_of_changeset(number)
+            check_changeset(number, own_source)
+            source = own_source if own_source.has_all_of(number) else source
+            reach = Reach(source.oldest_revision, source.oldest_unix_ms, None, ())
+        check_readable(query.revision, 0, source.revision)
+        has_own = keys.start.decode(errors="replace").startswith(OWN_PREFIXES)
+
+        def is_selected(key: bytes) -> bool:
+            if key not in keys or not (may_read_all or may_read(single_key(key))):
+                return False
+            return has_own or not is_own(key.decode(errors="replace"))
+
+        listing = ChangesetList(source, is_selected, self._search(query.wanted, source), number)
+        limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
+        found, rest = listing.page(query.start, limits)
+        oldest = ChangesPage([past for past, _ in found], None)
+        totals = [totals for _, totals in found]
+        return ChangesetsRead(self._read_of(oldest, source, reach, staleness), totals, rest)
+
+    def _search(self, wanted: HistoryFilter, source: HistorySource) -> Search:
+        self.ages.tick()
+        return Search(wanted, source, self._time_bounds, self._clock.monotonic_s)
+
+    def _time_bounds(self, past: PastEvent) -> tuple[float, float]:
+        age = self._age(past.event.revision, past.time_ms, past.attribution)
+        now_ms = self._unix_ms()
+        return -inf if age.max_ms is None else now_ms - age.max_ms, now_ms - age.min_ms
 
     def _read_of(
         self, page: ChangesPage, source: HistorySource, reach: Reach, staleness: Staleness | None

@@ -33,6 +33,8 @@ from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX
 from kvorum.node.types import (
     ADDRESS,
+    ChangesetsQuery,
+    ChangesetsRead,
     ChangesQuery,
     ChangesRead,
     CountQuery,
@@ -199,7 +201,7 @@ class ReadService:
 
     def _newest_for(self, query: Query[Any]) -> int:
         """Return the newest revision that a query can read. A paused entry has no history yet."""
-        if isinstance(query, HistoryQuery | ChangesQuery | PastKeysQuery):
+        if isinstance(query, HistoryQuery | ChangesQuery | ChangesetsQuery | PastKeysQuery):
             return self._machine.complete_revision
         return self._machine.revision
 
@@ -219,9 +221,13 @@ class ReadService:
         if isinstance(query, HistoryQuery):
             self._check_key(query.key)
             return self._history, self._weight(query.limit, query.before)
-        if isinstance(query, ChangesQuery):
+        if isinstance(query, ChangesQuery | ChangesetsQuery):
             self._check_changes(query)
-            return self._range_history, self._weight(EXAMINED_MAX, 0)
+            if isinstance(query, ChangesQuery):
+                execute: _Executor = self._range_history
+            else:
+                execute = self._changesets
+            return execute, self._weight(EXAMINED_MAX, 0)
         if isinstance(query, PastKeysQuery):
             self._permissions.check_keys(_READ, query.keys)
             return self._past_keys, self._weight(EXAMINED_MAX, 0)
@@ -239,7 +245,7 @@ class ReadService:
         if len(key) > self.options.key_bytes_max:
             raise TooLarge(f"the key has {len(key)} bytes, which exceeds KEY_BYTES_MAX")
 
-    def _check_changes(self, query: ChangesQuery) -> None:
+    def _check_changes(self, query: ChangesQuery | ChangesetsQuery) -> None:
         if not query.changeset or query.keys != EVERYTHING:
             self._permissions.check_keys(_READ, query.keys)
 
@@ -295,6 +301,10 @@ class ReadService:
         if query.changeset:
             return self._shared.history.of_changeset(query, self._permissions.may_read, staleness)
         return self._shared.history.of_range(query, staleness)
+
+    def _changesets(self, query: ChangesetsQuery, staleness: Staleness | None) -> ChangesetsRead:
+        self._check_changes(query)
+        return self._shared.history.changesets(query, self._permissions.may_read, staleness)
 
     def _past_keys(self, query: PastKeysQuery, staleness: Staleness | None) -> KeyRead:
         self._permissions.check_keys(_READ, query.keys)
@@ -571,7 +581,7 @@ def _describe(query: Query[Any]) -> tuple[str, KeyRange]:
         return "get", single_key(query.key)
     if isinstance(query, HistoryQuery):
         return "history", single_key(query.key)
-    if isinstance(query, ChangesQuery | PastKeysQuery):
+    if isinstance(query, ChangesQuery | ChangesetsQuery | PastKeysQuery):
         return "history", query.keys
     if isinstance(query, DirectoryQuery):
         return "range", prefix_range(query.prefix)

@@ -47,7 +47,7 @@ class Kv:
         )
         behind_s = partial(context.leadership.freshness.age_s, context.raft.log)
         ages = RevisionAges(machine, boot_clock, behind_s)
-        history = HistoryReader(machine, ages, driver.log_time.now_ms, context.unix_ms)
+        history = HistoryReader(machine, ages, driver.log_time.now_ms, context.unix_ms, boot_clock)
         self.shared = Shared(self.hub, self.new_request_id, history)
         self.held_changesets = HeldChangesets(machine, boot_clock)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)

@@ -3,7 +3,7 @@
 import asyncio
 import re
 from functools import partial
-from typing import Annotated, Any, TypedDict
+from typing import Annotated, Any, Literal, TypedDict
 
 from litestar import Controller, get
 from msgspec import UNSET, UnsetType
@@ -15,12 +15,19 @@ from kvorum.mvcc.types import Attribution, AuthorKind, Event, KeyRange
 from kvorum.node.api import (
     RANGE_BYTES_MAX,
     Age,
+    ChangesetsPosition,
+    ChangesetsQuery,
     ChangesQuery,
+    ChangesRead,
+    HistoryFilter,
     HistoryPosition,
     KvService,
     PastKeysQuery,
     Query,
     Reach,
+    Totals,
+    Walk,
+    keeps_value,
 )
 from kvorum.rest import ranges, schemas
 from kvorum.rest.errors import COMPACTED, TOO_LARGE
@@ -43,8 +50,14 @@ from kvorum.rest.openapi import READ_ERRORS, errors
 from kvorum.rest.schemas import PAGE_LIMIT, common_fields, doc
 from kvorum.rest.types import CHARACTER_BYTES_MAX, Cursor, Listing
 from kvorum.schemas.retention import RetentionItem
+from kvorum.util.text import MESSAGE_BYTES_MAX
 
 _CURSOR = re.compile(r"([1-9][0-9]{0,18})\.([0-9]{1,12})")
+_CHANGESETS_CURSOR = re.compile(
+    rf"{_CURSOR.pattern}(?:-{_CURSOR.pattern}((?:\.[0-9]{{1,12}}){{4}})?)?"
+)
+"""A position in the history, then that of an unfinished walk, and then its totals."""
+_INVALID_CURSOR = "cursor is invalid; pass the cursor of the previous page unchanged"
 _PAST_ERRORS = errors(COMPACTED, TOO_LARGE, *READ_ERRORS)
 
 HistoryKey = Annotated[str, in_query("The key.", min_length=1, examples=["colour"])]
@@ -52,7 +65,7 @@ Before = Annotated[
     int | None, in_query("Return only changes before this revision.", ge=1, le=REVISION_MAX)
 ]
 HistoryCursor = Annotated[
-    str | None, in_query("The `cursor` of the previous page. Select the same keys again.")
+    str | None, in_query("The `cursor` of the previous page. Repeat its selection and filters.")
 ]
 SelectChangeset = Annotated[
     int | None,
@@ -60,6 +73,40 @@ SelectChangeset = Annotated[
         "Return only the changes of this changeset. Without a selection of keys, those that the "
         "caller may not read are omitted.",
         ge=1,
+        le=REVISION_MAX,
+    ),
+]
+ByUser = Annotated[
+    str | None, in_query("Return only the changes by this user.", min_length=1, examples=["ann"])
+]
+ByAuthor = Annotated[
+    Literal["user", "admin", "anonymous", "expiry"] | None,
+    in_query("Return only the changes by this kind of author."),
+]
+WithMessage = Annotated[
+    str | None,
+    in_query(
+        "Return only the changes whose message contains this text, regardless of case.",
+        min_length=1,
+        max_length=MESSAGE_BYTES_MAX,
+        examples=["deploy"],
+    ),
+]
+SinceMs = Annotated[
+    int | None,
+    in_query(
+        "Return only the changes at or after this Unix time in milliseconds.",
+        "sinceMs",
+        ge=0,
+        le=REVISION_MAX,
+    ),
+]
+UntilMs = Annotated[
+    int | None,
+    in_query(
+        "Return only the changes at or before this Unix time in milliseconds.",
+        "untilMs",
+        ge=0,
         le=REVISION_MAX,
     ),
 ]
@@ -85,6 +132,7 @@ AuthorText = Annotated[
 ]
 UserName = Annotated[str | None, doc("The name of the user, if `author` is `user`.", "ann")]
 Message = Annotated[str | None, doc("The message of the changeset, if it has one.", "deploy 1a2b")]
+OldestAgeMs = Annotated[int, doc("The history reaches back at least this far.", 86400000)]
 
 
 class ReachResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
@@ -178,7 +226,7 @@ class KeyChangesResponse(ReachResponse, frozen=True, kw_only=True):
 
     items: list[KeyChange]
     cursor: Annotated[str, doc("Start of the next page, if any.", "17.0")] | UnsetType = UNSET
-    oldest_age_ms: Annotated[int, doc("The history reaches back at least this far.", 86400000)]
+    oldest_age_ms: OldestAgeMs
     complete: Annotated[
         bool | UnsetType, doc("With `changeset`: whether the history has all of its changes.")
     ] = UNSET
@@ -186,6 +234,33 @@ class KeyChangesResponse(ReachResponse, frozen=True, kw_only=True):
         int | UnsetType,
         doc("With `changeset`: how many keys this page omits for lack of permission.", 0),
     ] = UNSET
+
+
+class ChangesetItem(schemas.Model, frozen=True, kw_only=True):
+    """A changeset, with the totals of its changes to the selected keys.
+
+    `firstChange` is from its oldest revision that matches the filters, and so is the time.
+    """
+
+    changeset: Annotated[int, doc("The revision at which the changeset starts.", 40)]
+    time_ms: TimeMs
+    author: AuthorText
+    user: UserName
+    message: Message
+    added: Annotated[int, doc("The writes that created a key.", 2)]
+    changed: Annotated[int, doc("The writes that changed a value or a content type.", 1)]
+    deleted: Annotated[int, doc("The deletions.", 0)]
+    unchanged: Annotated[int, doc("The writes of the value that a key had.", 0)]
+    complete: Annotated[bool, doc("False if its start is compacted, so the totals may be short.")]
+    first_change: KeyChange
+
+
+class ChangesetsResponse(ReachResponse, frozen=True, kw_only=True):
+    """A page of changesets, ordered by `firstChange`, newest first."""
+
+    items: list[ChangesetItem]
+    cursor: Annotated[str, doc("Start of the next page, if any.", "17.0")] | UnsetType = UNSET
+    oldest_age_ms: OldestAgeMs
 
 
 class HistoryController(Controller):
@@ -258,6 +333,11 @@ class HistoryController(Controller):
         start: SelectStart = None,
         end: SelectEnd = None,
         changeset: SelectChangeset = None,
+        user: ByUser = None,
+        author: ByAuthor = None,
+        message: WithMessage = None,
+        since_ms: SinceMs = None,
+        until_ms: UntilMs = None,
         limit: Limit = PAGE_LIMIT,
         cursor: HistoryCursor = None,
         preview: PreviewLength = None,
@@ -266,7 +346,7 @@ class HistoryController(Controller):
         """List the changes of a range, with old and new values.
 
         Returns writes and deletions, newest first, back to the last page's `oldestRevision`. A page
-        may examine 5,000 changes of other keys, so it can be empty and still have a `cursor`.
+        examines at most 5,000 changes, so it can be empty and still have a `cursor`.
         """
         keys = request.key_range(key, prefix, start, end)
         revision, ordinal = _position(cursor)
@@ -276,6 +356,7 @@ class HistoryController(Controller):
             ordinal,
             _value_bytes_max(preview),
             changeset or 0,
+            _filter(user, author, message, since_ms, until_ms),
             revision=revision,
             stale=consistency == "stale",
         )
@@ -283,15 +364,68 @@ class HistoryController(Controller):
         request.context.keys = keys, len(read.changes)
         return KeyChangesResponse(
             **common_fields(kv, request_id),
-            items=[
-                _item(event, age, attribution, read.labels[event.revision], preview or 0)
-                for event, age, attribution in read.changes
-            ],
+            items=_changes(read, preview),
             cursor=UNSET if read.rest is None else f"{read.rest.revision}.{read.rest.ordinal}",
             revision=read.revision,
             oldest_age_ms=read.oldest_age_ms,
             complete=read.is_complete if changeset else UNSET,
             hidden=read.hidden if changeset else UNSET,
+            **_reach_fields(read.reach),
+            **staleness_fields(read.staleness),
+        )
+
+    @get("/changesets", operation_id="listChangesets", responses=errors(TOO_LARGE, *READ_ERRORS))
+    async def list_changesets(
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: SelectKey = None,
+        prefix: SelectPrefix = None,
+        start: SelectStart = None,
+        end: SelectEnd = None,
+        changeset: SelectChangeset = None,
+        user: ByUser = None,
+        author: ByAuthor = None,
+        message: WithMessage = None,
+        since_ms: SinceMs = None,
+        until_ms: UntilMs = None,
+        limit: Limit = PAGE_LIMIT,
+        cursor: HistoryCursor = None,
+        preview: PreviewLength = None,
+        consistency: Consistency = "linearizable",
+    ) -> ChangesetsResponse:
+        """List the changesets of a range, with their totals.
+
+        Returns each changeset that has a matching change, newest first. Its totals count all of its
+        changes in the range. kvorum's own keys, such as those of locks, count only if the range
+        starts among them. A page examines at most 5,000 changes, so it can be empty and still have
+        a `cursor`.
+        """
+        keys = request.key_range(key, prefix, start, end)
+        position = _changesets_position(cursor)
+        query = ChangesetsQuery(
+            keys,
+            limit,
+            position,
+            _value_bytes_max(preview),
+            changeset or 0,
+            _filter(user, author, message, since_ms, until_ms),
+            revision=max(position.revision, position.walk.revision if position.walk else 0),
+            stale=consistency == "stale",
+        )
+        page = await _read(kv, query)
+        read = page.oldest
+        request.context.keys = keys, len(read.changes)
+        return ChangesetsResponse(
+            **common_fields(kv, request_id),
+            items=[
+                _changeset_item(change, totals, read.reach)
+                for change, totals in zip(_changes(read, preview), page.totals, strict=True)
+            ],
+            cursor=UNSET if page.rest is None else _changesets_cursor(page.rest),
+            revision=read.revision,
+            oldest_age_ms=read.oldest_age_ms,
             **_reach_fields(read.reach),
             **staleness_fields(read.staleness),
         )
@@ -348,8 +482,42 @@ def _position(cursor: str | None) -> HistoryPosition:
         return HistoryPosition(0, 0)
     parts = _CURSOR.fullmatch(cursor)
     if parts is None:
-        raise InvalidRequest("cursor is invalid; pass the cursor of the previous page unchanged")
+        raise InvalidRequest(_INVALID_CURSOR)
     return HistoryPosition(int(parts[1]), int(parts[2]))
+
+
+def _changesets_position(cursor: str | None) -> ChangesetsPosition:
+    if not cursor:
+        return ChangesetsPosition()
+    parts = _CHANGESETS_CURSOR.fullmatch(cursor)
+    if parts is None:
+        raise InvalidRequest(_INVALID_CURSOR)
+    totals = Totals(*map(int, parts[5].split(".")[1:])) if parts[5] else None
+    walk = Walk(int(parts[3]), int(parts[4]), totals) if parts[3] else None
+    return ChangesetsPosition(int(parts[1]), int(parts[2]), walk)
+
+
+def _changesets_cursor(position: ChangesetsPosition) -> str:
+    text, walk = f"{position.revision}.{position.ordinal}", position.walk
+    if walk is None:
+        return text
+    return f"{text}-{'.'.join(map(str, (walk.revision, walk.ordinal, *(walk.totals or ()))))}"
+
+
+def _filter(
+    user: str | None,
+    author: str | None,
+    message: str | None,
+    since_ms: int | None,
+    until_ms: int | None,
+) -> HistoryFilter:
+    for name, text in (("user", user), ("message", message)):
+        if text is not None and not text.strip():
+            raise InvalidRequest(f"{name} is empty; give a text to search for, or omit it")
+    if since_ms is not None and until_ms is not None and until_ms < since_ms:
+        raise InvalidRequest("the period ends before it starts; swap its two times")
+    kind = None if author is None else AuthorKind[author.upper()]
+    return HistoryFilter(kind, user or "", message or "", since_ms, until_ms)
 
 
 def _first_key(text: str | None, keys: KeyRange, revision: int) -> bytes:
@@ -389,11 +557,27 @@ def _reach_fields(reach: Reach) -> dict[str, Any]:
     }
 
 
-def _keeps_value(event: Event) -> bool:
-    old, new = event.previous, event.record
-    if old is None or new is None:
-        return False
-    return old.content_type == new.content_type and old.value == new.value
+def _changes(read: ChangesRead, preview: int | None) -> list[KeyChange]:
+    return [
+        _item(event, age, attribution, read.labels[event.revision], preview or 0)
+        for event, age, attribution in read.changes
+    ]
+
+
+def _changeset_item(change: KeyChange, totals: Totals, reach: Reach) -> ChangesetItem:
+    return ChangesetItem(
+        changeset=change.changeset,
+        time_ms=change.time_ms,
+        author=change.author,
+        user=change.user,
+        message=change.message,
+        added=totals.added,
+        changed=totals.changed,
+        deleted=totals.deleted,
+        unchanged=totals.unchanged,
+        complete=change.changeset > reach.oldest_revision,
+        first_change=change,
+    )
 
 
 def _item(
@@ -404,7 +588,7 @@ def _item(
         key=key_text(event.key),
         old=None if event.previous is None else key_value(event.key, event.previous, preview),
         new=None if event.record is None else key_value(event.key, event.record, preview),
-        unchanged=_keeps_value(event),
+        unchanged=keeps_value(event),
         changeset=label.changeset or event.revision,
         message=label.message or None,
         age_ms=age.min_ms,

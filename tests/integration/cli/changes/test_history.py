@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from kvorum.bulk.history.past_states import DatedChange
+from kvorum.cli import progress
 from kvorum.client import Client, txn
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
@@ -142,3 +143,48 @@ def test_changesets_are_listed_one_by_one_or_each_in_a_line(
     client.cluster.compact(deploy.number)
     rest = kvorum("history", "--changeset", str(deploy.number))
     assert f"may lack changes of changeset {deploy.number}" in rest.err
+
+
+@pytest.mark.parametrize("listed", ["changes", "changesets"])
+def test_filters_select_by_author_message_and_end_time(
+    kvorum: CommandLine, client: Client, own: str, listed: str
+) -> None:
+    deploy = client.put(own, 1, message="Deploy 1a2b").revision
+    deployed = next(client.history(own)).time
+    eventually("a later stamp", lambda: datetime.now(UTC) > deployed + timedelta(milliseconds=2))
+    later = client.put(own, 2).revision
+    words = ("history", own, *(["--changesets"] if listed == "changesets" else []))
+
+    def found(*options: str) -> list[int]:
+        return [each["changeset"] for each in kvorum(*words, *options, "-o", "json").json[listed]]
+
+    assert found("-m", "deploy") == found("--until", deployed.isoformat()) == [deploy]
+    assert found("--author", "(anonymous)", "--until", "2999-01-01") == [later, deploy]
+    nothing = kvorum(*words, "--author", "ann", "--message", "x").out
+    assert f"no changes of {own} by ann with 'x' in their message" in nothing
+    assert "swap" in kvorum(*words, "--since", "1h ago", "--until", "2h ago", code=2).err
+
+
+def test_the_client_has_the_same_filters(client: Client, own: str) -> None:
+    deploy = client.put(own, 1, message="Deploy 1a2b").revision
+    at = next(client.history(own)).time
+    client.put(own, 2)
+    [change] = client.history(own, author="anonymous", message="deploy", since=at, until=at)
+    assert change.revision == deploy
+    assert list(client.history(own, user="ann")) == []
+    assert list(client.history(own, until=at - timedelta(milliseconds=1))) == []
+    with pytest.raises(TypeError, match="since must be a datetime"):
+        client.history(own, since="yesterday")
+
+
+def test_a_long_search_shows_progress(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.put(f"{own}rate", 1, message="deploy")
+    for value in range(21):  # more than two pages examine
+        write_keys(client, own, 500, value)
+    monkeypatch.setattr(progress, "LINES_EVERY_S", 0)
+    words = ("history", "--prefix", own, "--changesets", "-m", "deploy")
+    ran = kvorum(*words)
+    assert (f"+ {own}rate" in ran.out, "searching revisions: " in ran.err) == (True, True)
+    assert kvorum(*words, "-o", "json").err == ""
