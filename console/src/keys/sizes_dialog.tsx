@@ -30,13 +30,13 @@ function since({ oldestRevision, oldestTimeMs }: Usage): string {
 function Cells({ usage }: { usage: Usage }) {
   return (
     <>
-      <td>{count(usage.keys)}</td>
-      <td>{bytes(usage.sizeBytes)}</td>
-      <td>
+      <td data-label="keys">{count(usage.keys)}</td>
+      <td data-label="size">{bytes(usage.sizeBytes)}</td>
+      <td data-label="quota">
         <Quota usage={usage} />
       </td>
-      <td>{bytes(usage.historyBytes)}</td>
-      <td>{since(usage)}</td>
+      <td data-label="history">{bytes(usage.historyBytes)}</td>
+      <td data-label="since">{since(usage)}</td>
     </>
   );
 }

@@ -33,6 +33,10 @@ def test_folders_show_their_size_quota_and_history(page: ConsolePage, store: htt
     assert cells(page, "pay/")[2] == "–"
     assert len(page.all(".nearly-full")) == 1
     assert page.violations() == []
+    page.emulate(360)
+    table = page.find(".sizes")
+    assert table.get_property("scrollWidth") == table.get_property("clientWidth")
+    page.emulate(1280)
 
     page.click("shop/")
     page.wait("the dialog closes", lambda: not page.all("dialog"))
