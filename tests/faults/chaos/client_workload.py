@@ -143,7 +143,7 @@ class Application:
         return int((await call(self._client.update, UPDATED, advance, {"count": 0}))["count"])
 
     async def _burst(self) -> None:
-        """Make many calls at once, which the async client joins."""
+        """Make many calls at once, which the client joins."""
         key = f"burst/{int(time.monotonic() / BURST_KEY_S)}"  # Unknown outcomes must stay few.
         calls = [self._write(PUT, self._put) for _ in range(4)]
         calls += [self._operate(key, kind) for kind in (Kind.GET, Kind.PUT, Kind.GET) * 2]

@@ -1,8 +1,9 @@
-"""Concurrent calls of the async client share requests, and each behaves as it would alone."""
+"""Concurrent calls of one client share requests, and each behaves as it would alone."""
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from typing import Any
 
@@ -13,6 +14,7 @@ import pytest
 from kvorum.app.web import WebServer
 from kvorum.client import (
     AsyncClient,
+    Client,
     ClientClosed,
     DeadlineExceeded,
     InvalidRequest,
@@ -21,14 +23,17 @@ from kvorum.client import (
     PreconditionFailed,
     RequestIdReused,
     ValueMismatch,
+    Written,
 )
+from kvorum.client.sync import joining as thread_joining
 from kvorum.errors import Overloaded
 from kvorum.net.asgi import EncodedResponse
 from kvorum.net.listen import bind
 from kvorum.schemas.joined import CALLS_MAX, JOINED_TYPE, REQUEST_BYTES_MAX, TRIP_BYTES_MAX
+from tests.support.client.http_node import running_node
 from tests.support.rest.connections import GET, Requests, fast_path, framework_app, put
 from tests.support.rest.fake_service import FakeService
-from tests.support.wait import soon
+from tests.support.wait import eventually, soon
 
 
 class Node:
@@ -205,7 +210,7 @@ async def test_no_read_waits_for_a_write_and_no_stale_read_for_a_quorum() -> Non
 
 
 async def test_large_and_long_calls_are_not_joined(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kvorum.client.aio.joining.REQUEST_BYTES_MAX", 250)
+    monkeypatch.setattr("kvorum.client.wire.trips.REQUEST_BYTES_MAX", 250)
     async with serving(is_direct=True) as node:
         client = node.client
         lease = await client.leases.grant(60)
@@ -288,6 +293,102 @@ async def test_writes_whose_responses_are_lost_are_applied_once(response: Encode
         written = await together(*(node.client.put("k", n) for n in range(8)))
         assert [each.replayed for each in written] == [False] * 2 + [True] * 6
         assert node.service.machine.revision == before + 8
+
+
+# --- Threads ---------------------------------------------------------------------------------
+
+THREADS = 8
+
+
+@pytest.fixture
+def threads(monkeypatch: pytest.MonkeyPatch) -> Iterator[ThreadPoolExecutor]:
+    """Provide threads whose calls always join. Each test decides when a trip leaves."""
+    monkeypatch.setattr(thread_joining, "IN_PROGRESS_MIN", 1)
+    with ThreadPoolExecutor(THREADS) as pool:
+        yield pool
+
+
+def leave_when_full(
+    client: Client, monkeypatch: pytest.MonkeyPatch, then: Callable[[], object] = lambda: None
+) -> None:
+    """Make a trip wait until all threads have joined it, and call ``then`` before it leaves."""
+    boarding = client._executor._state._joiner._boarding
+
+    def wait() -> None:
+        eventually(
+            "all have joined", lambda: len(next(iter(boarding.values())).waiters) == THREADS - 1
+        )
+        then()
+
+    monkeypatch.setattr(thread_joining, "_let_others_run", wait)
+
+
+def in_threads(pool: ThreadPoolExecutor, call: Callable[[int], Any]) -> Awaitable[list[Any]]:
+    loop = asyncio.get_running_loop()
+    return together(*(loop.run_in_executor(pool, call, number) for number in range(THREADS)))
+
+
+async def test_each_thread_gets_its_own_result(
+    threads: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with serving(is_direct=True) as node:
+        with Client(node.url) as client:
+            leave_when_full(client, monkeypatch)
+            keys = [*(f"k{n}" for n in range(THREADS - 1)), "colour"]
+            *written, error = await in_threads(
+                threads, lambda n: client.put(keys[n], n, if_absent=True, request_id=f"id{n}")
+            )
+            assert isinstance(error, PreconditionFailed)
+            assert [each.request_id for each in written] == [f"id{n}" for n in range(THREADS - 1)]
+            values = await in_threads(threads, lambda n: client.value(keys[n]))
+            assert values == [*range(THREADS - 1), "green"]
+        assert node.count("/joined") == 2
+
+
+async def test_an_exception_in_the_sending_thread_ends_only_its_own_call(
+    threads: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def interrupt() -> None:
+        raise MemoryError
+
+    async with serving(is_direct=True) as node:
+        with Client(node.url) as client:
+            leave_when_full(client, monkeypatch, interrupt)
+            results = await in_threads(threads, lambda n: client.put(f"k{n}", n))
+        assert Counter(map(type, results)) == {MemoryError: 1, Written: THREADS - 1}
+
+
+async def test_a_call_within_a_call_does_not_wait_for_its_own_thread(
+    threads: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with serving(is_direct=True) as node:
+        with Client(node.url) as client:
+            leave_when_full(client, monkeypatch, lambda: client.put("finalizer", 1))
+            results = await in_threads(threads, lambda n: client.put(f"k{n}", n))
+        assert set(map(type, results)) == {Written}
+        assert node.service.value(b"finalizer") == b"1"
+
+
+async def test_closing_the_client_cuts_off_each_thread(
+    threads: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with serving(is_direct=True) as node:
+        client, held = Client(node.url), []
+        node.service.held = held
+        leave_when_full(client, monkeypatch)
+        calls = in_threads(threads, lambda n: client.put(f"k{n}", n))
+        await soon(lambda: len(held) == THREADS)
+        client.close()
+        assert all(
+            isinstance(e, ClientClosed) and isinstance(e, OutcomeUnknown) for e in await calls
+        )
+
+
+@pytest.mark.usefixtures("threads")
+def test_the_main_thread_never_joins(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(thread_joining, "_let_others_run", lambda: pytest.fail("it has joined"))
+    with running_node() as node, Client(node.url) as client:
+        assert client.value("k") == "k"
 
 
 # --- The node's side -------------------------------------------------------------------------

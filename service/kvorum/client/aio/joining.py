@@ -13,10 +13,9 @@ from contextvars import Context
 from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.request import Query, Response
-from kvorum.client.wire.http import build_request
 from kvorum.client.wire.retry import NoResponse, Reply, Send
-from kvorum.client.wire.trips import JoinPauses, kind_of, replies_in, trip_step
-from kvorum.schemas.joined import CALLS_MAX, REQUEST_BYTES_MAX
+from kvorum.client.wire.trips import JoinPauses, kind_of, replies_in, request_for, trip_step
+from kvorum.schemas.joined import CALLS_MAX
 
 
 class _Trip:
@@ -51,7 +50,7 @@ class Joiner:
         self._in_progress += 1
         try:
             trip = self._trip_for(step, headers) if self._in_progress > 1 else None
-            if trip is None or len(request := build_request(step, ())) > REQUEST_BYTES_MAX:
+            if trip is None or (request := request_for(step)) is None:
                 return await self._pool.exchange(step, headers, streams)
             reply: Future[Reply] = self._loop.create_future()
             trip.requests[reply] = request
@@ -68,8 +67,6 @@ class Joiner:
 
     def _trip_for(self, step: Send, headers: Query) -> _Trip | None:
         """Return the trip that a call can join, or None if the call is to leave at once."""
-        if len(step.call.content or b"") > REQUEST_BYTES_MAX:
-            return None
         kind = kind_of(step, headers)
         trip = self._boarding.get(kind)
         if trip is None and not self._pauses.is_paused(step.endpoint, self._loop.time()):

@@ -9,6 +9,7 @@ import os
 import threading
 from collections.abc import Callable, Hashable
 from contextlib import ExitStack
+from functools import cached_property
 from inspect import iscoroutinefunction
 from itertools import count
 from time import monotonic
@@ -30,6 +31,7 @@ from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
 from kvorum.client.sync.background import Cleanups, Work, resolve
 from kvorum.client.sync.gevent_dns import ClientResolver
+from kvorum.client.sync.joining import Joiner
 from kvorum.client.sync.pool import ConnectionPool
 from kvorum.client.sync.runtime import is_cooperative
 from kvorum.client.wire.http import is_fork_unsafe
@@ -130,8 +132,20 @@ class _State:
         thread = threading.get_native_id()
         return self.pools.get(thread) or self.pools.setdefault(thread, self._new_pool())
 
-    sender = pool
-    """The sender of all attempts. Threads do not join their calls, as tasks do."""
+    @property
+    def sender(self) -> Joiner | ConnectionPool:
+        """The sender of the current thread's attempts.
+
+        Neither the main thread nor a greenlet joins its calls with others, because a signal handler
+        or a timer could interrupt it while it sends theirs.
+        """
+        if threading.get_ident() == threading.main_thread().ident or is_cooperative("socket"):
+            return self.pool
+        return self._joiner
+
+    @cached_property
+    def _joiner(self) -> Joiner:
+        return Joiner(self.pool)
 
     @property
     def is_closed(self) -> bool:

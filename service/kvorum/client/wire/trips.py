@@ -12,9 +12,9 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.wire.http import ResponseReader
+from kvorum.client.wire.http import ResponseReader, build_request
 from kvorum.client.wire.retry import NoResponse, Reply, RetryDecision, Send, classify
-from kvorum.schemas.joined import JOINED_ROUTE, JOINED_TYPE
+from kvorum.schemas.joined import JOINED_ROUTE, JOINED_TYPE, REQUEST_BYTES_MAX
 
 PAUSE_S_MIN = 0.1
 PAUSE_S_MAX = 60.0
@@ -31,6 +31,14 @@ def kind_of(step: Send, default_headers: Query) -> Hashable:
     """
     call = step.call
     return step.endpoint, call.is_write, call.prefers_leader, step.total_s, default_headers
+
+
+def request_for(step: Send) -> bytes | None:
+    """Return an attempt as a part of a trip, which has the credentials. None if it is too large."""
+    if len(step.call.content or b"") > REQUEST_BYTES_MAX:
+        return None
+    request = build_request(step, ())
+    return request if len(request) <= REQUEST_BYTES_MAX else None
 
 
 def trip_step(first: Send, requests: Sequence[bytes]) -> Send:
@@ -74,13 +82,15 @@ class JoinPauses:
     """The endpoints at which trips have been useless, so that calls go there singly for a while.
 
     That happens with an older node, with a proxy that routes only keys, and with large values.
+    Threads can share it without a lock.
     """
 
     def __init__(self) -> None:
         self._pauses: dict[str, tuple[float, float]] = {}  # The length and the end of each.
 
     def is_paused(self, endpoint: str, now_s: float) -> bool:
-        return endpoint in self._pauses and now_s < self._pauses[endpoint][1]
+        pause = self._pauses.get(endpoint)
+        return pause is not None and now_s < pause[1]
 
     def record(self, endpoint: str, replies: Sequence[Reply], now_s: float) -> None:
         """End the pauses at an endpoint if most calls of a trip were served, or double them."""
