@@ -44,6 +44,7 @@ LINE_CHARS_MAX = 16 << 20
 _BLANK = re.compile(r"[ \t\r\n]*")
 _STRING = re.compile(r'(?<!\\)"[^"\\]*+(?:\\.[^"\\]*+)*+"')
 """It never starts at an escaped quote, so a line that is cut within a string takes linear time."""
+_COMMENT_END = re.compile(r"\*/|\r\n?|\n")
 _CONSTANT = re.compile("NaN|Infinity")
 _BARE = frozenset({"key", "value"})
 _ONLY_PRINTED = {"createRevision", "valueBase64", "valueText", "keyBase64", "mod_revision"}
@@ -163,12 +164,13 @@ def _strict(text: str) -> str:
             raise Unreadable(error.lineno, reason) from None
     else:
         return text
-    strict = _without_comments(text)
+    # The library joins the text around a comment, so it would turn `1/**/2` into a valid `12`.
+    spaced = _COMMENT_END.sub(r"\g<0> ", text)
     try:
-        _check(strict)
+        _check(_without_comments(spaced))
     except json.JSONDecodeError as error:
-        raise _invalid(error, _line_before_removal(text, error.pos)) from None
-    return strict
+        raise _invalid(error, _line_before_removal(spaced, error.pos)) from None
+    return _without_comments(text)
 
 
 class _Unparsed(json.JSONDecoder):
