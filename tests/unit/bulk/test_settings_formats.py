@@ -48,6 +48,7 @@ TRICKY = st.lists(
         [*"\n\t\\'\"#;:=,-/*[]{}é1 ", "//", "/*", "*/", "no", "1e3", "<<", "~", "%(a)s"]
     )
 ).map("".join)
+QUOTABLE = TRICKY.map(lambda text: text.replace("\n", "").replace("'", ""))
 TEXTS = TRICKY | st.text()
 JSON_VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | TEXTS,
@@ -152,17 +153,27 @@ class TestIni:
             "log/Ttl": "%(x)s",
         }
 
-    def test_a_possible_comment_stays_in_the_value_with_a_warning(self) -> None:
-        source = source_of("a = 1 ; note\nb = #f80\nc = x;y\nd = 1\t# note\n", "ini")
-        assert next(source.entries()) == Entry(0, "a", b'"1 ; note"')
-        (warning,) = source.warnings
-        assert "the value of a, d. If" in warning
+    def test_text_that_may_be_a_comment_is_rejected(self) -> None:
+        text = "a = 1 ; note\nb = #f80\nc = x;y\nd = blue\t#42\ne = ; none\nf =\n  1 # one\n"
+        assert "may start a comment in the value of a, d, e" in error_of(text, "ini")
+        assert "in the value of f." in error_of(text[text.index("f =") :], "ini")
 
-    def test_quotes_stay_in_the_value_with_a_warning(self) -> None:
-        source = source_of('a = "UTF-8"\nb = "x" or "y"\nc = \'1\'\nd = 5"\ne = ""\n', "ini")
-        assert next(source.entries()) == Entry(0, "a", rb'"\"UTF-8\""')
-        (warning,) = source.warnings
-        assert "the quotes are part of the value of a, c, e. " in warning
+    @pytest.mark.parametrize(
+        ("typed", "value"),
+        [
+            ('"UTF-8"', "UTF-8"),
+            ('""', ""),
+            ("'1' ; \"one\"", "1"),
+            ('"blue #42";note', "blue #42"),
+            ("'\"x\"' # quoted", '"x"'),
+            (r'"C:\php\ext"', r"C:\php\ext"),
+            (r"'\\files\a'", r"\\files\a"),
+            ('"a ; b\n  c"', "a ; b\nc"),
+            *((same, same) for same in ('"x" or "y"', '5"', "#f80", "x;y")),
+        ],
+    )
+    def test_quotes_enclose_a_value(self, typed: str, value: str) -> None:
+        assert values(f"a = {typed}\n", "ini") == {"a": value}
 
     def test_a_comment_is_no_part_of_a_section(self) -> None:
         assert values("[a] ; as [b]\nx=1\n[c[0]]\ny=2\n", "ini") == {"a/x": "1", "c[0]/y": "2"}
@@ -179,6 +190,8 @@ class TestIni:
             ("[a]\n\tb=1\n\n  c.d = 2", "part of the value of a/b."),
             ("b=1\n [a]", "part of the value of b."),
             ("[a]\nLogging:Level=Warn", "line 2: the name could end at : or at =."),
+            (r'a = "x\"y"', "the value of a has \\\\ or"),
+            (r'a = "\\files" ; share', "the value of a has \\\\ or"),
             ("[a]\n[a]", "line 2: [a] appears twice"),
             ("[a]\n\nskip-networking", "line 3: expected [section] or name = value"),
             (
@@ -193,14 +206,18 @@ class TestIni:
     def test_errors(self, text: str, words: str) -> None:
         assert words in error_of(text, "ini")
 
-    @given(st.dictionaries(NAMES, st.dictionaries(NAMES, TRICKY.filter(lambda t: "\n" not in t))))
+    @given(st.dictionaries(NAMES, st.dictionaries(NAMES, QUOTABLE)))
     def test_round_trip(self, sections: dict[str, dict[str, str]]) -> None:
         writer = configparser.RawConfigParser()
         writer.optionxform = str
-        writer.read_dict(sections)
+        for section, options in sections.items():
+            writer[section] = {
+                name: f"'{value}'" if set(value) & set('";#') else value
+                for name, value in options.items()
+            }
         writer.write(file := io.StringIO())
         assert values(file.getvalue(), "ini") == {
-            f"{section}/{name}": value.strip()
+            f"{section}/{name}": value if set(value) & set('";#') else value.strip()
             for section, options in sections.items()
             for name, value in options.items()
         }
@@ -224,6 +241,9 @@ class TestCommentedJson:
             ('// x\n{"a": "C:\\dir"\n\n}', "line 2: Invalid \\escape"),
             ('// x\n{"a": NaN}', "JSON has no NaN"),
             ('{"a": 1,,}', "line 1: "),
+            ('{"a": 1/**/2}', "line 1: Expecting ','"),
+            ('{"a": [1// one\n2]}', "line 2: Expecting ','"),
+            ('// x\n{"a": tr/**/ue}', "line 2: Expecting value"),
             ("{" + "/* " * 50_000, "line 1: "),
         ],
         ids=lambda text: repr(text[:20]),
@@ -288,11 +308,13 @@ class TestEnvVariables:
     @pytest.mark.parametrize(
         ("typed", "value"),
         [
-            ("db://$USER@${USER}/$USERS", "db://a$b@a$b/$USERS"),
+            ("db://$USER@${USER}/$1", "db://a$b@a$b/$1"),
             (r'"\$USER \\$USER\n${EMPTY}"', "$USER \\a$b\n"),
             (r'"\d+$USER"', r"\d+a$b"),
             ("'${USER}'", "${USER}"),
             ("$2b$12$Abc", "$2b$12$Abc"),
+            ("$USER:$apr1$USER$x/y.", "a$b:$apr1$USER$x/y."),
+            ('"$argon2id$v=19$m=8,t=1$c2$Zm"', "$argon2id$v=19$m=8,t=1$c2$Zm"),
             ("${USER:?unset}${EMPTY?unset}", "a$b"),
             ("${USER:+u=$USER}${EMPTY:+x}${EMPTY+y}${PATH+z}", "u=a$by"),
             ("${EMPTY:-x}${EMPTY-y}${PATH-z}${B:-${USER}}", "xza$b"),
@@ -305,6 +327,9 @@ class TestEnvVariables:
         ("typed", "words"),
         [
             ("${PATH}", "never reads the environment"),
+            ("db://$USER@$DB_HOST", "uses DB_HOST, which no earlier line sets"),
+            ("pa$word", "uses a variable, which no earlier line sets"),
+            ("$host$port", "uses a variable, which no earlier line sets"),
             ("$B:x", "no earlier line sets"),
             ("$LATER", "before line 3 sets it"),
             ("${PATH:?unset}", "never reads the environment"),
@@ -322,13 +347,6 @@ class TestEnvVariables:
     def test_a_required_variable_must_not_be_empty(self) -> None:
         error = error_of("A=\nB=${A:?secret}", "env", expand=True)
         assert error.endswith("line 2: the value of B requires A, which is empty")
-
-    def test_a_variable_that_is_not_expanded_gets_a_warning(self) -> None:
-        text = "U=a\nURL=db://$U@$DB_HOST\nH=$2b$12$ABC/d\nP=pa$word\nQ='$PWD'\nDIR=\"$PWD/x\"\n"
-        source = source_of(text, "env", expand=True)
-        assert Entry(2, "URL", b'"db://a@$DB_HOST"') in source.entries()
-        (warning,) = source.warnings
-        assert "in the value of URL, DIR, because" in warning
 
     def test_the_expansion_is_limited(self) -> None:
         text = "A0=x\n" + "".join(f"A{n + 1}=${{A{n}}}${{A{n}}}\n" for n in range(60))

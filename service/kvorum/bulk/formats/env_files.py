@@ -7,17 +7,20 @@ file with a variable is rejected, unless the user asks for the expansion.
 import re
 from collections.abc import Mapping, Sequence
 
-from kvorum.bulk.formats.entries import Entry, Unreadable, encode, listed
+from kvorum.bulk.formats.entries import Entry, Unreadable, encode
 from kvorum.util.env_files import Assignment, InvalidLine, assignments
 from kvorum.util.sizes import size_text
-from kvorum.util.text import printable
 
 EXPANDED_CHARS_MAX = 16 << 20
 """The limit of the text that all variables of a file insert."""
 
 _SECOND_ASSIGNMENT = re.compile(r"[ \t][A-Z_][A-Z0-9_]*=")
 _REFERENCE = r"""
-    \$\{ (?P<braced> (?: \$\{[^{}]*\} | [^{}] )*+ ) \}
+    (?P<password_hash>
+        \$ (?: [0-9][a-z]? | apr1 | argon2[id]+ | scrypt | pbkdf2[\w-]* | g?y (?=\$j) )
+        (?: \$ [\w./+=,-]+ ){2,}
+    )
+    | \$\{ (?P<braced> (?: \$\{[^{}]*\} | [^{}] )*+ ) \}
     | (?P<unclosed> \$\{ )
     | \$ (?P<bare> [A-Za-z_][A-Za-z0-9_]* )
     | (?P<doubled> \$ (?=\$) )
@@ -27,15 +30,11 @@ _WITHOUT_QUOTES = re.compile(rf"(?P<escape> \\ (?=\$) )? (?: {_REFERENCE} )", re
 _BRACED = re.compile(
     r"(?P<name>[\w.]+)(?:(?P<colon>:?)(?P<operator>[-+?])(?P<word>.*))?", re.DOTALL
 )
-_PASSWORD_HASH = re.compile(r"\$[0-9a-z-]+\$")
 _AS_TYPED = "use single quotes to store it as it is"
 
 
-def read_env(text: str, *, expands: bool = False) -> tuple[list[Entry], list[str]]:
-    """Return an env file's entries, whose values are strings, and warnings about them.
-
-    Raises :class:`Unreadable`.
-    """
+def read_env(text: str, *, expands: bool = False) -> list[Entry]:
+    """Return an env file's entries, whose values are strings. Raises :class:`Unreadable`."""
     try:
         found = assignments(text)
     except InvalidLine as error:
@@ -51,7 +50,7 @@ def read_env(text: str, *, expands: bool = False) -> tuple[list[Entry], list[str
             _check_no_variable(each, lines)
             value = each.value
         entries.append(Entry(each.line, each.name, encode(value)))
-    return entries, _unexpanded_warnings(found, lines) if expands else []
+    return entries
 
 
 def _lines_by_name(found: Sequence[Assignment]) -> dict[str, int]:
@@ -79,12 +78,14 @@ def _references(assignment: Assignment, typed: str) -> list[re.Match[str]]:
     if assignment.quote == "'" or "$" not in typed:
         return []
     if assignment.quote:
-        return [found for found in _IN_DOUBLE_QUOTES.finditer(typed) if not found["escape"]]
-    return list(_WITHOUT_QUOTES.finditer(typed))
+        matches = [found for found in _IN_DOUBLE_QUOTES.finditer(typed) if not found["escape"]]
+    else:
+        matches = list(_WITHOUT_QUOTES.finditer(typed))
+    return [found for found in matches if not found["password_hash"]]
 
 
 def _check_no_variable(assignment: Assignment, lines: Mapping[str, int]) -> None:
-    """Reject ``${NAME}``, and ``$NAME`` if the file sets that name, unlike a part of a hash."""
+    """Reject ``${NAME}``, and ``$NAME`` if the file sets that name."""
     for found in _references(assignment, assignment.typed):
         if not found["escape"] and (found["braced"] is not None or found["bare"] in lines):
             raise Unreadable(
@@ -92,26 +93,6 @@ def _check_no_variable(assignment: Assignment, lines: Mapping[str, int]) -> None
                 f"the value of {assignment.name} has a variable. Pass --expand to replace it with "
                 f"its value from this file, or {_AS_TYPED}",
             )
-
-
-def _unexpanded_warnings(found: Sequence[Assignment], lines: Mapping[str, int]) -> list[str]:
-    """Name the values with an unknown ``$NAME``. It stays, since it can be part of a password."""
-    names = [
-        printable(each.name)
-        for each in found
-        if not _PASSWORD_HASH.search(each.typed)
-        and any(
-            (name := reference["bare"]) and name.isupper() and name not in lines
-            for reference in _references(each, each.typed)
-        )
-    ]
-    if not names:
-        return []
-    warning = (
-        f"a $NAME stays in the value of {listed(names)}, because the file does not set it, and "
-        f"--expand never reads the environment. Set it above, or {_AS_TYPED}"
-    )
-    return [warning]
 
 
 class _Expansion:
@@ -133,10 +114,9 @@ class _Expansion:
     def _expanded(self, assignment: Assignment, typed: str) -> str:
         parts, position = [], 0
         for found in _references(assignment, typed):
-            if found["bare"] is None or found["bare"] in self._lines:
-                parts.append(assignment.unescaped(typed[position : found.start()]))
-                parts.append(self._replacement(assignment, found))
-                position = found.end()
+            parts.append(assignment.unescaped(typed[position : found.start()]))
+            parts.append(self._replacement(assignment, found))
+            position = found.end()
         return "".join(parts) + assignment.unescaped(typed[position:])
 
     def _replacement(self, assignment: Assignment, found: re.Match[str]) -> str:

@@ -1,6 +1,5 @@
 """Readers for TOML, INI and Java's properties."""
 
-import json
 import re
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
@@ -28,8 +27,11 @@ CONTINUED_LINES_MAX = 2000
 
 _LINE_END = re.compile(r"\r\n?|\n")
 _UNDECODED = re.compile("[\udc80-\udcff]")
-_INLINE_COMMENT = re.compile(r"[ \t][;#]")
-_QUOTED = re.compile(r"\"[^\"]*\"|'[^']*'")
+_POSSIBLE_COMMENT = re.compile(r"[ \t][;#]|^;|^#\s")
+"""PHP, Git and MySQL end a value here, but configparser and .NET do not."""
+_QUOTED = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]*[;#].*)?""")
+_ESCAPE_IN_QUOTES = re.compile(r'"[^"]*?\\[\\"]')
+"""PHP and Git decode these escapes, but .NET and Windows do not."""
 _SECTION = re.compile(r"\[(?P<header>.+?(?=\]\s*[;#])|.+)\]")
 """A section's header. That of configparser would extend to a bracket in a comment."""
 _NAME_WITH_COLON = re.compile(r"[\w.-]+(:[\w.-]+)+[ \t]*=")
@@ -80,46 +82,57 @@ def read_ini(text: str) -> list[Entry]:
         raise Unreadable(error.errors[0][0], "expected [section] or name = value") from None
     if len(parser.defaults()) * len(parser.sections()) > INHERITED_KEYS_MAX:
         raise Unreadable(0, f"its sections inherit over {INHERITED_KEYS_MAX:,} keys from [DEFAULT]")
-    return list(_ini_entries(parser))
+    pairs = list(_ini_pairs(parser))
+    _check_no_comments(pairs)
+    return [Entry(0, key, encode(_ini_value(key, typed))) for key, typed in pairs]
 
 
-def _ini_entries(parser: configparser.ConfigParser) -> Iterator[Entry]:
+def _ini_pairs(parser: configparser.ConfigParser) -> Iterator[tuple[str, str]]:
     for section, options in parser.items():
         if isinstance(section, str):
-            yield from (_ini_entry(f"{section}/{name}", options[name]) for name in options)
+            yield from ((f"{section}/{name}", options[name]) for name in options)
     if parser.has_section(configparser.UNNAMED_SECTION):
         parser[parser.default_section].clear()  # The lines before the first section inherit none.
-        for name, value in parser.items(configparser.UNNAMED_SECTION):
-            yield _ini_entry(name, value)
+        yield from parser.items(configparser.UNNAMED_SECTION)
 
 
-def _ini_entry(key: str, value: str) -> Entry:
+def _check_no_comments(pairs: Sequence[tuple[str, str]]) -> None:
+    """Reject the values without quotes that some programs would cut at a comment."""
+    keys = [
+        printable(key)
+        for key, typed in pairs
+        if _POSSIBLE_COMMENT.search(typed) and not _QUOTED.fullmatch(typed)
+    ]
+    if keys:
+        raise Unreadable(
+            0,
+            f"a ; or # may start a comment in the value of {listed(keys)}. Put the value in "
+            "quotes, or move the comment to its own line",
+        )
+
+
+def _ini_value(key: str, typed: str) -> str:
+    """Return a value without its enclosing quotes, and without a comment that follows them."""
+    if _ESCAPE_IN_QUOTES.match(typed):
+        raise Unreadable(
+            0,
+            f'the value of {key} has \\\\ or \\" in double quotes, which only some programs read as '
+            "an escape. Write the value itself, in single quotes",
+        )
+    _check_indentation(key, typed)
+    quoted = _QUOTED.fullmatch(typed)
+    return quoted[1][1:-1] if quoted else typed
+
+
+def _check_indentation(key: str, typed: str) -> None:
     """Reject a value that includes the next setting, only because that is indented further."""
-    first, *continued = value.split("\n")
+    first, *continued = typed.split("\n")
     if first and not _SETTING.match(first) and any(map(_SETTING.match, continued)):
         raise Unreadable(
             0,
             f"an indented line would become part of the value of {key}. If it is a setting or a "
             "section, remove its indentation; otherwise start the value below its name",
         )
-    return Entry(0, key, encode(value))
-
-
-def ini_warnings(entries: Sequence[Entry]) -> list[str]:
-    """Name the values from which other readers, such as PHP's, remove a comment or quotes."""
-    values = {printable(entry.key): json.loads(entry.raw) for entry in entries}
-    warnings = []
-    if commented := [key for key, value in values.items() if _INLINE_COMMENT.search(value)]:
-        warnings.append(
-            f"the text after a space and ; or # is part of the value of {listed(commented)}. If "
-            "it is a comment, move it to its own line"
-        )
-    if quoted := [key for key, value in values.items() if _QUOTED.fullmatch(value)]:
-        warnings.append(
-            f"the quotes are part of the value of {listed(quoted)}. If they only enclose it, as "
-            "for PHP, remove them"
-        )
-    return warnings
 
 
 # --- Properties ------------------------------------------------------------------------------

@@ -27,7 +27,7 @@ from kvorum.bulk.formats.entries import (
 )
 from kvorum.bulk.formats.env_files import read_env
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
-from kvorum.bulk.formats.settings_files import ini_warnings, read_ini, read_properties, read_toml
+from kvorum.bulk.formats.settings_files import read_ini, read_properties, read_toml
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.client.model import JSON_TYPE
@@ -127,8 +127,6 @@ class Source:
         """Whether the input is checked whole, unlike JSON Lines. This is known once it was read."""
         self.is_settings = False
         """Whether it is a mapping of names to values. This is known once it was read."""
-        self.warnings: list[str] = []
-        """What the file may mean otherwise than it was read. This is known once it was read."""
         self._options = options
         self._document: list[Entry] | None = None  # It is parsed whole, and only once.
         self._kept: list[tuple[Entry, Spooled] | InvalidEntry] | None = None
@@ -283,8 +281,7 @@ class Source:
         try:
             match self.form:
                 case "env":
-                    entries, self.warnings = read_env(text, expands=self._options.expand)
-                    return entries
+                    return read_env(text, expands=self._options.expand)
                 case "yaml":
                     return read_yaml(text, self._options.document)
                 case "toml":
@@ -292,9 +289,7 @@ class Source:
                 case "properties":
                     return read_properties(text, self._options.document)
                 case _:
-                    entries = read_ini(text)
-                    self.warnings = ini_warnings(entries)
-                    return entries
+                    return read_ini(text)
         except SeveralDocuments as error:
             raise Unreadable(0, f"{error}. Choose one with --document N") from None
         except Unreadable as error:

@@ -123,8 +123,6 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             raise conflict_failure(error, has_written=run.journal.may_have_changed) from error
         finally:
             reporter.finish()
-        for warning in source.warnings:
-            reporter.warning(warning)
         if not as_json:
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
