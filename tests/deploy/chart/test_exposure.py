@@ -13,6 +13,11 @@ def ingress(*tls: Values) -> Values:
     return {"ingress": {"enabled": True, "hosts": ["a.example", "b.example"], "tls": tls}}
 
 
+def overridden(**variable: object) -> Values:
+    extra = [{"name": "TLS_MODE", **variable}]
+    return {"service.type": "LoadBalancer", "tls.mode": "generated", "extraEnv": extra}
+
+
 def route(**listener: object) -> Values:
     return {"httpRoute": {"enabled": True, "parentRefs": [{"name": "edge", **listener}]}}
 
@@ -26,6 +31,11 @@ def route(**listener: object) -> Values:
         (OPTIONAL_TLS | {"service.type": "NodePort"}, "Set tls.stage=required"),
         (ingress(), "Add a.example, b.example to ingress.tls"),
         (ingress({"hosts": ["a.example"]}) | {"tls.mode": "generated"}, "Add b.example to"),
+        (overridden(value="optional"), "Remove TLS_MODE from extraEnv"),
+        (overridden(value=False), "Remove TLS_MODE from extraEnv"),
+        (overridden(valueFrom={"secretKeyRef": {"name": "a", "key": "b"}}), "Remove TLS_MODE"),
+        (route(port=80, sectionName="https"), "select the HTTPS listener of edge"),
+        (route(sectionName="https-redirect"), "select the HTTPS listener of edge"),
         (route(), "select the HTTPS listener of edge"),
         (route(port=80, sectionName="http"), "select the HTTPS listener of edge"),
     ],
@@ -43,7 +53,9 @@ def test_exposure_without_tls_needs_a_waiver(values: Values, advice: str) -> Non
         {"service.type": "NodePort", "tls.mode": "generated"},
         ingress({"secretName": "edge"}),
         ingress({"secretName": "edge", "hosts": ["*.example"]}),
+        overridden(value="required"),
         route(port=443),
+        route(port=8443, sectionName="https"),
         route(sectionName="https"),
     ],
 )

@@ -15,7 +15,9 @@
 {{- define "kvorum.plainGateways" -}}
 {{- $plain := list -}}
 {{- range .Values.httpRoute.parentRefs -}}
-{{- $isHttps := or (eq (int .port) 443) (hasPrefix "https" (.sectionName | default "")) -}}
+{{- $section := .sectionName | default "" -}}
+{{- $isNamedHttps := and (hasPrefix "https" $section) (not (contains "redirect" $section)) -}}
+{{- $isHttps := or (eq (int .port) 443) (and $isNamedHttps (has (int .port) (list 0 8443))) -}}
 {{- if and (ne (toString .kind) "Service") (not $isHttps) }}{{ $plain = append $plain .name }}{{ end -}}
 {{- end -}}
 {{- toYaml (uniq $plain) -}}
@@ -29,7 +31,18 @@
   "off" "Set tls.mode"
   "optional" "Set tls.stage=required once all clients use https://. Until then, the Service also accepts plain HTTP"
 -}}
-{{- with get $steps (include "kvorum.tlsModeOf" (list (include "kvorum.configData" . | fromYaml) "")) -}}
+{{- $settings := dict -}}
+{{- range $name, $text := pick (include "kvorum.givenSettings" . | fromJson) "TLS_MODE" "TLS_CERT_FILE" -}}
+{{- $_ := set $settings $name ($text | default "unknown") -}}
+{{- end -}}
+{{- $mode := include "kvorum.tlsModeOf" (list $settings "") -}}
+{{- $step := get $steps $mode -}}
+{{- range .Values.extraEnv -}}
+{{- if and (eq .name "TLS_MODE") (ne $mode "required") -}}
+{{- $step = "Remove TLS_MODE from extraEnv, and set tls.mode with tls.stage=required" -}}
+{{- end -}}
+{{- end -}}
+{{- with $step -}}
 {{- $ways = append $ways (list (printf "service.type=%s" $.Values.service.type) .) -}}
 {{- end -}}
 {{- end -}}
@@ -38,7 +51,7 @@
 {{- end -}}
 {{- with and .Values.httpRoute.enabled (include "kvorum.plainGateways" . | fromYamlArray) -}}
 {{- $ways = append $ways (list "the HTTPRoute" (printf
-  "In httpRoute.parentRefs, select the HTTPS listener of %s with port: 443, or with a sectionName that starts with https"
+  "In httpRoute.parentRefs, select the HTTPS listener of %s with port: 443, or with a sectionName that starts with https and no other port"
   (join ", " .))) -}}
 {{- end -}}
 {{- $problems := list -}}
