@@ -217,7 +217,7 @@ class _Held:
         """
         caller = current_caller()
         self._check_acquirer(caller)
-        self._acquisitions.begin(caller)
+        self._acquisitions.begin(caller, is_exclusive=self._limit == 1)
         made: list[_Acquisition] = []
         try:
             return await self._acquire_for(caller, made)

@@ -3,12 +3,17 @@
 Each ``acquire()`` queues in the cluster, and gets an acquisition with its own token, fence and
 ``lost`` event. It returns an object that stands for that acquisition alone, in any task or thread.
 On the shared object, a task or thread that has called ``acquire()`` means its own acquisition, even
-after that has ended, and an ``on_lost`` callback means the lost one. But if another caller has
-released that and acquired again, it gets a ``RuntimeError``. Any other caller means the
+after that has ended, and an ``on_lost`` callback means the lost one. Any other caller means the
 latest acquisition if only one task or thread has ever acquired, or if all are released, and
-otherwise gets a ``RuntimeError``. A token or fence must never reach a former holder, so from the
-object's second acquisition on, only the caller that acquired gets one, and a thread that may belong
-to a pool only within its ``with`` block.
+otherwise gets a ``RuntimeError``.
+
+A second caller may acquire on behalf of the first one, as a background task does that campaigns
+again. That is possible if it has released the first one's acquisition, or if that was already lost
+and not in a ``with`` block. The first caller could then mean either, and gets a ``RuntimeError``.
+
+A token or fence must never reach a former holder, so from the object's second acquisition on, only
+the caller that acquired gets one, and a thread that may belong to a pool only within its ``with``
+block.
 """
 
 import os
@@ -42,7 +47,8 @@ class Acquisition:
         self.fence = key(plan.key).create_revision == token
         self.entry = HeldEntry(plan, holder.lost, on_lost)
         self.is_replaced = False
-        """Whether another task or thread has released it, and has then acquired in its place."""
+        """Whether another task or thread may have acquired again on behalf of its caller."""
+        self.is_released_by_caller = False
         self._pid = os.getpid()
 
     @property
@@ -68,18 +74,25 @@ class Acquisitions[A: Acquisition]:
         self._unreleased: dict[A, bool] = {}
         self._open_blocks: dict[A, bool] = {}
         self._latest_of: weakref.WeakKeyDictionary[Caller, A | None] = weakref.WeakKeyDictionary()
-        self._released_for_another: weakref.WeakKeyDictionary[Caller, A] = (
-            weakref.WeakKeyDictionary()
-        )
+        self._replaced_by: weakref.WeakKeyDictionary[Caller, A] = weakref.WeakKeyDictionary()
+        """The acquisition that each caller's next one replaces."""
         self._first_caller: dict[int, weakref.ref[Caller]] = {}  # Keyed by process ID.
         self._has_several_callers = False
         self._numbers = count()
         self._has_several_acquisitions = False
 
-    def begin(self, caller: Caller) -> None:
+    def begin(self, caller: Caller, *, is_exclusive: bool) -> None:
         """Record a call of ``acquire()``. If it fails, its caller cannot release another's."""
         if (earlier := self._latest_of.get(caller)) is None or earlier.is_replaced:
             self._latest_of[caller] = None
+        latest = self.latest
+        if is_exclusive and latest and latest.caller() is not caller and self._is_orphaned(latest):
+            self._replaced_by[caller] = latest
+
+    def _is_orphaned(self, acquisition: A) -> bool:
+        """Return whether it is lost, and its caller has neither released it nor a block open."""
+        is_attended = acquisition.is_released_by_caller or self.is_in_block(acquisition)
+        return acquisition.holder.lost.is_set() and not (is_attended or acquisition.is_inherited)
 
     def add(self, acquisition: A, caller: Caller) -> None:
         if next(self._numbers):
@@ -87,8 +100,8 @@ class Acquisitions[A: Acquisition]:
         first = self._first_caller.setdefault(os.getpid(), acquisition.caller)
         if first() is not caller:
             self._has_several_callers = True
-        if (released := self._released_for_another.pop(caller, None)) is not None:
-            released.is_replaced = True
+        if (replaced := self._replaced_by.pop(caller, None)) is not None:
+            replaced.is_replaced = True
         self._unreleased[acquisition] = True
         self._latest_of[caller] = self.latest = acquisition
 
@@ -101,16 +114,21 @@ class Acquisitions[A: Acquisition]:
 
     def note_release(self, acquisition: A, caller: Caller) -> None:
         """Record that ``caller`` has released an acquisition, which may be another's."""
-        if acquisition.caller() is not caller:
-            self._released_for_another[caller] = acquisition
+        if acquisition.caller() is caller:
+            acquisition.is_released_by_caller = True
+        else:
+            self._replaced_by[caller] = acquisition
 
     def unreleased(self) -> list[A]:
         """Return this process's acquisitions that are held or lost, oldest first."""
         return [each for each in tuple(self._unreleased) if not each.is_inherited]
 
     def own(self, caller: Caller) -> list[A]:
-        """Return the unreleased acquisitions that this task or thread has made itself."""
-        return [each for each in self.unreleased() if each.caller() is caller]
+        """Return the caller's own acquisitions that are neither released nor replaced."""
+        return [each for each in self._current() if each.caller() is caller]
+
+    def _current(self) -> list[A]:
+        return [each for each in self.unreleased() if not each.is_replaced]
 
     def meant_by(self, caller: Caller) -> A | None:
         """Return the acquisition that a call on the shared object refers to, if there is one.
@@ -120,7 +138,7 @@ class Acquisitions[A: Acquisition]:
         candidates = self.own(caller)
         if not candidates:
             if caller in self._latest_of:
-                return self._unless_replaced(self._latest_of[caller])
+                return self._unless_replaced(self._latest_of[caller], caller)
             candidates = self.unreleased()
             if not candidates:
                 return self.latest
@@ -128,10 +146,12 @@ class Acquisitions[A: Acquisition]:
                 raise self._ambiguous("several tasks or threads have acquired it, but not this one")
         return next((each for each in candidates if not each.holder.is_held), candidates[-1])
 
-    def _unless_replaced(self, ended: A | None) -> A | None:
+    def _unless_replaced(self, ended: A | None, caller: Caller) -> A | None:
         """Raise if the caller may mean either its own acquisition or the one that followed it."""
-        if ended is not None and ended.is_replaced and self.unreleased():
-            raise self._ambiguous("another task or thread has released it and acquired it again")
+        if ended is None or ended.caller() is not caller or ended.is_released_by_caller:
+            return ended
+        if ended.is_replaced and self._current():
+            raise self._ambiguous("another task or thread has acquired it again in its place")
         return ended
 
     def fenced_by(self, caller: Caller, *, may_be_pooled: bool) -> A | None:
@@ -178,7 +198,7 @@ class Acquisitions[A: Acquisition]:
         self.close_block(block)
         if block.is_released:  # Its caller may have acquired again within the block.
             later = next((each for each in self.own(caller) if each.token > block.token), None)
-            return later or (block if is_tied else self._unless_replaced(block))
+            return later or (block if is_tied else self._unless_replaced(block, caller))
         return block
 
     def _ambiguous(self, reason: str) -> RuntimeError:

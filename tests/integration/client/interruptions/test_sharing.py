@@ -175,6 +175,44 @@ def test_a_former_holder_does_not_pass_for_the_caller_that_it_has_started(app: A
     app.run(main)
 
 
+@pytest.mark.parametrize("releaser", ["nobody", "the successor", "another task"])
+@pytest.mark.parametrize("name", ["lock", "campaign"])
+def test_a_holder_is_told_that_another_task_has_acquired_in_its_place(
+    name: str, releaser: str, app: Application
+) -> None:
+    shared = getattr(app.client, name)("l", ttl_s=TTL_S)
+    successors = []
+
+    async def release() -> None:
+        await settled(shared.release())
+
+    async def acquire_again() -> None:
+        if releaser == "the successor":
+            await release()
+        successors.append(await settled(shared.acquire()))
+
+    async def main() -> None:
+        first = await settled(shared.acquire())
+        await revoke(app, first)
+        await app.until("it is lost", first.lost.is_set, TTL_S)
+        if releaser == "another task":
+            await join(app.spawn(release))
+        await join(app.spawn(acquire_again))
+        for member in ("is_held", "lost", "still_held", "release"):
+            with pytest.raises(RuntimeError, match=r"in its place.* the object that acquire\(\)"):
+                await settled(getattr(shared, member)())
+        assert (first.is_held, await passes(app, successors[0])) == (False, True)
+        await settled(successors[0].release())
+        assert not shared.is_held
+        await release()
+        async with app.block(shared):
+            assert shared.is_held
+        await app.check_released()
+        await app.close()
+
+    app.run(main)
+
+
 def test_helpers_of_the_only_caller_can_use_the_shared_object(app: Application) -> None:
     lock = app.client.lock("l")
 
@@ -429,6 +467,7 @@ def test_a_former_holder_stays_fenced_after_its_acquisition_has_ended(app: Appli
     async def main() -> None:
         await settled(lock.acquire())
         successor = app.spawn(succeed)
+        await app.until("it waits", lambda: len(app.node.leased_keys) == 2, 1)
         await revoke(app, lock)
         await app.sleep(TTL_S)
         assert (lock.is_held, await passes(app, lock)) == (False, False)
