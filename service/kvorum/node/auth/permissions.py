@@ -210,10 +210,8 @@ class UserPermissions(Permissions):
                 for access, keys in needs_of(command):
                     self.check_keys(access, keys)
                 self.check_attachments(command)
-            case LeaseKeepAlive(_, lease) | LeaseRevoke(_, lease):
-                self.check_lease(_WRITE, self._machine.lease(lease))
-            case LeaseKeepAlives(_, leases):
-                self._check_leases(leases)
+            case LeaseKeepAlive() | LeaseKeepAlives() | LeaseRevoke():
+                self._check_lease_command(command)
             case LeaseGrant() | PinChangeset():  # A revert checks the keys of its pin itself.
                 self.refresh()
             case Compact():
@@ -234,6 +232,26 @@ class UserPermissions(Permissions):
             self._check_leases({lease for lease, _ in attachments})
             if denial := _blocked_owner(attachments, self.user, self._machine, self._merged):
                 self._deny(*denial)
+
+    def _check_lease_command(self, command: LeaseKeepAlive | LeaseKeepAlives | LeaseRevoke) -> None:
+        if isinstance(command, LeaseKeepAlives):
+            self._check_leases(command.leases)
+        elif isinstance(command, LeaseKeepAlive):
+            self.check_lease(_WRITE, self._machine.lease(command.lease))
+        else:
+            self._check_revocation(self._machine.lease(command.lease))
+
+    def _check_revocation(self, lease: Lease | None) -> None:
+        """Require write access to a lease's keys or, while it has none, that the caller owns it."""
+        self.check_lease(_WRITE, lease)
+        if self._is_unrestricted or lease is None or lease.key_count:
+            return
+        if lease.owner not in ("", self.user):
+            message = (
+                f"lease {lease.id!r} belongs to user {lease.owner!r}; while it has no keys, only "
+                "that user or root may revoke it"
+            )
+            self._deny(message, Action("revokeLease", lease.id))
 
     def _check_leases(self, leases: Iterable[str]) -> None:
         for lease in leases:

@@ -77,3 +77,15 @@ def test_no_other_user_can_block_the_renewals_of_a_lease(teams: Teams) -> None:
     teams.root.put("shop/a", 1, lease="l")
     teams.shop.leases.keep_alive("l")
     assert teams.shop.leases.revoke("l") == 2
+
+
+def test_only_its_owner_or_root_revokes_a_lease_without_keys(teams: Teams) -> None:
+    for name in "abc":
+        teams.shop.leases.grant(600, lease_id=name)
+    for message in ("", "in a changeset"):
+        with pytest.raises(PermissionDenied, match="belongs to user 'shop'"):
+            teams.billing.leases.revoke("a", message=message)
+    teams.shop.leases.revoke("a")
+    teams.root.leases.revoke("b")
+    teams.admin("lease", "revoke", "c")
+    assert not list(teams.root.leases.list())
