@@ -546,7 +546,7 @@ class ForgetKey(Row, frozen=True, tag=42):
 
     A history has no holes, so this moves the start of the key's retained history, and of its
     folder's, to the key's last change. It also compacts the shared history as far as it can, and
-    ends all pins.
+    ends the pins that can hold its values.
     """
 
     request_id: str

@@ -2,7 +2,7 @@
 
 A revert's own writes can push its changeset out of the history. Its first step therefore *pins* the
 changeset: every replica copies it from the history, and keeps it until the pin expires. Compaction
-does not affect a pin, and erasing a key ends all of them.
+does not affect a pin, and erasing a key ends only the pins that can hold its values.
 
 The largest pin is no larger than a history. The others together are bounded by the size limit of
 the shared history, so any one changeset can be reverted while another is pinned.
@@ -37,6 +37,7 @@ PIN_MS: Final = 3_600_000
 """How long a pin lasts, in log time."""
 FINISHED_MS: Final = 60_000
 PINS_MAX: Final = 64
+_MIRRORS: Final = b"_mirrors/"
 _STEP_BYTES: Final = 500 * EVENT_BYTES
 
 
@@ -56,6 +57,12 @@ class Pin(Struct, frozen=True):
         return combine(
             crc32(msgpack.encode(head)), self.changes_digest, self.expiry_ms, self.is_finished
         )
+
+    def first_key_from(self, start: bytes) -> bytes:
+        """Return the first changed key that is not below ``start``, or b"" if there is none."""
+        changes = self.changeset.changes
+        index = bisect_left(changes, start, key=lambda change: change.key)
+        return changes[index].key if index < len(changes) else b""
 
 
 def size_of(changes: Iterable[NetChange]) -> int:
@@ -106,11 +113,8 @@ class Pins:
     def has_key(self, key: bytes, revision: int) -> bool:
         """Return whether a pinned changeset that starts by ``revision`` has changed a key."""
         for number, pin in self._pins.items():
-            if number <= revision:
-                changes = pin.changeset.changes
-                index = bisect_left(changes, key, key=lambda change: change.key)
-                if index < len(changes) and changes[index].key == key:
-                    return True
+            if number <= revision and pin.first_key_from(key) == key:
+                return True
         return False
 
     def execute(
@@ -150,9 +154,11 @@ class Pins:
             if pin.expiry_ms <= now_ms:
                 self._remove(pin)
 
-    def clear(self) -> None:
+    def forget(self, key: bytes) -> None:
+        """End the pins that have a key, or the records of mirrors, which can hold copies of it."""
         for pin in self:
-            self._remove(pin)
+            if pin.first_key_from(key) == key or pin.first_key_from(_MIRRORS).startswith(_MIRRORS):
+                self._remove(pin)
 
     def _remove(self, pin: Pin) -> None:
         del self._pins[pin.changeset.number]

@@ -58,8 +58,18 @@ def test_a_pin_ends_after_an_hour_soon_after_its_revert_or_when_a_key_is_erased(
     log.wait(PIN_MS - FINISHED_MS)
     log.apply()
     assert pinned(log) == [3]
-    *_, outcome = log.apply(ForgetKey("", b"other"), PinChangeset("", 3))
+    *_, outcome = log.apply(ForgetKey("", b"k"), PinChangeset("", 3))
     assert (outcome.status, pinned(log)) == (Status.COMPACTED, [])
+
+
+def test_erasing_a_key_ends_only_the_pins_that_can_hold_its_values() -> None:
+    log = DatedLog(level=TEAMS_LEVEL)
+    keys = (b"shop/a", b"shop/secret", b"_mirrors/shop/@app/copy", b"_mirrors", b"billing/a")
+    log.apply(*(Put("", key, b"1") for key in keys))
+    log.apply(*(PinChangeset("", number + 1) for number in range(len(keys))))
+    log.apply(ForgetKey("", b"shop/secret"))
+    assert pinned(log) == [1, 4, 5]
+    assert loaded(blocks_of(log.machine)).state_hash == log.machine.state_hash
 
 
 @pytest.mark.parametrize(("bytes_max", "count"), [(1 << 20, PINS_MAX), (600, 3), (0, 1)])

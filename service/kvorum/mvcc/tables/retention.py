@@ -120,7 +120,7 @@ class _Retention(Table[Retention]):
             declare_histories(state, retention.declarations)
         else:
             retention.forget(command.key)
-            state[PINS].clear()
+            state[PINS].forget(command.key)
             # Mirrors replace their copies after the change, and those events hold the value too.
             store.compact(store.revision)
         return 0
