@@ -75,14 +75,6 @@ async def compared(
         theirs = await anext(target, None)
 
 
-async def differences(
-    source: AsyncIterator[Entry], target: AsyncIterator[Entry]
-) -> AsyncIterator[Entry]:
-    """Yield the writes of :func:`compared`."""
-    async for difference in compared(source, target):
-        yield difference.write
-
-
 def joined(changes: Iterable[Change], operations_max: int) -> Iterator[Change]:
     """Merge consecutive source revisions into batches that each fit in one write to the target.
 
@@ -247,6 +239,8 @@ class Writer:
         self.failures: dict[bytes, str] = {}
         self.marked_revision = 0
         """The target revision of this migration's last write, or 0 if there was none."""
+        self.has_replaced = False
+        """Whether any run had ``--replace``, so that the target can have other clients' keys."""
         self._target = target
         self._mark: Final = mark
         self._leases = leases
@@ -265,6 +259,8 @@ class Writer:
         self.clear()
         found = await self._target.get(self._mark)
         self.marked_revision = found.revision if found else 0
+        if found and b'"hasReplaced": true' in (found.value or b""):
+            self.has_replaced = True
 
     def clear(self) -> None:
         """Discard the buffered entries."""
@@ -338,7 +334,8 @@ class Writer:
         if entries:
             journal.announce()
         self._number += 1
-        value = json.dumps({"run": self._run, "write": self._number, "revision": revision}).encode()
+        progress = {"run": self._run, "write": self._number, "revision": revision}
+        value = json.dumps(progress | {"hasReplaced": self.has_replaced}).encode()
         while True:
             mark = Mark(self._mark, value, self.marked_revision)
             with journal.sending(WriteRejected, LeaseExpired, StoreFailed, changes=len(entries)):
@@ -393,6 +390,8 @@ class Migrator:
         """The number of source keys read by the latest copy."""
         self.surplus = 0
         """The number of keys that the copies have found only in the target, and deleted."""
+        self.leased: list[bytes] = []
+        """The keys that the latest copy has found only in the target, and left to their leases."""
         self._source = source
         self._target = target
         self._callbacks = callbacks
@@ -412,12 +411,10 @@ class Migrator:
 
     async def preview(self, *, replaces: bool) -> AsyncIterator[Difference]:
         """Yield the puts and deletes that a copy would make now. It fails as the copy would."""
-        await self._writer.begin()
-        if not replaces:
-            await self._reject_foreign_keys()
+        await self._begin(replaces=replaces)
         first = await self._source.page()
         ours = _entries(self._source, first, revision=first.revision)
-        async for difference in compared(ours, _present(self._target)):
+        async for difference in self._differences(ours):
             yield difference
 
     async def confirm(self) -> None:
@@ -463,16 +460,13 @@ class Migrator:
 
     async def _copy(self, *, replaces: bool) -> None:
         self.revision = 0
-        await self._writer.begin()
-        if not replaces:
-            await self._reject_foreign_keys()
+        await self._begin(replaces=replaces)
         total = await self._source.count()
         first = await self._source.page()
         self.keys = 0
         leased: dict[bytes, str] = {}
         with self._callbacks.copying(total) as on_progress:
-            ours, theirs = self._copied(first, on_progress), _present(self._target)
-            async for entry in differences(ours, theirs):
+            async for entry, _ in self._differences(self._copied(first, on_progress)):
                 await self._writer.add(entry, is_surplus=entry.value is None)
                 self.surplus += entry.value is None
                 if entry.lease and (self._target.takes_any_key or is_text(entry.key)):
@@ -480,6 +474,30 @@ class Migrator:
             await self._writer.flush(first.revision)
             await self._recopy_leased(leased, first.revision)
         self.revision = first.revision
+
+    async def _begin(self, *, replaces: bool) -> None:
+        await self._writer.begin()
+        if replaces:
+            self._writer.has_replaced = True
+        else:
+            await self._reject_foreign_keys()
+
+    async def _differences(self, ours: AsyncIterator[Entry]) -> AsyncIterator[Difference]:
+        """Yield the writes of a copy, except the deletes of keys that another client may hold.
+
+        If the source lacks a key's lease, the key is another client's, or expires by itself.
+        """
+        self.leased = []
+        is_in_source: dict[str, bool] = {}
+        async for difference in compared(ours, _present(self._target)):
+            write, replaced = difference
+            if self._writer.has_replaced and write.value is None and replaced and replaced.lease:
+                if replaced.lease not in is_in_source:
+                    is_in_source[replaced.lease] = bool(await self._source.ttl_s(replaced.lease))
+                if not is_in_source[replaced.lease]:
+                    self.leased.append(write.key)
+                    continue
+            yield difference
 
     async def _recopy_leased(self, leased: dict[bytes, str], revision: int) -> None:
         """Recopy keys whose lease expired during the copy. They may have a new lease by now."""

@@ -59,6 +59,8 @@ class Migration:
         """What a dry run has found."""
         self.changed_keys: Container[str] = ()
         """The keys in the target's history. A dry run lists a missing one in ``to_recreate``."""
+        self.check_copy: Callable[[], Awaitable[None]] | None = None
+        """Called before an import starts to follow etcd. It raises to end the import."""
         self._options = options
         self._reporter = reporter
         self._journal = journal
@@ -77,7 +79,7 @@ class Migration:
             auth = EtcdAuth(calls)
             if options.is_import:
                 ours = KvorumStore(client, options.prefix, self._begin(client))
-                await self._migrate(etcd, ours, partial(self._list_users, auth))
+                await self._migrate(etcd, ours, partial(self._after_import, auth))
                 if call := self._journal.history_check():
                     with suppress(ClientError):
                         await client._executor.run(call, HISTORY_CHECK_S)  # noqa: SLF001  # as below
@@ -145,8 +147,10 @@ class Migration:
         elif replaced.value != entry.value:
             self.to_overwrite.append(key)
 
-    async def _list_users(self, etcd: EtcdAuth) -> None:
+    async def _after_import(self, etcd: EtcdAuth) -> None:
         self._left_in_etcd = await users_left_in(etcd)
+        if self.check_copy is not None and not self._options.once:
+            await self.check_copy()
 
     async def _hand_over(self, handover: Handover, source: Store, target: Store) -> None:
         await handover.run()
@@ -157,6 +161,10 @@ class Migration:
         if self.handover is not None:
             ours, theirs = await source.revision(), await target.revision()
             self._revision_advice = revision_advice(ours, theirs)
+
+    def leased_keys(self) -> list[str]:
+        """Return the keys that only the target has, and that stay because they have a lease."""
+        return [] if self.migrator is None else [key_text(key) for key in self.migrator.leased]
 
     def not_copied(self) -> list[str]:
         """Describe what the migration has left behind, apart from rejected keys."""

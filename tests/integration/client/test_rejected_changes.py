@@ -4,7 +4,9 @@ import json
 import re
 import shlex
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass, replace
+from pathlib import Path
 from uuid import uuid4
 
 import httpx
@@ -14,6 +16,8 @@ from kvorum.cli.keys import verdicts
 from kvorum.cli.stdio import Console, Unprintable
 from kvorum.client import Client, Mirror, PermissionDenied, txn
 from tests.support.cli.command_line import CommandLine, Ran
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 
 @dataclass
@@ -101,6 +105,25 @@ def test_a_rejected_change_is_taken_back(shop: Shop, command: str, stdin: str) -
     assert "shop v1 rejects this change" in said
     assert "It was taken back" in said
     assert (shop.stored(), shop.current()) == (LIVE, BEFORE)
+
+
+def test_a_rejected_copy_from_etcd_is_taken_back(shop: Shop, tmp_path: Path) -> None:
+    shop.client.put(f"{shop.folder}maintenance", False, ttl_s=600)
+    before = shop.stored()
+    with closing(NodeProcess(tmp_path)) as etcd:
+        address = etcd.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+        etcd.start()
+        CommandLine(etcd.url)("put", f"{shop.folder}rate", "7")  # It lacks the host.
+        words = ("import", "--from-etcd", address, "--only", shop.folder, "--replace")
+        for options in (["--once"], []):
+            ran = shop.cli(*words, *options, code=1)
+            assert "It was taken back" in ran.err
+            assert "To undo it" not in ran.out + ran.err
+            assert shop.stored() == before
+        kept = shop.cli(*words, "--once", "--keep-rejected")
+    assert "shop v1 rejects this change" in kept.err
+    assert "leaving alone 1 key with a lease" in kept.out
+    assert shop.stored() == {"maintenance": False, "rate": 7}
 
 
 def test_a_deploy_is_taken_back_although_the_output_cannot_be_written(

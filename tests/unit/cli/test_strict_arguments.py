@@ -152,8 +152,3 @@ def test_keys_with_a_star_are_selected_as_a_range(capsys: pytest.CaptureFixture[
     advice = rejection("del --prefix certs/*.example/", capsys).rpartition(" use ")[2]
     arguments = parse(["del", *shlex.split(advice)], {})
     assert (arguments.start, arguments.end) == ("certs/*.example/", "certs/*.example0")
-
-
-def test_a_migration_rejects_the_option_for_verdicts(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["import", "--from-etcd", "127.0.0.1:1", "--keep-rejected"]) == 2
-    assert "--keep-rejected requires a FILE" in capsys.readouterr().err

@@ -129,6 +129,31 @@ async def test_keys_of_others_are_replaced_only_if_asked(move: Move) -> None:
     await move.level()
 
 
+async def test_the_leased_keys_of_others_are_not_deleted(move: Move) -> None:
+    move.old.leases["copied"] = move.new.leases["theirs"] = 600
+    await move.old.change(Entry(b"a", b"1", "copied"), Entry(b"b", b"1", "copied"))
+    await move.new.change(Entry(b"plain", b"1"), Entry(b"worker", b"1", "theirs"))
+    assert [each.write.key async for each in move.mover.preview(replaces=True)] == [
+        *(b"a", b"b", b"plain")
+    ]
+    await move.copy(replaces=True)
+    assert ([*move.new.values], move.mover.leased) == ([b"a", b"b", b"worker"], [b"worker"])
+    await move.old.change(Entry(b"b", None))
+    move.again()
+    await move.copy()
+    assert [*move.new.values] == [b"a", b"worker"]
+
+
+async def test_a_copied_key_is_deleted_after_its_lease_has_ended(move: Move) -> None:
+    move.old.leases["copied"] = 600
+    await move.old.change(Entry(b"a", b"1", "copied"))
+    await move.copy()
+    await move.old.end("copied")
+    move.again()
+    await move.copy()
+    assert not move.new.values
+
+
 async def test_newer_writes_in_the_target_are_not_overwritten(move: Move) -> None:
     await move.old.put(a="1")
     await move.copy()

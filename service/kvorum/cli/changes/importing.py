@@ -66,7 +66,6 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
             "--expand": arguments.expand,
             "--flatten": arguments.flatten,
             "--document": arguments.document,
-            "--keep-rejected": arguments.keep_rejected,
             "--merge": arguments.merge,
             "--type": arguments.type,
         }

@@ -3,7 +3,9 @@
 import asyncio
 import ssl
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from kvorum.bulk.formats.entries import Entry
@@ -12,9 +14,10 @@ from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import Journal
-from kvorum.cli.changes.previews import change_fields, change_lines, confirm
+from kvorum.cli.changes.previews import change_fields, change_lines, confirm, leased_lines
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
+from kvorum.cli.keys.verdicts import check_verdicts, is_rejected
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import Result, counted, json_block
 from kvorum.cli.parsers.changes import (
@@ -38,6 +41,10 @@ from kvorum.migration.session import Migration, MigrationOptions, key_text
 from kvorum.util.reporting import InvalidOption, ToolError
 
 FAILURES_LISTED: Final = 1000
+
+
+class _CopyRejected(Exception):
+    """An application rejects the copied settings, so the import stops before it follows etcd."""
 
 
 class _MigrationRun(MultiWrite):
@@ -111,7 +118,12 @@ def _preview(
     listed = _replaced(found, authors)
     deletes = found.to_delete
     effect = f"write {counted(found.to_write, 'key')}, and delete {len(deletes)} that etcd lacks"
-    lines = [*change_lines(listed, values=False), *found.revert_limits.lines()]
+    leased = found.leased_keys()
+    lines = [
+        *change_lines(listed, values=False),
+        *leased_lines(leased),
+        *found.revert_limits.lines(),
+    ]
     if deletes and not options.prefix:
         lines.append("To leave other teams' keys alone, copy only one prefix, with --only PREFIX.")
     if not arguments.dry_run:
@@ -124,6 +136,7 @@ def _preview(
         "deleted": len(deletes),
         "dryRun": True,
         "changes": changes,
+        **({"leased": leased} if leased else {}),
         **found.revert_limits.fields(),
     }
     Result(fields, "\n".join([*lines, f"would {effect}"])).print(arguments.output, console)
@@ -157,13 +170,41 @@ def _run(
     reporter = ConsoleReporter(console, as_json=arguments.output == "json")
     run = _MigrationRun(arguments, console)
     migration = Migration(options, reporter, run.journal)
+    print_result = partial(_print_result, migration, reporter, run)
+    if options.is_import and not arguments.keep_rejected:
+        migration.check_copy = partial(asyncio.to_thread, _check_copy, options, connection, run)
     with run.running():
         try:
-            asyncio.run(_until_signal(migration, connection))
-            run.journal.mark_complete()
-        finally:
-            _print_result(migration, reporter, run)
+            with suppress(_CopyRejected):
+                asyncio.run(_until_signal(migration, connection))
+        except BaseException:
+            print_result()
+            raise
+        run.journal.mark_complete()
+        if options.is_import and run.journal.changes:
+            reporter.finish()
+            with ToolClient(**connection) as client:
+                check_verdicts(
+                    client,
+                    arguments,
+                    console,
+                    prefix=options.prefix,
+                    run=run,
+                    print_result=print_result,
+                )
+        else:
+            print_result()
+    if not options.once:  # It has stopped for a rejection that has ended since.
+        text = "an application has rejected the copied settings, so later changes are not copied"
+        raise CommandFailed(Exit.REJECTED, text, hint="Run the command again.")
     return Exit.FAILED if migration.migrator and migration.migrator.failures else Exit.DONE
+
+
+def _check_copy(options: MigrationOptions, connection: ClientOptions, run: MultiWrite) -> None:
+    """Raise ``_CopyRejected`` if an application rejects the first copy."""
+    with ToolClient(**connection) as client:
+        if run.journal.changes and is_rejected(client, run, options.prefix):
+            raise _CopyRejected
 
 
 async def _until_signal(migration: Migration, connection: ClientOptions) -> None:
@@ -195,28 +236,37 @@ def _print_result(migration: Migration, reporter: ConsoleReporter, run: MultiWri
     if migrator is None or not (migrator.revision or migrator.keys):
         return
     reporter.finish()
-    handover = migration.handover
-    if not reporter.as_json:
-        if handover and (handover.added_users or handover.added_roles):
-            users, roles = handover.added_users, handover.added_roles
-            reporter.warn(f"added {counted(users, 'user')} and {counted(roles, 'role')} to etcd")
-        for text in migration.not_copied():
-            reporter.warn(f"not copied: {text}")
-        for line in run.undo_lines() if run.journal.is_complete else ():
-            reporter.console.warn(line)
-        reporter.console.say(_summary(migration, migrator))
+    if reporter.as_json:
+        reporter.console.say(json_block(_result_fields(migration, migrator, run)))
         return
+    if run.is_taken_back:
+        return
+    reporter.console.say_lines(leased_lines(migration.leased_keys()))
+    handover = migration.handover
+    if handover and (handover.added_users or handover.added_roles):
+        users, roles = handover.added_users, handover.added_roles
+        reporter.warn(f"added {counted(users, 'user')} and {counted(roles, 'role')} to etcd")
+    for text in migration.not_copied():
+        reporter.warn(f"not copied: {text}")
+    for line in run.undo_lines() if run.journal.is_complete else ():
+        reporter.console.warn(line)
+    reporter.console.say(_summary(migration, migrator))
+
+
+def _result_fields(migration: Migration, migrator: Migrator, run: MultiWrite) -> dict[str, object]:
     failures = [{"key": key_text(key), "error": why} for key, why in migrator.failures.items()]
     fields: dict[str, object] = {"revision": migrator.revision, "failed": len(failures)}
     fields["failures"] = failures[:FAILURES_LISTED]
     if migration.source_revision:
         fields["sourceRevision"] = migration.source_revision
-    if handover:
+    if handover := migration.handover:
         fields |= {"addedUsers": handover.added_users, "addedRoles": handover.added_roles}
     fields |= {"deleted": migrator.surplus, "notCopied": migration.not_copied()}
+    if leased := migration.leased_keys():
+        fields["leased"] = leased
     if run.journal.changeset is not None:
         fields |= run.undo_fields()
-    reporter.console.say(json_block(fields))
+    return fields
 
 
 def _summary(migration: Migration, migrator: Migrator) -> str:

@@ -102,8 +102,7 @@ def check_verdicts(
         _flush(console)
     write = _Write(keys, prefix, revision, revision, revision)
     if run is not None:
-        journal = run.journal
-        write = _Write(keys, prefix, journal.first_revision, journal.last_revision, run.revertible)
+        write = _write_of(run, keys, prefix)
     takes_back = not (arguments.keep_rejected or is_undo)
     verdicts = _wait(client, write, console, until_caused=takes_back)
     invocation = _pinned(arguments.invocation, client)
@@ -123,6 +122,17 @@ def check_verdicts(
     if not arguments.keep_rejected and any(map(write.is_rejected_by, verdicts)):
         text = "the change is stored, but an application rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
+
+
+def is_rejected(client: ToolClient, run: MultiWrite, prefix: str) -> bool:
+    """Wait for the verdicts on a run's writes so far, and return whether one rejects them."""
+    write = _write_of(run, (), prefix)
+    return any(map(write.is_rejected_by, _wait(client, write, run.console, until_caused=True)))
+
+
+def _write_of(run: MultiWrite, keys: Collection[str], prefix: str | None) -> _Write:
+    journal = run.journal
+    return _Write(keys, prefix, journal.first_revision, journal.last_revision, run.revertible)
 
 
 def check_deployed(
