@@ -51,6 +51,8 @@ BREAKS: tuple[Break, ...] = (
     Break("Programs that pass a `type` to `value` or `update`"),
     Break("Imports of env files that use their own names as `$NAME`"),
     Break("Scripts that rely on `import --replace` to delete or overwrite keys with a lease"),
+    Break("Programs that revoke another user's lease while it has no keys"),
+    Break("Programs in which one task acquires a shared lock or campaign after another"),
     Break("Programs that send a body other than `{}`"),
     Break("Scripts that run `kvorum revert`"),
     Break("Scripts that run `kvorum history` with `--changesets` or `--since`"),
