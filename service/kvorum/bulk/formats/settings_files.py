@@ -116,8 +116,8 @@ def _ini_value(key: str, typed: str) -> str:
     if _ESCAPE_IN_QUOTES.match(typed):
         raise Unreadable(
             0,
-            f'the value of {key} has \\\\ or \\" in double quotes, which only some programs read as '
-            "an escape. Write the value itself, in single quotes",
+            f'the value of {key} has \\\\ or \\" in double quotes, which only some programs read '
+            "as an escape. Write the value itself, in single quotes",
         )
     _check_indentation(key, typed)
     quoted = _QUOTED.fullmatch(typed)
