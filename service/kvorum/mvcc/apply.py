@@ -463,7 +463,7 @@ def _deleted_by(store: Store, ops: Sequence[WriteOp]) -> Iterator[bytes]:
 # --- Commands -----------------------------------------------------------------------------
 
 # Cached, because enum member lookup is slow.
-_SUCCESS = Status.SUCCESS
+_SUCCESS: Final = Status.SUCCESS
 
 COUNTER_MIN: Final = -(1 << 63)
 COUNTER_MAX: Final = (1 << 63) - 1

@@ -113,9 +113,8 @@ class Attributions:
     def find(self, revision: int) -> Attribution | None:
         """Return the time and author of a readable revision, or None if they are not known."""
         number = bisect_right(self._revisions, revision) - 1
-        if number < 0 or not self._times_ms[number]:
-            return None
-        return Attribution(self._times_ms[number], self._authors[number])
+        unix_ms = 0 if number < 0 else self._times_ms[number]
+        return Attribution(unix_ms, self._authors[number]) if unix_ms else None
 
     def message_bytes(self, revision: int) -> int:
         """Return what the message of a readable revision costs in each history that has it."""

@@ -84,12 +84,16 @@ class Labels:
 
     def find(self, revision: int) -> Label:
         """Return the label of a revision that is in the history."""
+        if not self._labels:
+            return UNLABELLED
         number = bisect_left(self._revisions, revision)
         is_found = number < len(self._labels) and self._revisions[number] == revision
         return self._labels[number] if is_found else UNLABELLED
 
     def has_any(self, oldest: int, newest: int) -> bool:
         """Return whether a revision in (``oldest``, ``newest``] of the history has a label."""
+        if not self._labels:
+            return False
         return bisect_right(self._revisions, oldest) < bisect_right(self._revisions, newest)
 
     def revisions_of(self, changeset: int, oldest: int, newest: int) -> Iterator[int]:
@@ -116,6 +120,8 @@ class Labels:
 
     def trim(self, oldest: int) -> None:
         """Free some labels up to ``oldest``, faster than new ones come. This changes no result."""
+        if not self._labels:
+            return
         end = min(bisect_right(self._revisions, oldest), self._freed + TRIMMED_MAX + self._added)
         self._added = 0
         for number in range(self._freed, end):
@@ -178,9 +184,9 @@ class PartialChangesets:
 
     def drop(self, oldest: int) -> None:
         """Discard the changesets up to ``oldest``, whose start has left the history."""
-        count = bisect_right(self._numbers, oldest)
-        self._total -= sum(self._numbers[:count])
-        del self._numbers[:count]
+        if count := bisect_right(self._numbers, oldest):
+            self._total -= sum(self._numbers[:count])
+            del self._numbers[:count]
 
     def view(self) -> PartialView:
         return PartialView(self.until, self._numbers[:], self.digest)

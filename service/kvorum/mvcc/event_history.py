@@ -512,21 +512,26 @@ class EventHistory:
         Events from before log time ``oldest_allowed_ms`` are to be discarded, and then the oldest
         until the rest fit in ``bytes_max``. If there are none, return ``compacted_revision``.
         """
-        oldest_ms = self.time_ms(self.compacted_revision + 1)
-        if oldest_ms is None:
-            return self.compacted_revision
         limit, least = self.compacted_revision, self._size - bytes_max
-        first = bisect_right(self._starts, self.compacted_revision + 1) - 1
-        if oldest_ms < oldest_allowed_ms:
-            segment = _last_segment(
-                self._segments, first, lambda segment: segment.times[0] < oldest_allowed_ms
-            )
+        if limit >= self.newest:
+            return limit
+        first = bisect_right(self._starts, limit + 1) - 1
+        oldest = self._segments[first]
+        if oldest.times[limit + 1 - oldest.start] < oldest_allowed_ms:
+            segment = self._last_below(first, _first_time_of, oldest_allowed_ms)
             limit = segment.start + bisect_left(segment.times, oldest_allowed_ms) - 1
         # Keep from the first revision whose running total is at least that.
         if self._first_size < least:
-            segment = _last_segment(self._segments, first, lambda segment: segment.sizes[0] < least)
+            segment = self._last_below(first, _first_size_of, least)
             limit = max(limit, segment.start + bisect_left(segment.sizes, least) - 1)
         return limit
+
+    def _last_below(self, first: int, value_of: Callable[[Segment], int], value: int) -> Segment:
+        """Return the last segment that starts below ``value``, or else the one at ``first``."""
+        segments = self._segments
+        if first + 1 == len(segments) or value_of(segments[first + 1]) >= value:
+            return segments[first]  # A history that is compacted with every entry gets here.
+        return segments[bisect_left(segments, value, first + 2, key=value_of) - 1]
 
     def forget(self, revision: int) -> None:
         """Compact the history up to and including ``revision``. :meth:`sweep` frees the memory."""
@@ -548,8 +553,10 @@ class EventHistory:
 
         Its progress affects no result, so it is not part of the replicated state.
         """
-        budget = max(SWEEP_EVENTS, 2 * self._added)
-        self._added = 0
+        added, self._added = self._added, 0
+        if not self.needs_sweep:
+            return
+        budget = max(SWEEP_EVENTS, 2 * added)
         while budget > 0 and self.needs_sweep:
             if not self._unswept:
                 segment = self._segments.pop(0)
@@ -622,12 +629,12 @@ def _has_key_in(bounds: list[bytes], events: list[Event]) -> bool:
     return any(bisect_right(bounds, event.key) & 1 for event in events)
 
 
-def _last_segment(
-    segments: list[Segment], first: int, is_before: Callable[[Segment], bool]
-) -> Segment:
-    """Binary-search from index ``first`` for the last segment that satisfies ``is_before``."""
-    position = bisect_left(segments, True, first, key=lambda segment: not is_before(segment))
-    return segments[max(first, position - 1)]
+def _first_time_of(segment: Segment) -> int:
+    return segment.times[0]
+
+
+def _first_size_of(segment: Segment) -> int:
+    return segment.sizes[0]
 
 
 def _consume(segments: list[Segment]) -> Iterator[Segment]:

@@ -42,7 +42,19 @@ SHARES: Final = 16
 WITHOUT_HISTORY: Final = frozenset((b"_elections/", b"_locks/", b"_mirrors/"))
 """Mirrors store copies of other keys, which erasing those keys would miss. Locks need no undo."""
 
-_NEVER: Final = 1 << 62
+_NEVER: Final = 1 << 61
+"""A size or time that is never reached. Compiled code handles larger integers more slowly."""
+
+
+class _Run:
+    """The revisions in (``after``, ``until``], which are known to change only one table."""
+
+    __slots__ = ("after", "table", "until")
+
+    def __init__(self, after: int, until: int, table: FolderTable) -> None:
+        self.after = after
+        self.until = until
+        self.table = table
 
 
 class FolderHistories:
@@ -68,8 +80,7 @@ class FolderHistories:
         self.size_bytes = sum([table.size_bytes for table in self.tables.values()])
         self._sweeper = Sweeper()
         self._counted = 0  # The tables' shared_bytes include the revisions up to this one.
-        # Spans of revisions, as (after, until], that are known to change only one table.
-        self._runs: deque[tuple[int, int, FolderTable]] = deque()
+        self._runs: deque[_Run] = deque()
         # These two only decide when the limits are checked, so replicas may differ in them.
         self._bytes_max = _NEVER  # The tables meet this limit.
         self._oldest_ms = _oldest_ms(self.tables.values())  # No row has an earlier log time.
@@ -150,19 +161,35 @@ class FolderHistories:
         yield from self._count(store, attributions, store.compactable_revision)
         yield from self._copy(store, attributions, until, _bytes_max_of(stamp) // SHARES)
 
-    def end_entry(
+    def advance_at_once(
+        self, store: Store, attributions: Attributions, until: int, stamp: Stamp
+    ) -> bool:
+        """Like :meth:`keep`, but after an entry, whose own events it counts too.
+
+        Return False if the work must be done in steps. The caller then runs :meth:`advance`.
+        """
+        if self.floor is None:
+            return True
+        history = store.history
+        if store.revision > self._counted and not self._count_at_once(store, history):
+            return False
+        return until <= history.compacted_revision or self._skip_at_once(
+            store, attributions, until, _bytes_max_of(stamp) // SHARES
+        )
+
+    def advance(
         self, store: Store, attributions: Attributions, until: int, stamp: Stamp
     ) -> Iterator[None]:
-        """Like :meth:`keep`, but count the entry's own events, and enforce the limits."""
-        bytes_max, history = _bytes_max_of(stamp), store.history
-        while self._runs and self._runs[0][1] <= history.compacted_revision:
-            self._runs.popleft()
-        if store.revision > self._counted and not self._count_at_once(store, history):
+        """Do the work that :meth:`advance_at_once` has left."""
+        if store.revision > self._counted:
             yield from self._count(store, attributions, store.revision)
-        if until > history.compacted_revision and not self._skip_at_once(
-            store, attributions, until, bytes_max // SHARES
-        ):
-            yield from self._copy(store, attributions, until, bytes_max // SHARES)
+            if self.advance_at_once(store, attributions, until, stamp):
+                return
+        yield from self._copy(store, attributions, until, _bytes_max_of(stamp) // SHARES)
+
+    def enforce_limits(self, store: Store, stamp: Stamp) -> None:
+        """Drop the rows beyond the limits on age and size, at the end of an entry."""
+        bytes_max = _bytes_max_of(stamp)
         if stamp.history_age_s_max and (
             store.time_ms - self._oldest_ms > stamp.history_age_s_max * 1000
         ):
@@ -206,18 +233,24 @@ class FolderHistories:
 
     def _count_at_once(self, store: Store, history: EventHistory) -> bool:
         """Count the entry's revisions if they change only one table, and return whether they do."""
-        after = self._counted
+        after, runs = self._counted, self._runs
         entries = history.newest_entries(after) if after == store.compactable_revision else None
-        folder = None if entries is None else sole_folder(entries)
+        folder = None if entries is None else sole_folder(entries, store.thresholds.step_keys)
         table = None if folder is None else self.tables.get(folder)
         if table is None:
             return False
         table.shared_bytes += history.size_after(after)
         self._counted = store.revision
-        if self._runs and self._runs[-1][1] == after and self._runs[-1][2] is table:
-            after = self._runs.pop()[0]
-        self._runs.append((after, store.revision, table))
+        if runs and runs[-1].until == after and runs[-1].table is table:
+            runs[-1].until = store.revision
+        else:
+            self._forget_runs(history.compacted_revision)
+            runs.append(_Run(after, store.revision, table))
         return True
+
+    def _forget_runs(self, compacted_revision: int) -> None:
+        while self._runs and self._runs[0].until <= compacted_revision:
+            self._runs.popleft()
 
     def _count(self, store: Store, attributions: Attributions, until: int) -> Iterator[None]:
         """Add the revisions up to ``until`` to ``shared_bytes``, and give out tables.
@@ -269,12 +302,15 @@ class FolderHistories:
         self, store: Store, attributions: Attributions, until: int, share_bytes: int
     ) -> bool:
         """Do what :meth:`_copy` would if a busy folder has all the changes; else return False."""
-        after, runs, history = store.compacted_revision, self._runs, store.history
-        if not runs:
+        history = store.history
+        after = history.compacted_revision
+        self._forget_runs(after)
+        if not self._runs:
             return False
-        run_after, run_until, table = runs[0]
-        if run_after > after or run_until < until or attributions.labels.has_any(after, until):
+        run = self._runs[0]
+        if run.after > after or run.until < until or attributions.labels.has_any(after, until):
             return False
+        table = run.table
         shared_bytes = table.shared_bytes - history.size_bytes + history.size_after(until)
         if shared_bytes <= share_bytes:
             return False
@@ -365,9 +401,10 @@ class FolderHistories:
         self._release_if_unused(table)
 
     def _drop(self, table: FolderTable, discards: Discards, reason: StartReason) -> None:
-        self.size_bytes -= discards.size_bytes
-        table.drop(discards, reason)
-        self._sweeper.note(table)
+        if discards.changes:
+            self.size_bytes -= discards.size_bytes
+            table.drop(discards, reason)
+            self._sweeper.note(table)
 
     def _move_start(self, table: FolderTable, start: Start) -> None:
         if dropped_bytes := table.move_start(start):
@@ -375,7 +412,7 @@ class FolderHistories:
             self._sweeper.note(table)
 
     def _release_if_unused(self, table: FolderTable) -> None:
-        if not (len(table) or table.shared_bytes):
+        if not (table.shared_bytes or len(table)):
             del self.tables[table.folder]
             self._raise_floor(table.start)
 

@@ -98,14 +98,34 @@ def pieces_of(
         after = piece.until
 
 
-def sole_folder(entries: Sequence[Entry]) -> bytes | None:
-    """Return the folder of some revisions if a quick test shows that they change only one."""
-    if list in map(type, entries):
+def sole_folder(entries: Sequence[Entry], events_max: int) -> bytes | None:
+    """Return the folder of some revisions if a quick test shows that they change only one.
+
+    The test gives up at a revision with several events if there are more than ``events_max``.
+    """
+    first = entries[0]
+    if len(entries) == 1 and isinstance(first, Event):
+        return folder_of(first.key)
+    events = _few_events(entries, events_max) if list in map(type, entries) else entries
+    if not events:
         return None
-    keys: list[bytes] = list(map(_key_of, entries))
+    keys: list[bytes] = list(map(_key_of, events))
     folder = folder_of(min(keys))
     is_sole = max(keys).startswith(folder) if folder else b"/" not in b"".join(keys)
     return folder if is_sole else None
+
+
+def _few_events(entries: Sequence[Entry], events_max: int) -> list[Event]:
+    """Return the events of some revisions, or none if there are more than ``events_max``."""
+    events: list[Event] = []
+    for entry in entries:
+        if isinstance(entry, Event):
+            events.append(entry)
+        elif len(events) + len(entry) <= events_max:
+            events += entry
+        else:
+            return []
+    return events
 
 
 def _add_sizes(

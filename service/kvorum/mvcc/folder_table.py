@@ -112,5 +112,8 @@ class FolderTable(RetentionTable):
         if not self._rows:  # A busy folder gets here with every entry.
             self._set_head(self.declaration, start)
             return 0
-        self.homes.drop(start.revision)
         return super().move_start(start)
+
+    def _cut(self, count: int, start: Start) -> None:
+        self.homes.drop(start.revision)
+        super()._cut(count, start)

@@ -189,6 +189,8 @@ class OutcomeTable:
         """
         segment, first, by_id = self._segments[0], self._first, self._by_id
         outcomes = segment.outcomes
+        if surplus <= 0 and outcomes[first].time_ms >= oldest_allowed_ms:
+            return False
         end = min(first + max(surplus, 0), len(outcomes))
         if end < len(outcomes) and outcomes[end].time_ms < oldest_allowed_ms:
             end = bisect_left(outcomes, oldest_allowed_ms, end, key=_time_ms_of)

@@ -26,7 +26,7 @@ from msgspec import Struct, msgpack
 from msgspec.structs import replace
 
 from kvorum.mvcc.attribution import Attributions
-from kvorum.mvcc.changesets import Labels, LabelsView, PartialChangesets, PartialView
+from kvorum.mvcc.changesets import UNLABELLED, Labels, LabelsView, PartialChangesets, PartialView
 from kvorum.mvcc.event_history import event_bytes
 from kvorum.mvcc.hashing import PRIME, combine, retained_digest
 from kvorum.mvcc.keys import OrderedKeys
@@ -67,6 +67,9 @@ class Discards(Struct, frozen=True):
     last: RetainedChange | None = None
 
 
+_NO_DISCARDS: Final = Discards()
+
+
 class TableView(Struct, frozen=True):
     """A point-in-time view of a table. ``rows`` can be read once."""
 
@@ -92,9 +95,19 @@ class _Rows:
         return self._len
 
     def __getitem__(self, position: int) -> RetainedChange:
-        number, offset = divmod(position + self._gone, CHUNK_ROWS)
-        # The first chunk no longer has its lost rows, so its offsets must not count them.
-        return self._chunks[number][offset if number else position]
+        place = position + self._gone
+        if place < CHUNK_ROWS:  # The first chunk no longer has its lost rows.
+            return self._chunks[0][position]
+        return self._chunks[place // CHUNK_ROWS][place % CHUNK_ROWS]
+
+    def count_below(self, field: Callable[[RetainedChange], int], value: int) -> int:
+        """Count the rows whose ``field``, by which they are sorted, is below ``value``."""
+        if not self._len:
+            return 0
+        first = self._chunks[0]
+        if field(first[-1]) >= value:  # Limits drop few rows at a time, so this is the usual case.
+            return bisect_left(first, value, key=field)
+        return bisect_left(self, value, len(first), key=field)
 
     def append(self, row: RetainedChange) -> None:
         if (self._gone + self._len) % CHUNK_ROWS:
@@ -243,7 +256,7 @@ class RetentionTable:
 
     def first_of(self, revision: int) -> RetainedChange | None:
         """Return the first row of a revision, if it has any."""
-        rows, count = self._rows, self._count_below(_revision_of, revision)
+        rows, count = self._rows, self._rows.count_below(_revision_of, revision)
         return rows[count] if count < len(rows) and rows[count].revision == revision else None
 
     def next_of_key(self, row: RetainedChange) -> RetainedChange | None:
@@ -268,7 +281,7 @@ class RetentionTable:
     def back_from(self, revision: int, ordinal: int) -> Iterator[RetainedChange]:
         """Yield the rows of ``revision`` from position ``ordinal``, then those of earlier ones."""
         rows = self._rows
-        end = self._count_below(_revision_of, revision + 1)
+        end = self._rows.count_below(_revision_of, revision + 1)
         while end:
             last = rows[end - 1]
             # A revision has at most as many rows as events, which keeps this search short.
@@ -289,34 +302,31 @@ class RetentionTable:
 
     def until(self, revision: int) -> Discards:
         """Return the rows up to and including a revision."""
-        count = self._count_below(_revision_of, revision + 1)
+        count = self._rows.count_below(_revision_of, revision + 1)
         if not count:
-            return Discards()
+            return _NO_DISCARDS
         size_after = self._rows[count].size_before if count < len(self._rows) else self._size
         return Discards(count, size_after - self._rows[0].size_before, self._rows[count - 1])
 
     def beyond_budget(self, bytes_max: int) -> Discards:
         """Return the fewest oldest whole revisions without which the rest fit in ``bytes_max``."""
         if self.size_bytes <= bytes_max:
-            return Discards()
-        return self._whole_revisions(self._count_below(_size_before, self._size - bytes_max))
+            return _NO_DISCARDS
+        return self._whole_revisions(self._rows.count_below(_size_before, self._size - bytes_max))
 
     def beyond_age(self, age_s_max: int, now_ms: int) -> Discards:
         """Return the rows that are older than ``age_s_max`` in log time. 0 means no limit."""
         if not age_s_max:
-            return Discards()
-        return self._whole_revisions(self._count_below(_time_of, now_ms - age_s_max * 1000))
+            return _NO_DISCARDS
+        return self._whole_revisions(self._rows.count_below(_time_of, now_ms - age_s_max * 1000))
 
     def until_last_change_of(self, key: bytes) -> Discards:
         """Return the rows up to the last revision that changed ``key``."""
         last = next(self.of_key(key), None)
-        return Discards() if last is None else self.until(last.revision)
+        return _NO_DISCARDS if last is None else self.until(last.revision)
 
     def _whole_revisions(self, count: int) -> Discards:
-        return self.until(self._rows[count - 1].revision) if count else Discards()
-
-    def _count_below(self, field: Callable[[RetainedChange], int], value: int) -> int:
-        return bisect_left(self._rows, value, key=field)
+        return self.until(self._rows[count - 1].revision) if count else _NO_DISCARDS
 
     # --- Writing --------------------------------------------------------------------------
 
@@ -334,9 +344,11 @@ class RetentionTable:
 
         ``position`` is its revision and ordinal.
         """
-        totals = self._size, self._digest
-        row = RetainedChange(key, *position, previous, time_ms, attribution, message_bytes, *totals)
-        self._newest = row.revision
+        (revision, ordinal), size, digest = position, self._size, self._digest
+        row = RetainedChange(
+            key, revision, ordinal, previous, time_ms, attribution, message_bytes, size, digest
+        )
+        self._newest = revision
         self._rows.append(row)
         self._index.add(row)
         size_bytes = event_bytes(key, previous) + message_bytes
@@ -350,8 +362,10 @@ class RetentionTable:
         """Append an event with its revision's author and label, and return its size."""
         revision, message_bytes = event.revision, 0
         if revision != self._newest:
-            self.labels.add(revision, attributions.labels.find(revision))
-            message_bytes = attributions.message_bytes(revision)
+            label = attributions.labels.find(revision)
+            if label is not UNLABELLED:
+                self.labels.add(revision, label)
+                message_bytes = attributions.message_bytes(revision)
         position, attribution = (revision, ordinal), attributions.find(revision)
         return self.add(
             event.key, event.previous, position, time_ms, attribution, message_bytes=message_bytes
@@ -376,18 +390,19 @@ class RetentionTable:
         last = discards.last
         if last is not None:
             unix_ms = 0 if last.attribution is None else last.attribution.unix_ms
-            self.move_start(Start(last.revision, last.time_ms, unix_ms, reason))
+            self._cut(discards.changes, Start(last.revision, last.time_ms, unix_ms, reason))
 
     def move_start(self, start: Start) -> int:
         """Move the start to a later one, and return the size of the rows that this drops."""
-        size_bytes = 0
-        if self._rows:
-            discards = self.until(start.revision)
-            self._dropped.extend(self._rows.take_first(discards.changes))
-            size_bytes = discards.size_bytes
+        discards = self.until(start.revision)
+        self._cut(discards.changes, start)
+        return discards.size_bytes
+
+    def _cut(self, count: int, start: Start) -> None:
+        """Drop the first ``count`` rows, which are those up to ``start``."""
+        self._dropped.extend(self._rows.take_first(count))
         self._set_head(self.declaration, start)
         self.partial.drop(start.revision)
-        return size_bytes
 
     def drop_all(self) -> None:
         """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""

@@ -336,7 +336,7 @@ RECENT_STEP_MS: Final = 1000
 _TRIM_ENTRIES: Final = 64
 """Compacted times and authors are freed once in this many entries."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
-_NEVER: Final = 1 << 62
+_NEVER: Final = 1 << 61
 _IN_STEPS: Final = frozenset(
     (EtcdTxn, LeaseRevoke, InChangeset, PinChangeset, Compact, CompactShared, ForgetKey)
 )
@@ -498,16 +498,14 @@ class StateMachine(StateReads):
             if kind in _IN_STEPS:
                 break
             results += self._execute(kind, list(run), index)
-        else:  # Most entries have nothing more to do before their end.
-            deadline_ms = self._leases.first_deadline_ms
-            has_expiries = deadline_ms is not None and deadline_ms <= time_ms
-            if not (
-                has_expiries or self.ended_leases.cut_short or self.retention.has_work(self._store)
-            ):
-                self._attribute(stamp, authors, results)
-                self._steps = self._finish(index, stamp, results)
-        if self._steps is None:
+        if len(results) < len(commands) or self._has_aftermath(time_ms):
             self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
+        else:  # Most entries need no generator.
+            self._attribute(stamp, authors, results)
+            until = self._compaction_target(stamp)
+            if self.folder_histories.advance_at_once(self._store, self._attributions, until, stamp):
+                return self._finish(index, stamp, until, results)
+            self._steps = self._finish_in_steps(index, stamp, until, results)
         self._sliced = commands
         return self.resume()
 
@@ -524,6 +522,13 @@ class StateMachine(StateReads):
         self._show(self._store if shadow is None else shadow)
         return None
 
+    def _has_aftermath(self, time_ms: int) -> bool:
+        """Return whether leases expire after the entry's commands, or its events are recorded."""
+        deadline_ms = self._leases.first_deadline_ms
+        if deadline_ms is not None and deadline_ms <= time_ms:
+            return True
+        return bool(self.ended_leases.cut_short) or self.retention.has_work(self._store)
+
     def _apply_rest(
         self,
         index: int,
@@ -532,7 +537,7 @@ class StateMachine(StateReads):
         authors: list[Author],
         results: list[Outcome],
     ) -> Generator[None, None, list[Outcome]]:
-        time_ms, whole = self._outcomes.now_ms, self._level >= WHOLE_LEASES_LEVEL
+        whole = self._level >= WHOLE_LEASES_LEVEL
         for kind, run in groupby(commands, type):
             if kind is InChangeset:
                 for write in cast("list[InChangeset]", list(run)):
@@ -553,6 +558,29 @@ class StateMachine(StateReads):
                     results.append(outcome)
             else:
                 results += self._execute(kind, list(run), index)
+        return (yield from self._after_commands(index, stamp, authors, results))
+
+    def _after_commands(
+        self, index: int, stamp: Stamp, authors: list[Author], results: list[Outcome]
+    ) -> Generator[None, None, list[Outcome]]:
+        store, labels = self._store, self._attributions.labels
+        # A retained history also notes the writes that its changesets make outside of its prefix.
+        is_labelled = labels.has_any(store.compactable_revision, store.revision)
+        if is_labelled or self._has_aftermath(store.time_ms):
+            yield from self._expire_and_record(stamp, authors, results)
+        else:
+            self._attribute(stamp, authors, results)
+        labels.trim(store.held_revision)
+        until = self._compaction_target(stamp)
+        if self.folder_histories.advance_at_once(store, self._attributions, until, stamp):
+            return self._finish(index, stamp, until, results)
+        return (yield from self._finish_in_steps(index, stamp, until, results))
+
+    def _expire_and_record(
+        self, stamp: Stamp, authors: list[Author], results: list[Outcome]
+    ) -> Iterator[None]:
+        """Expire leases, and record the entry's events for ended leases and retained prefixes."""
+        time_ms, whole = self._outcomes.now_ms, self._level >= WHOLE_LEASES_LEVEL
         yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
         if self.ended_leases.cut_short:
             events = self._store.timed_events(self._store.compactable_revision)
@@ -564,8 +592,6 @@ class StateMachine(StateReads):
             stamp.unix_ms,
             with_changesets=self._level >= CHANGESETS_LEVEL,
         )
-        self._attributions.labels.trim(self._store.held_revision)
-        return (yield from self._finish(index, stamp, results))
 
     def _execute_in_steps(
         self, command: EtcdTxn | LeaseRevoke | Compact | ForgetKey, stamp: Stamp
@@ -672,13 +698,19 @@ class StateMachine(StateReads):
         else:
             self._attributions.add_entry(after, until, stamp.unix_ms, authors, results)
 
-    def _finish(
-        self, index: int, stamp: Stamp, results: list[Outcome]
+    def _finish_in_steps(
+        self, index: int, stamp: Stamp, until: int, results: list[Outcome]
     ) -> Generator[None, None, list[Outcome]]:
+        yield from self.folder_histories.advance(self._store, self._attributions, until, stamp)
+        return self._finish(index, stamp, until, results)
+
+    def _finish(
+        self, index: int, stamp: Stamp, until: int, results: list[Outcome]
+    ) -> list[Outcome]:
+        """Enforce the limits, once the folders' histories are ready to compact to ``until``."""
         store, time_ms = self._store, self._outcomes.now_ms
-        until = self._compaction_target(stamp)
         if self.folder_histories.floor is not None:
-            yield from self.folder_histories.end_entry(store, self._attributions, until, stamp)
+            self.folder_histories.enforce_limits(store, stamp)
         if self._tables_due_ms <= time_ms:
             self._run_due_tables()
         if self._fullness.is_full:

@@ -63,7 +63,7 @@ from kvorum.raft.types import (
     always_registered,
 )
 
-COMMITTED_MAX = 512
+COMMITTED_MAX: Final = 512
 COMMITTED_BYTES_MAX = 256 << 10
 """Limits on the committed entries in one ``Ready``, so that applying them yields to other work."""
 

@@ -14,24 +14,27 @@ to be committed, and ``stable`` is the last one on this node's disk. ``commit`` 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from operator import attrgetter
+from typing import Final
 
 from kvorum.raft.types import ORIGIN, Entry, EntryId, Index, Term
 
 _term_of = attrgetter("term")
-_data_of = attrgetter("data")
 
 FREED_MAX = 4096
 """The number of dropped entries that are freed at a time. This takes less than a millisecond."""
 
-ENTRY_OVERHEAD_BYTES = 32
+ENTRY_OVERHEAD_BYTES: Final = 32
 """The approximate size of an entry on the wire or on disk, excluding its data."""
 
-ENTRY_MEMORY_BYTES = 128
+ENTRY_MEMORY_BYTES: Final = 128
 """The approximate size of an entry in memory, excluding its data."""
 
 
 def data_bytes(entries: Iterable[Entry]) -> int:
-    return sum(map(len, map(_data_of, entries)))
+    size_bytes = 0
+    for entry in entries:
+        size_bytes += len(entry.data)
+    return size_bytes
 
 
 def memory_of(entries: Sequence[Entry]) -> int:

@@ -15,6 +15,8 @@ sends an empty AppendEntries as a *notice*. It gets no response, which is safe b
 tolerates the loss of any response (§3.3). A notice never replaces a heartbeat.
 """
 
+from typing import Final
+
 from kvorum.raft import compaction, early_commit, read_only, reconfiguration, transfer
 from kvorum.raft.log import data_bytes
 from kvorum.raft.membership import Quorum, committed_index, is_majority
@@ -23,7 +25,7 @@ from kvorum.raft.progress import Progress, ProgressState
 from kvorum.raft.state import ReadQueue, State
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Role
 
-SMALL_ENTRY_FRACTION = 512
+SMALL_ENTRY_FRACTION: Final = 512
 """An entry is small if this many of its size fit into ``uncommitted_bytes_max``."""
 
 

@@ -13,6 +13,7 @@ from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from time import perf_counter
+from typing import Final
 
 from kvorum.errors import KvorumError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
@@ -42,7 +43,7 @@ _ZEROS = bytes(128 << 10)
 The first sync of such a block must also write file system metadata. Writing zeros ahead spares the
 following records that cost, about a third of their disk writes and sync time.
 """
-_SMALL_BYTES = 64 << 10
+_SMALL_BYTES: Final = 64 << 10
 """Zeros follow only records up to this size. After larger ones they cost more than they save."""
 
 type FreeSpace = Callable[[], object]

@@ -23,10 +23,11 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.folder_histories import fair_size
+from kvorum.mvcc.folder_pieces import sole_folder
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.state_machine import HISTORY_STEP_MS
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
-from kvorum.mvcc.types import Outcome, Status, prefix_range
+from kvorum.mvcc.types import Event, Outcome, Status, prefix_range
 from tests.support.mvcc.dated_log import NO_LIMITS, DatedLog, blocks_of, changes_of, loaded
 
 SHARE_BYTES = 4000
@@ -86,6 +87,24 @@ def test_a_busy_folder_copies_nothing() -> None:
         log.machine.history_of(prefix_range(b"busy/")).oldest_revision
         == log.machine.compacted_revision
     )
+
+
+@pytest.mark.parametrize(
+    ("keys", "folder"),
+    [
+        ([[b"a/1"]], b"a/"),
+        ([[b"a/2", b"a/1"], [b"a/3"]], b"a/"),
+        ([[b"one", b"two"]], b""),
+        ([[b"a/1", b"b/1", b"a/2"]], None),
+        ([[b"a/1"], [b"a/2", b"a"]], None),
+        ([[b"a/1", b"a/2"], [b"a/3", b"a/4"]], None),  # Too many to test without a pause.
+        ([[]], None),
+    ],
+)
+def test_the_sole_folder_of_revisions(keys: list[list[bytes]], folder: bytes | None) -> None:
+    revisions = [[Event(2, key, None, None) for key in each] for each in keys]
+    entries = [events[0] if len(events) == 1 else events for events in revisions]
+    assert sole_folder(entries, 3) == folder
 
 
 def test_a_folder_that_is_no_longer_busy_keeps_its_last_changes() -> None:

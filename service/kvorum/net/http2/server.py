@@ -49,7 +49,7 @@ from kvorum.net.http2.stream import Outgoing
 from kvorum.net.shared_limits import ConnectionShares
 from kvorum.net.tls.peer_certificate import PeerCertificate, certificate_of
 
-_CALL_EFFORT = 4
+_CALL_EFFORT: Final = 4
 _REJECTED_BYTES_PER_EFFORT = 256
 _SCAN_PAUSE_S = 5e-6
 """The pause between scans for expired deadlines, per open call. It bounds their share of CPU."""

@@ -15,7 +15,7 @@ from kvorum.raft.membership import decode_membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Entry, EntryKind, Index
 
-APPLY_SLICE_S = 0.01
+APPLY_SLICE_S: Final = 0.01
 """After this long, applying pauses so that messages and ticks are handled."""
 
 

@@ -6,6 +6,7 @@ Everything here only observes the core and its messages, and has no effect on co
 import logging
 from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Final
 
 from kvorum.node.consensus.connectivity import Links
 from kvorum.node.consensus.context import NodeContext
@@ -28,7 +29,7 @@ from kvorum.telemetry.metrics.raft import (
 
 # --- Commit latency and round trips ---------------------------------------------------
 
-_SAMPLE_WEIGHT = 1 / 8
+_SAMPLE_WEIGHT: Final = 1 / 8
 """The weight of a new sample in the moving average of a round trip, as in TCP (RFC 6298)."""
 
 
@@ -106,11 +107,11 @@ class CommitTimes:
                 appended.popleft()
 
 
-_NEVER = -1.0
+_NEVER: Final = -1.0
 """The send time while no message is being timed."""
-_NOTHING = -1
+_NOTHING: Final = -1
 """The expected match index or round if the response is not identified by it."""
-_NOT_TIMED = (_NEVER, _NOTHING, _NOTHING)
+_NOT_TIMED: Final = (_NEVER, _NOTHING, _NOTHING)
 
 
 class _Peer:

@@ -46,8 +46,8 @@ from kvorum.node.waiters import Waiter
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
 
-_EXPIRED = Status.EXPIRED  # A global is faster to load than an enum member.
-_CHANGESET_REFUSED = Status.CHANGESET_REFUSED
+_EXPIRED: Final = Status.EXPIRED  # A global is faster to load than an enum member.
+_CHANGESET_REFUSED: Final = Status.CHANGESET_REFUSED
 
 IN_DOUBT_MIN = 10_000
 """The least number of request ids in doubt that are remembered. The oldest are dropped first."""
@@ -403,13 +403,13 @@ class PendingWrites:
 
 # --- Batching and retries -------------------------------------------------------------
 
-BATCH_BYTES_MAX = 1 << 20
+BATCH_BYTES_MAX: Final = 1 << 20
 """A batch is closed at this size or at ``batch_weight_max``. A single command may exceed both.
 
 Most commands weigh 1. An entry is applied without yielding, so the weight limit keeps expensive
 commands from blocking the event loop.
 """
-HANDED_OVER_BYTES_MAX = 8 << 20
+HANDED_OVER_BYTES_MAX: Final = 8 << 20
 """The most that is proposed at once. It must fit into the send queue to the leader."""
 
 SMALL_BATCH_BYTES = 64 << 10
