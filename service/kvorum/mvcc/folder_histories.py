@@ -412,7 +412,7 @@ class FolderHistories:
             self._sweeper.note(table)
 
     def _release_if_unused(self, table: FolderTable) -> None:
-        if not (table.shared_bytes or len(table)):
+        if not (table.shared_bytes or table.size_bytes):
             del self.tables[table.folder]
             self._raise_floor(table.start)
 

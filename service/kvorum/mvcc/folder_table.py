@@ -109,7 +109,7 @@ class FolderTable(RetentionTable):
         return sum(r != changeset or self.first_of(r) is not None for r in revisions)
 
     def move_start(self, start: Start) -> int:
-        if not self._rows:  # A busy folder gets here with every entry.
+        if not self.size_bytes:  # A busy folder gets here with every entry.
             self._set_head(self.declaration, start)
             return 0
         return super().move_start(start)

@@ -152,7 +152,8 @@ def is_within(inner: KeyRange, outer: KeyRange) -> bool:
 class RetentionTable:
     """The changes of one prefix after ``start``, in order, with an index by key and revision.
 
-    ``labels`` and ``partial`` describe the changesets of those changes.
+    ``labels`` and ``partial`` describe the changesets of those changes. ``size_bytes`` is the size
+    of the rows, which cost what their events cost in the store's history.
     """
 
     __slots__ = (
@@ -166,6 +167,7 @@ class RetentionTable:
         "declaration",
         "labels",
         "partial",
+        "size_bytes",
         "start",
     )
 
@@ -175,6 +177,7 @@ class RetentionTable:
         self._dropped: deque[list[RetainedChange]] = deque()
         self._size = 0  # running totals, including dropped rows
         self._digest = 0
+        self.size_bytes = 0
         self._newest = 0  # the revision of the last row that was added
         self.labels = Labels()
         self.partial = PartialChangesets()
@@ -182,11 +185,6 @@ class RetentionTable:
 
     def __len__(self) -> int:
         return len(self._rows)
-
-    @property
-    def size_bytes(self) -> int:
-        """The size of the rows, which cost what their events cost in the store's history."""
-        return self._size - self._rows[0].size_before if self._rows else 0
 
     @property
     def digest(self) -> int:
@@ -353,6 +351,7 @@ class RetentionTable:
         self._index.add(row)
         size_bytes = event_bytes(key, previous) + message_bytes
         self._size += size_bytes
+        self.size_bytes += size_bytes
         self._digest = (self._digest + digest_of(row)) % PRIME
         return size_bytes
 
@@ -400,13 +399,16 @@ class RetentionTable:
 
     def _cut(self, count: int, start: Start) -> None:
         """Drop the first ``count`` rows, which are those up to ``start``."""
-        self._dropped.extend(self._rows.take_first(count))
+        rows = self._rows
+        self._dropped.extend(rows.take_first(count))
+        self.size_bytes = self._size - rows[0].size_before if rows else 0
         self._set_head(self.declaration, start)
         self.partial.drop(start.revision)
 
     def drop_all(self) -> None:
         """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""
         self._dropped.extend(self._rows.take_first(len(self._rows)))
+        self.size_bytes = 0
 
     def sweep(self) -> int:
         """Free one chunk of dropped rows, and return their number. This changes no result."""

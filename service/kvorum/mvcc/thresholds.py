@@ -27,7 +27,7 @@ class Thresholds(Struct, frozen=True, kw_only=True):
     # These decide only how the work is done.
     step_keys: int = 1024
     """The keys that are compared or written in one step, which takes about 2 ms. At least 2."""
-    puts_min: int = 8
+    puts_min: int = 4
     """The shortest run of puts, or of deletions in a ``Txn``, for which the fast path is faster."""
 
 
