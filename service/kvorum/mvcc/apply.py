@@ -545,7 +545,7 @@ class Execution:
             lease = self._leases.get(command.lease, time_ms)
             if lease is None:
                 return self._missing_lease(command, time_ms)
-        self._quota.admit((command,))
+        self._quota.admit_put(command)
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)

@@ -189,6 +189,8 @@ class FolderHistories:
 
     def enforce_limits(self, store: Store, stamp: Stamp) -> None:
         """Drop the rows beyond the limits on age and size, at the end of an entry."""
+        if self._oldest_ms == _NEVER and not self._sweeper.has_work:  # No table has a row.
+            return
         bytes_max = _bytes_max_of(stamp)
         if stamp.history_age_s_max and (
             store.time_ms - self._oldest_ms > stamp.history_age_s_max * 1000

@@ -28,7 +28,7 @@ from kvorum.mvcc.types import (
     Status,
 )
 from kvorum.mvcc.usage import charge_of, charge_of_put
-from kvorum.schemas.space import KEY_BYTES, Limit, is_relieved, reserve_bytes
+from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES, Limit, is_relieved, reserve_bytes
 
 
 class Quota:
@@ -129,6 +129,12 @@ class Quota:
         for key, growth_bytes in growths:
             by_folder[Consumer(folder_of(key))] += growth_bytes
         self._admit_to_store(by_folder)
+
+    def admit_put(self, put: Put) -> None:
+        """Like :meth:`admit`, but faster, for a put that is no larger than the batch's entry."""
+        most_bytes = KEY_BYTES + LEASE_BYTES + self._entry_bytes
+        if self._declarations.with_quota or not self.has_room(most_bytes):
+            self.admit((put,))
 
     def admit_lease(self, owner: str) -> None:
         """Raise ``CommandRejected`` unless there is room for one more lease of a user."""

@@ -494,10 +494,13 @@ class StateMachine(StateReads):
             # A command of this batch may delete a user, whose name is therefore looked up first.
             authors = authors_of(commands, self.users)
         results: list[Outcome] = []
-        for kind, run in groupby(commands, type):
-            if kind in _IN_STEPS:
-                break
-            results += self._execute(kind, list(run), index)
+        if len(commands) == 1 and type(commands[0]) is Put:
+            results.append(self._execute_one(commands[0], index))
+        else:
+            for kind, run in groupby(commands, type):
+                if kind in _IN_STEPS:
+                    break
+                results += self._execute(kind, list(run), index)
         if len(results) < len(commands) or self._has_aftermath(time_ms):
             self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
         else:  # Most entries need no generator.
