@@ -14,7 +14,7 @@ lazy from kvorum.app.signals import install_early_sighup_handler
 lazy from kvorum.cli.arguments import parse
 lazy from kvorum.cli.errors import report_failure
 lazy from kvorum.cli.parsers.common import CommandArguments, JsonParser, load, parser_class
-lazy from kvorum.cli.startup import command_of, tuned_for
+lazy from kvorum.cli.startup import tuned_for
 lazy from kvorum.cli.stdio import Console, Exit, Unprintable, process_console, report_unprintable
 lazy from kvorum.util.reporting import ToolError
 lazy from kvorum.version import full_version
@@ -28,7 +28,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         if argv is not None:  # The caller is a program of its own, whose interpreter is left alone.
             return _reported(argv)
-        with tuned_for(command_of(sys.argv[1:])):
+        with tuned_for(sys.argv[1:]):
             return _reported(None)
     except KeyboardInterrupt as interrupt:
         return getattr(interrupt, "code", Exit.INTERRUPTED)

@@ -159,9 +159,11 @@ class SnapshotEncoder:
         self._blocks += 1
         self._data_bytes += len(block)
 
-    def finish(self) -> Snapshot:
+    def finish(self, *, is_temporary: bool = False) -> Snapshot:
+        """Complete the file, and sync it unless it need not survive a crash."""
         self._append(encode_trailer(self._chain, self._blocks, self._data_bytes))
-        self._file.sync()
+        if not is_temporary:
+            self._file.sync()
         self._file.close()
         head = self._head
         return Snapshot(head.last, head.membership, self._file.size_bytes, self._checksum)

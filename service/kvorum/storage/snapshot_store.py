@@ -455,7 +455,7 @@ class _Sink:
     def _finish_temporary(self) -> Snapshot:
         """Finish the file, and unlink it before it is read, so that a crash leaves nothing."""
         files, path = self._files, self._path
-        snapshot = self._open().finish()
+        snapshot = self._open().finish(is_temporary=True)
         with ExitStack() as on_failure:
             try:
                 verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)

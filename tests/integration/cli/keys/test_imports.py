@@ -42,7 +42,7 @@ asyncio.run(main())
 SLOW = {"grpc", "httpx", "litestar", "pydantic", "rich", "kvorum.node", "kvorum.client.mirrors"}
 SLOW_FOR_A_COMMAND = {
     *("asyncio", "hashlib", "inspect", "ipaddress", "pathlib", "platform", "random", "shutil"),
-    *("ssl", "subprocess", "traceback", "typing_extensions"),
+    *("ssl", "subprocess", "traceback", "typing_extensions", "gettext"),
 }
 
 
