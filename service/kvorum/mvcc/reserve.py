@@ -35,7 +35,7 @@ class Share(Row, frozen=True):
 
 
 class Reserve:
-    """The shares of those who have used the reserve since the store became full."""
+    """The shares of the consumers that have used the reserve since the store became full."""
 
     __slots__ = ("_own", "_pooled")
 

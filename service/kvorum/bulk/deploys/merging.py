@@ -200,7 +200,7 @@ class Deploy:
         """Make the file the base, once its keys are written."""
         if self._is_started:
             try:
-                self._stored.set(self._deployed)  # A later deploy that has begun does so itself.
+                self._stored.set(self._deployed)  # If this fails, a later deploy has taken over.
             except ClientError as error:
                 self._warn(f"the next deploy must complete the base of {self._scope}: {error}")
 

@@ -78,7 +78,8 @@ def _insert(root: _Folder, key: str, events: list[yaml.Event]) -> None:
     for depth, part in enumerate(path, 1):
         child = folder.setdefault(part, {})
         if not isinstance(child, dict):
-            raise ValueError(f"below the key {'/'.join(path[:depth])}")  # noqa: TRY004
+            parent = "/".join(path[:depth])
+            raise ValueError(f"below the key {parent}")  # noqa: TRY004 - invalid data
         folder = child
     if name in folder:
         raise ValueError("also a folder")

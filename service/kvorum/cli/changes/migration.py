@@ -110,7 +110,7 @@ def _preview(
     arguments: ImportArguments,
     console: Console,
 ) -> None:
-    """List the stored keys that an import would replace. Unless this is a dry run, ask to go on."""
+    """List the stored keys that an import would replace. Outside a dry run, ask to continue."""
     authors = _other_authors(options.prefix, connection)
     found = Migration(replace(options, dry_run=True), ConsoleReporter(console), Journal())
     found.changed_keys = authors

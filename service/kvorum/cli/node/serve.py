@@ -38,7 +38,7 @@ def run_serve(arguments: ServeArguments, console: Console) -> int:
     gc.disable()  # imported objects live forever, and scanning them slows start-up by a fifth
     try:
         from kvorum.app.process import run  # noqa: PLC0415  # must happen at this point
-        from kvorum.cli.node_setup import serve  # noqa: PLC0415
+        from kvorum.cli.node_setup import serve  # noqa: PLC0415  # so must this
     except Exception as error:
         if not any(_INJECTED in directory for directory in sys.path):
             raise

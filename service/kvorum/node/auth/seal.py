@@ -1,7 +1,7 @@
 """The pause in changes of users while a restore switches the cluster to other data.
 
 The restored cluster keeps the users that the restore has read last. A node must not acknowledge a
-later change, such as a revocation. Logins go on, because no restore keeps them.
+later change, such as a revocation. Logins still work, because no restore keeps them.
 """
 
 from collections.abc import Callable
@@ -26,7 +26,7 @@ class UsersSeal:
             raise Rejected(f"{_REASON}; {_ADVICE}")
 
     def check_after_commit(self, request_id: str) -> None:
-        """Raise if the seal has come while the change was under way, and so may precede it."""
+        """Raise if a restore has sealed the users meanwhile, because it may lack the change."""
         if self.is_on():
             text = f"{_REASON}, and may not keep this change; {_ADVICE}"
             raise OutcomeUnknown(text, request_id=request_id, is_told=False)

@@ -6,8 +6,8 @@ reverted, the older one finds its own values again. For the same reason, an inte
 start over.
 
 The earlier state includes the lease. A key comes back on that lease, and if it would have expired
-by now, the revert deletes it. An expiry is nobody's change, so a key also comes back after the
-lease that the changeset gave it has expired.
+by now, the revert deletes it. An expiry does not count as another client's change, so a key also
+comes back after the lease that the changeset gave it has expired.
 
 The entries of locks and elections are never written. A new entry has a new fencing token and a new
 place in its queue, and a deleted one would pass the lock on while its holder still works.

@@ -177,7 +177,7 @@ class Reverts:
     async def _replay(
         self, request_id: str, number: int, start: RevertPosition, label: Label, earlier: Outcome
     ) -> RevertPage:
-        """Answer the retry of a step that has the outcome ``earlier``."""
+        """Respond to the retry of a step whose first attempt had the outcome ``earlier``."""
         try:
             changeset = await self._read(number, start)
             page = await self._write_page(request_id, changeset, start, label, earlier)
