@@ -37,7 +37,7 @@ SHARING = (
         Edit(
             Acquisitions,
             "meant_by",
-            "return self._unless_replaced(self._latest_of[caller])",
+            "return self._unless_replaced(self._latest_of[caller], caller)",
             "return self.latest",
         ),
     ),
