@@ -146,7 +146,7 @@ class Fields:
         else:
             self._values[path] = parse(item)
         if self._tables is not None:
-            self._tables.changed.add(path)
+            self._tables.changed[path] = None
 
     def copy(self, kind: Any) -> Fields:
         """Return a copy for changes. Its checks as ``kind`` reuse the work of earlier copies."""

@@ -53,7 +53,7 @@ class Tables:
 
     def __init__(self, prefix: str, kind: Any, paths: Iterable[KeyPath]) -> None:
         self.kind = kind
-        self.changed = set(paths)
+        self.changed = dict.fromkeys(paths)  # Unlike a set, it keeps sorted keys cheap to sort.
         """The keys that were written or deleted since the last call of :meth:`nest`."""
         self._prefix = prefix
         self._rest: dict[KeyPath, Stored] = {}
@@ -104,7 +104,7 @@ class Tables:
             table.update(paths, values)
             if table.is_empty:
                 del self._tables[folder]
-        self.changed = set()
+        self.changed = {}
 
     def _table_of(self, path: KeyPath) -> KeyPath | None:
         """Return the table that has a key. Only the exact names of fields lead to one."""
@@ -132,7 +132,8 @@ class _Table(Deferred):
         self._keys: dict[str, dict[KeyPath, Stored]] = {}  # Copies share the inner dictionaries.
         self._ranks: dict[str, tuple[int, str]] = {}  # In the order of ``nest``.
         self._entries: dict[str, Any] = {}  # In the same order.
-        self._stale: set[str] = set()  # The entries that are not prepared.
+        self._stale: dict[str, None] = {}  # The entries that have changed since they were prepared.
+        self._faulty: set[str] = set()  # The entries that are invalid or have a warning.
         self._containers: set[str] = set()  # The entries that are lists or dictionaries.
         self._stale_values: dict[str, Any] = {}
 
@@ -142,6 +143,7 @@ class _Table(Deferred):
         other._ranks = self._ranks.copy()
         other._entries = self._entries.copy()
         other._stale = self._stale.copy()
+        other._faulty = self._faulty.copy()
         other._containers = self._containers.copy()
         return other
 
@@ -173,20 +175,20 @@ class _Table(Deferred):
         is_sorted = True
         for name, keys in changed.items():
             self._containers.discard(name)
+            self._faulty.discard(name)
             if not keys:
                 self._remove(name)
                 continue
             rank = (min(map(len, keys)), name)
             is_sorted &= self._ranks.get(name) == rank
             self._keys[name], self._ranks[name] = keys, rank
-            self._stale.add(name)
+            self._stale[name] = None
         if not is_sorted:
             self._ranks = dict(sorted(self._ranks.items(), key=itemgetter(1)))
             self._entries = dict.fromkeys(self._ranks) | self._entries
 
     def _remove(self, name: str) -> None:
-        self._stale.discard(name)
-        for by_name in (self._keys, self._ranks, self._entries):
+        for by_name in (self._keys, self._ranks, self._entries, self._stale):
             by_name.pop(name, None)
 
     def _nest(self, names: Iterable[str] | None, *, is_exact: bool = True) -> dict[str, Any]:
@@ -197,7 +199,7 @@ class _Table(Deferred):
     def untyped(self) -> dict[str, Any]:
         """Return the stored values. Each result gets new dictionaries for the folders."""
         self._entries |= self._nest(self._stale, is_exact=False)
-        self._stale = {name for name in self._stale if self._keys[name].keys() != {(name,)}}
+        self._stale = {name: None for name in self._stale if self._keys[name].keys() != {(name,)}}
         return self._entries.copy()
 
     def nested(self) -> Self:
@@ -206,24 +208,28 @@ class _Table(Deferred):
         return self
 
     def node(self, matched: Matched, shape: Shape, place: Place) -> Node:
-        for name, value in self._stale_values.items():
-            self._prepare(name, matched.without_warnings(value, shape.values), shape.values)
+        stale = self._stale_values
         self._stale_values = {}
+        if stale and not self._prepare(stale, matched, shape):
+            for name, value in stale.items():
+                if not self._prepare({name: value}, matched, shape):
+                    self._faulty.add(name)
+        self._stale = {}
         # Nodes are not tracked by the garbage collector, so a cycle through one would never go.
         expand = partial(self._expand, weakref.proxy(matched), shape, place)
-        return expand() if self._stale else cast("Node", _Shortcut(place, self._snapshot, expand))
+        return expand() if self._faulty else cast("Node", _Shortcut(place, self._snapshot, expand))
 
-    def _prepare(self, name: str, node: Node | None, shape: Shape) -> None:
-        if node is None:
-            return
+    def _prepare(self, values: dict[str, Any], matched: Matched, shape: Shape) -> bool:
+        """Prepare all these entries, or return False if one is invalid or has a warning."""
+        if (node := matched.without_warnings(values, shape)) is None:
+            return False
         try:
-            entry = current_reading(node, shape) if shape.is_model else build(node, shape)
+            entries = current_reading(node, shape) if shape.is_model else build(node, shape)
         except Invalid:
-            return  # It stays stale, so the whole table is built, which reports it.
-        self._entries[name] = entry
-        self._stale.remove(name)
-        if type(entry) in (dict, list):
-            self._containers.add(name)
+            return False  # The whole table is then built, which reports it.
+        self._entries |= entries
+        self._containers |= {name for name, entry in entries.items() if type(entry) in (dict, list)}
+        return True
 
     def _expand(self, matched: Matched, shape: Shape, place: Place) -> Node:
         return matched.node(self._nest(None), shape, place)

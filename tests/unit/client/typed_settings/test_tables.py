@@ -217,6 +217,15 @@ def test_the_work_of_an_update_does_not_grow_with_the_keys(
     assert many <= few + 50
 
 
+def test_entries_with_warnings_are_matched_once_per_update(monkeypatch: pytest.MonkeyPatch) -> None:
+    kind = dict[str, Frozen]
+    fields = Fields("app/", [stored(f"{number}/typo", b"1") for number in range(20)]).copy(kind)
+    warnings = fields.check(kind).warnings
+    monkeypatch.delattr(Matched, "without_warnings")
+    assert len(warnings) == 20
+    assert fields.copy(kind).check(kind).warnings == warnings
+
+
 class Unresolved(msgspec.Struct, frozen=True):
     a: "Missing"  # noqa: F821, UP037 - only a type checker would import it
 
