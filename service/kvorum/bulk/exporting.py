@@ -17,7 +17,7 @@ from kvorum.bulk.recovery.merging import Transition
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
 from kvorum.schemas.lease_ids import is_lock_entry
-from kvorum.schemas.own_keys import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
+from kvorum.schemas.own_keys import INTERNAL_PREFIXES, LOCK_PREFIXES, OWN_PREFIXES, is_internal
 from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
@@ -26,6 +26,8 @@ from kvorum.util.text import printable
 
 INCOMPLETE_LINE = f"\n{INCOMPLETE}\n".encode()
 """It starts with a line break, because a signal can cut the line before it."""
+_KEYS_PER_REPORT = 50
+"""Updating a progress bar takes longer than exporting a key."""
 
 
 class Listing(NamedTuple):
@@ -86,10 +88,13 @@ class FileExport:
         return is_internal(item.key) and not is_asked_for
 
     def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
+        number = 0
         for number, item in enumerate(items, 1):
             if self._include(item):
-                yield self._stripped(item)
-            on_progress(number)
+                yield self._stripped(item) if self.strip else item
+            if not number % _KEYS_PER_REPORT:
+                on_progress(number)
+        on_progress(number)
 
     def _not_empty(self, items: Iterator[KeyValue]) -> Iterator[KeyValue]:
         """Yield the keys. Raise ``ToolError`` if there are none, so that an old file stays."""
@@ -103,6 +108,9 @@ class FileExport:
 
     def _include(self, item: KeyValue) -> bool:
         """Count a key as exported or skipped, and return whether it is exported."""
+        if not (item.lease or item.key_bytes or item.key.startswith(OWN_PREFIXES)):
+            self.exported += 1  # The usual key needs none of the slower tests.
+            return True
         if self._is_temporary(item) and not is_record(item.key):
             self.skipped.leased += 1
         elif self._is_internal(item):
