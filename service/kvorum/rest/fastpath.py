@@ -73,7 +73,7 @@ from kvorum.rest.headers import (
 )
 from kvorum.rest.joined import Trip, parse_trip
 from kvorum.rest.json_body import EMPTY_BODIES, decode_body
-from kvorum.rest.key_columns import columns_response, wants_columns
+from kvorum.rest.key_columns import SHORT_PAGE_KEYS, columns_response, wants_columns
 from kvorum.rest.keys import (
     authorize_previous,
     command_for,
@@ -778,7 +778,8 @@ def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | No
     raw = Query(parsed.query)
     query = parse_list_query(raw, key_bytes_max)
     listing = plan_listing(query)
-    is_short_page = query.limit <= SLICE_ITEMS and not query.count_only
+    limit_max = SHORT_PAGE_KEYS if wants_columns(parsed.head.accept, query) else SLICE_ITEMS
+    is_short_page = query.limit <= limit_max and not query.count_only
     if raw.unread or not is_short_page or not isinstance(listing, Listing):
         return None
     return _Page(parsed, query, listing)

@@ -17,6 +17,8 @@ from kvorum.rest.ranges import next_cursor
 from kvorum.rest.types import Listing, ListQuery
 
 COLUMNS_TYPE: Final = b"application/vnd.kvorum.keys+msgpack"
+SHORT_PAGE_KEYS: Final = 5000
+"""The largest page on the fast path, which takes about a millisecond to encode."""
 
 _JSON_TYPE: Final = JSON_TYPE.decode()
 _VARY: Final = ((b"vary", b"accept"),)

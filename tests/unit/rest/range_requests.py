@@ -90,6 +90,7 @@ PLAIN = (
 
 COLUMNS = (
     _columns(200, b"?limit=2"),
+    _columns(200, b"?limit=5000"),
     _columns(200, b"?keysOnly&reverse"),
     _columns(200, b"?preview=5"),
     _columns(400, b"?revision=9"),
