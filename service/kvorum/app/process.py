@@ -513,7 +513,7 @@ class _Process:
                 _log.info("stopping")
                 await _stop(web, serving, etcd, node, others)
         except* Exception as failures:  # noqa: BLE001 - any failure stops the process
-            for failure in _causes(failures):
+            for failure in dict.fromkeys(_causes(failures)):  # Tasks can share a failure.
                 where = None if isinstance(failure, StartError) else failure
                 _log.critical("stopping after a fatal error: %s", failure, exc_info=where)
         else:
