@@ -164,7 +164,7 @@ class TestIni:
             ('"UTF-8"', "UTF-8"),
             ('""', ""),
             ("'1' ; \"one\"", "1"),
-            ('"blue #42";note', "blue #42"),
+            ('"blue #42" ;note', "blue #42"),
             ("'\"x\"' # quoted", '"x"'),
             (r'"C:\php\ext"', r"C:\php\ext"),
             (r"'\\files\a'", r"\\files\a"),
@@ -192,6 +192,7 @@ class TestIni:
             ("[a]\nLogging:Level=Warn", "line 2: the name could end at : or at =."),
             (r'a = "x\"y"', "the value of a has \\\\ or"),
             (r'a = "\\files" ; share', "the value of a has \\\\ or"),
+            ('paths = "C:/a";"C:/b"', "may start a comment in the value of paths."),
             ("[a]\n[a]", "line 2: [a] appears twice"),
             ("[a]\n\nskip-networking", "line 3: expected [section] or name = value"),
             (

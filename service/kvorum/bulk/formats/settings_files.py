@@ -27,9 +27,9 @@ CONTINUED_LINES_MAX = 2000
 
 _LINE_END = re.compile(r"\r\n?|\n")
 _UNDECODED = re.compile("[\udc80-\udcff]")
-_POSSIBLE_COMMENT = re.compile(r"[ \t][;#]|^;|^#\s")
+_POSSIBLE_COMMENT = re.compile(r"""[ \t][;#]|^;|^#\s|^("[^"]*"|'[^']*')[;#]""")
 """PHP, Git and MySQL end a value here, but configparser and .NET do not."""
-_QUOTED = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]*[;#].*)?""")
+_QUOTED = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]+[;#].*)?""")
 _ESCAPE_IN_QUOTES = re.compile(r'"[^"]*?\\[\\"]')
 """PHP and Git decode these escapes, but .NET and Windows do not."""
 _SECTION = re.compile(r"\[(?P<header>.+?(?=\]\s*[;#])|.+)\]")
