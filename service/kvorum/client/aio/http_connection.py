@@ -1,6 +1,7 @@
 """One HTTP/1.1 connection of the async client."""
 
 import asyncio
+import threading
 from asyncio import Future
 from contextvars import Context
 from math import inf
@@ -18,7 +19,20 @@ async def dial(address: AddrInfo, **options: Any) -> Connection:
     return connection
 
 
-class Connection(asyncio.Protocol):
+class _ReadBuffer(threading.local):
+    """The buffer of all connections of a thread, which parse what they read before they yield.
+
+    asyncio would allocate 256 KiB for each read, which the C library maps and unmaps every time.
+    """
+
+    def __init__(self) -> None:
+        self.view = memoryview(bytearray(256 << 10))
+
+
+_buffer = _ReadBuffer()
+
+
+class Connection(asyncio.BufferedProtocol):
     """A connection that carries one request at a time.
 
     Its timer outlives a request, and is set again only when it fires or an earlier one is needed.
@@ -99,17 +113,20 @@ class Connection(asyncio.Protocol):
             http.reset_on_close(self._transport.get_extra_info("socket"))
         self._transport.abort()
 
-    # --- asyncio.Protocol callbacks ----------------------------------------------------------
+    # --- asyncio.BufferedProtocol callbacks --------------------------------------------------
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)  # uvloop's is no subclass.
         self.is_open = True
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, _size_hint: int) -> memoryview:
+        return _buffer.view
+
+    def buffer_updated(self, size_bytes: int) -> None:
         if self._reader is None:  # Unsolicited data.
             self.close()
             return
-        self._feed(data)
+        self._feed(_buffer.view[:size_bytes])
 
     def connection_lost(self, error: Exception | None) -> None:
         self.is_open = False
@@ -119,7 +136,7 @@ class Connection(asyncio.Protocol):
         else:
             self._complete(error)
 
-    def _feed(self, data: bytes) -> None:
+    def _feed(self, data: bytes | memoryview) -> None:
         reader = self._reader
         if reader is None:
             return

@@ -258,6 +258,7 @@ FRESH_S = 0.001
 
 The poll would miss a close that is on its way anyway, and that takes about as long.
 """
+_SPACE = ord(" ")
 _WITH_BODY = ("PATCH", "POST", "PUT")
 _RECONNECT_STATUSES = (421, 503, 504)
 """The node may be partitioned, or in another cluster.
@@ -437,7 +438,7 @@ class ResponseReader:
         self.is_streaming = False
         """Whether the headers of a successful stream have arrived."""
 
-    def take(self, data: bytes) -> None:
+    def take(self, data: bytes | memoryview) -> None:
         """Feed bytes received from the socket to the HTTP response parser.
 
         Raises ``ConnectionError`` for invalid HTTP, and ``UnexpectedAnswer`` if the response is too
@@ -446,7 +447,7 @@ class ResponseReader:
         if self.is_complete:
             self.is_reusable = False
             return
-        if not self.has_started and data[:1] < b" ":
+        if not self.has_started and (not data or data[0] < _SPACE):
             raise NotHttpError
         self.has_started = True
         self._feed(data)
@@ -454,7 +455,7 @@ class ResponseReader:
             self._size_bytes += len(data)
             check_response_size(self._size_bytes)
 
-    def _feed(self, data: bytes) -> None:
+    def _feed(self, data: bytes | memoryview) -> None:
         try:
             self._parser.feed_data(data)
         except HttpParserCallbackError as error:  # Wraps, for example, KeyboardInterrupt.
