@@ -854,7 +854,25 @@ paths:
 
 
         With `Accept: application/vnd.kvorum.keys+msgpack`, a page of keys is MessagePack with one array
-        per field. The manual''s REST reference describes that form.'
+        per field. Errors, and requests with `countOnly`, `delimiter`, `offset` or `preview`, still get
+        JSON.
+
+
+        | field | content | omitted |
+
+        |---|---|---|
+
+        | `revision`, `cursor` | as in JSON | `cursor` on the last page |
+
+        | `keys`, `createRevisions`, `modRevisions`, `versions` | one element per key | never |
+
+        | `values` | the stored bytes | with `keysOnly` |
+
+        | `contentTypes` | the media types | if all are `application/json`, and with `keysOnly` |
+
+        | `leases` | each key''s lease, or `""` | if no key has one |
+
+        | `keyBytes` | the bytes of each key that is not UTF-8, otherwise nil | if all are UTF-8 |'
       operationId: listKeys
       parameters:
       - name: key

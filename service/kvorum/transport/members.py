@@ -10,6 +10,10 @@ the log:
 - An empty data directory is only given an id that has never voted.
 - A leader sends to an empty data directory only once its log is known to be current
   (:mod:`kvorum.node.consensus.empty_directories`).
+
+A lagging member must accept a leader that is not yet in its membership. To keep an outsider from
+exploiting this, a caller whose certificate covers only its own host is accepted only if another
+member lists it.
 """
 
 from collections.abc import Collection, Sequence

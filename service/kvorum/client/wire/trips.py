@@ -4,6 +4,11 @@ A call joins a trip only with its first attempt, and only if it is small and abo
 carries the call's own HTTP request and response (:mod:`kvorum.schemas.joined`), so the call keeps
 its request ID, conditions, changeset, trace and error. Whatever a node does not serve in a trip is
 sent again by itself. So are all retries, which is why this module needs no retry rules.
+
+Writes, linearizable reads and stale reads travel apart. The client sends a call singly if its
+response exceeds 16 KiB or if the node has no leader. Where joining fails, as with a node of 0.15.0,
+it pauses for up to a minute. The metrics count each call under its own route, and the shared
+request under ``/joined``.
 """
 
 from collections.abc import Hashable, Sequence

@@ -10,6 +10,10 @@ token (:class:`QueueEntry`) to protect other resources.
 
 ``LockService`` implements the REST API's operations. :mod:`kvorum.etcd.concurrency` uses the same
 queues with etcd's key layout.
+
+If a request has no lease, the node proposes the grant and the key together. The lease's ID is
+derived from the request ID (:mod:`kvorum.schemas.conventions`). A client that gets no response
+first uses up that request ID, so that a late attempt grants nothing, and then revokes the lease.
 """
 
 import asyncio

@@ -557,7 +557,17 @@ class RangeController(Controller):
         `cursor` to get the next page. All pages of a listing show the same revision, on any node.
 
         With `Accept: application/vnd.kvorum.keys+msgpack`, a page of keys is MessagePack with one
-        array per field. The manual's REST reference describes that form.
+        array per field. Errors, and requests with `countOnly`, `delimiter`, `offset` or `preview`,
+        still get JSON.
+
+        | field | content | omitted |
+        |---|---|---|
+        | `revision`, `cursor` | as in JSON | `cursor` on the last page |
+        | `keys`, `createRevisions`, `modRevisions`, `versions` | one element per key | never |
+        | `values` | the stored bytes | with `keysOnly` |
+        | `contentTypes` | the media types | if all are `application/json`, and with `keysOnly` |
+        | `leases` | each key's lease, or `""` | if no key has one |
+        | `keyBytes` | the bytes of each key that is not UTF-8, otherwise nil | if all are UTF-8 |
         """
         raw = Query(request.scope["query_string"])
         query = ranges.parse_list_query(raw, request.options.key_bytes_max)
