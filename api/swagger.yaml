@@ -11873,9 +11873,12 @@ components:
           examples:
           - false
           type: boolean
+        hasReserve:
+          $ref: '#/components/schemas/StoreItemHasReserve'
+          description: Whether a full store stops only its largest folder, or one user's leases.
         largestFolder:
           $ref: '#/components/schemas/StoreItemLargestFolder'
-          description: The folder that cannot grow, if the store is full.
+          description: The folder that a full store stops. Null if it stops a user's leases instead.
         reservedBytes:
           $ref: '#/components/schemas/StoreItemReservedBytes'
           description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
@@ -11971,8 +11974,14 @@ components:
       type: integer
       default: 0
       format: int64
+    StoreItemHasReserve:
+      description: Whether a full store stops only its largest folder, or one user's leases.
+      examples:
+      - true
+      type: boolean
+      default: false
     StoreItemLargestFolder:
-      description: The folder that cannot grow, if the store is full.
+      description: The folder that a full store stops. Null if it stops a user's leases instead.
       examples:
       - null
       anyOf:

@@ -19,8 +19,14 @@ def read_space(client: ToolClient) -> Space:
         store = client.executor.run(calls.node_status()).store
     except ClientError:  # The quota is unknown. A proxy may pass only the routes for keys.
         return Space(quotas=quotas)
-    sizes = store["sizeBytes"], store["quotaBytes"]
-    return Space(*sizes, store["isFull"], store.get("largestFolder"), quotas)
+    return Space(
+        used_bytes=store["sizeBytes"],
+        quota_bytes=store["quotaBytes"],
+        is_full=store["isFull"],
+        has_reserve=store.get("hasReserve", False),
+        largest_folder=store.get("largestFolder"),
+        quotas=quotas,
+    )
 
 
 def _read_quotas(client: ToolClient) -> Sequence[PrefixQuota]:

@@ -26,13 +26,14 @@ from kvorum.util.sizes import size_text
 class Space(NamedTuple):
     """A store's use of its quota. ``quota_bytes`` is 0 if it has none, or if that is unknown.
 
-    ``largest_folder`` is known only for a full store that has a reserve. ``quotas`` are those of
-    the prefixes that the caller may read.
+    A full store that has a reserve stops only ``largest_folder``, which is None if a user's leases
+    are larger than any folder. ``quotas`` are those of the prefixes that the caller may read.
     """
 
     used_bytes: int = 0
     quota_bytes: int = 0
     is_full: bool = False
+    has_reserve: bool = False
     largest_folder: str | None = None
     quotas: Sequence[PrefixQuota] = ()
 
@@ -90,7 +91,7 @@ class Space(NamedTuple):
         if not (self.quota_bytes and is_full):
             return not 0 < self.quota_bytes < used_bytes
         growing = {folder_name(change.key) for change in changes if growth_bytes(change) > 0}
-        if self.largest_folder is None or self.largest_folder in growing:
+        if not self.has_reserve or self.largest_folder in growing:
             return False
         # What these folders have taken of the reserve before is known only to the nodes.
         left_bytes = self.quota_bytes + reserve_bytes(self.quota_bytes) - used_bytes

@@ -68,7 +68,8 @@ class StoreInfo(Struct, frozen=True):
     format_level: int  # the format level in use
     format_level_max: int  # the highest level that this release supports
     alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
-    largest_folder: str | None = None  # of a full store that has a reserve
+    has_reserve: bool = False  # whether a full store stops only its largest consumer
+    largest_folder: str | None = None  # that consumer, unless it is a user's leases
     reserved_bytes: int = 0  # the part of size_bytes that retention budgets reserve
     oldest_revision: int = 0  # the earliest start of the shared history and those of folders
     folder_histories: int = 0  # the folders that have a history of their own
@@ -105,6 +106,8 @@ def _stopped_folder(machine: StateMachine) -> str | None:
     if not machine.is_full or machine.level < TEAMS_LEVEL:
         return None
     _, consumer = machine.largest_consumer
+    if consumer.lease_owner is not None:
+        return None
     return consumer.folder.decode(errors="backslashreplace")
 
 
@@ -114,6 +117,7 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
         size_bytes=machine.size_bytes,
         quota_bytes=options.quota_bytes,
         is_full=machine.is_full,
+        has_reserve=machine.level >= TEAMS_LEVEL,
         largest_folder=_stopped_folder(machine),
         revision=machine.revision,
         compacted_revision=machine.compacted_revision,

@@ -88,8 +88,12 @@ class StoreItem(Model, frozen=True, kw_only=True):
     size_bytes: member_status.StoreBytes
     quota_bytes: member_status.QuotaBytes
     is_full: member_status.IsFull
+    has_reserve: Annotated[
+        bool, doc("Whether a full store stops only its largest folder, or one user's leases.", True)
+    ] = False
     largest_folder: Annotated[
-        str | None, doc("The folder that cannot grow, if the store is full.", None)
+        str | None,
+        doc("The folder that a full store stops. Null if it stops a user's leases instead.", None),
     ] = None
     reserved_bytes: Annotated[int, doc(member_status.RESERVED_BYTES, 0)] = 0
     revision: Revision

@@ -131,3 +131,19 @@ def test_a_dry_run_in_a_full_store_warns_only_the_largest_folder(tmp_path: Path)
         kvorum, arguments = CommandLine(node.url), ("import", str(file), "--dry-run", "--prefix")
         assert "The store is full" in kvorum(*arguments, "search/").err
         assert not kvorum(*arguments, "pay/").err
+
+
+def test_a_store_that_leases_have_filled_accepts_keys_without_a_folder(tmp_path: Path) -> None:
+    file = tmp_path / "settings.json"
+    file.write_text('{"on": false}')
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start(QUOTA_BYTES=str(1 << 20))
+        with Client(node.url) as client, httpx.Client(base_url=node.url) as rest:
+            for _ in range(100):
+                rest.post("/leases", json={"ttlSeconds": 600}).raise_for_status()
+            with pytest.raises(Full, match="leases"):
+                for number in range(100):
+                    client.put(f"team{number}/a", "x" * 20_000)
+
+            CommandLine(node.url)("import", str(file), "--replace", "--prefix", "flag:")
+            assert client.value("flag:on") is False
