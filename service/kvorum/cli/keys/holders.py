@@ -45,7 +45,8 @@ def _find(client: ToolClient, name: str, token: int) -> tuple[HeldQueue, Acquisi
             if (queue.name, holder.token) == (name, token):
                 return queue, holder
     text = f"{printable(name)} has no holder with token {token}, so nothing was released"
-    raise CommandFailed(Exit.NOT_FOUND, text, hint="Run `kvorum locks list` to see the holders.")
+    hint = "Only the locks that you may read were searched. `kvorum locks list` shows them."
+    raise CommandFailed(Exit.NOT_FOUND, text, hint=hint)
 
 
 def _row(queue: HeldQueue, holder: Acquisition) -> tuple[str, ...]:
