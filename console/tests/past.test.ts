@@ -34,6 +34,6 @@ test("the fields of a search become the parameters of the node", () => {
   deepEqual(given({ message: " ", author: "", changeset: "", since: "", until: "" }), {});
   deepEqual(given({ author: " ann ", changeset: "2\u202f046" }), { user: "ann", changeset: "2046" });
   deepEqual(given({ author: "(expired)" }), { author: "expiry" });
-  const sinceMs = new Date(2026, 10, 23, 14, 30).getTime();
-  deepEqual(given({ since: "2026-11-23T14:30", until: "2026-11-23T14:30" }), { sinceMs, untilMs: sinceMs + 59_999 });
+  const minuteMs = new Date(2026, 10, 23, 14, 30).getTime();
+  deepEqual(given({ since: "2026-11-23T14:30", until: "2026-11-23T14:30" }), { sinceMs: minuteMs - 999, untilMs: minuteMs + 59_000 });
 });

@@ -32,19 +32,23 @@ export const AUTHOR_KINDS = new Map([
 /** The texts of the fields that filter a history. Times are local, as in "2026-11-23T14:30". */
 export type FilterFields = Partial<Record<"message" | "author" | "changeset" | "since" | "until", string>>;
 
+const SECOND_MS = 1000;
 const MINUTE_MS = 60_000;
 
-/** Convert the fields to query parameters. The period includes all of its last minute. */
+/**
+ * Convert the fields to query parameters. The period includes all of its last minute, and applies to
+ * the times as they are shown, which are rounded up to a second.
+ */
 export function filterQuery({ message, author = "", changeset, since, until }: FilterFields) {
   const kind = AUTHOR_KINDS.get(author.trim());
-  const unixMs = (time: string): number => Math.max(0, new Date(time).getTime());
+  const unixMs = (time: string, offsetMs: number): number => Math.max(0, new Date(time).getTime() + offsetMs);
   return {
     message: message?.trim() || undefined,
     author: kind,
     user: (!kind && author.trim()) || undefined,
     changeset: changeset?.replace(/\s/g, "") || undefined, // Numbers are shown in groups of digits.
-    sinceMs: since ? unixMs(since) : undefined,
-    untilMs: until ? unixMs(until) + MINUTE_MS - 1 : undefined,
+    sinceMs: since ? unixMs(since, 1 - SECOND_MS) : undefined,
+    untilMs: until ? unixMs(until, MINUTE_MS - SECOND_MS) : undefined,
   };
 }
 

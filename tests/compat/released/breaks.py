@@ -54,6 +54,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Programs that revoke another user's lease while it has no keys"),
     Break("Programs in which one task acquires a shared lock or campaign after another"),
     Break("Programs that send a body other than `{}`"),
+    Break("Scripts that pass a whole second to `kvorum history --since`"),
     Break("Scripts that run `kvorum revert`"),
     Break("Scripts that run `kvorum history` with `--changesets` or `--since`"),
     Break("Python programs that catch `Refused` or `Unavailable` around `client.revert`"),

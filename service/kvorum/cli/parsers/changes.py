@@ -25,7 +25,7 @@ from kvorum.cli.parsers.keys import (
     REVISION,
     START_HELP,
 )
-from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
+from kvorum.cli.parsers.times import EXAMPLES, NotATime, is_whole_second, time_ms
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
 
@@ -110,7 +110,9 @@ def _point(text: str) -> tuple[int, None] | tuple[None, int]:
 
 
 def _since(text: str) -> int:
-    return _past_ms(text, "not a time")
+    """Parse the start of a period. A whole second includes every change that is shown with it."""
+    point_ms = _past_ms(text, "not a time")
+    return point_ms - _ROUNDING_MS + 1 if is_whole_second(text) else point_ms
 
 
 def _until(text: str) -> int:

@@ -50,6 +50,11 @@ def time_ms(text: str) -> int:
         ) from None
 
 
+def is_whole_second(text: str) -> bool:
+    """Return whether a valid time is a date or a time of day without a fraction of a second."""
+    return not re.search(r"[.,]|ago", text, re.IGNORECASE)
+
+
 def _relative(words: str, now: datetime) -> datetime | None:
     amounts = words.removesuffix("ago")
     if amounts in (words, "") or _AGO_PART.sub("", amounts):

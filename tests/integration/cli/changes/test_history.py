@@ -1,6 +1,7 @@
 """Unchanged writes and --since in `kvorum history`, against a real node."""
 
 import json
+import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 
@@ -103,6 +104,16 @@ def test_since_omits_the_older_changes(kvorum: CommandLine, client: Client, own:
     assert f"no changes of {own} since" in kvorum("history", own, "--since", later_time()).out
     kvorum("compact", str(revision))
     assert "changes after --since may be missing" in kvorum(*words).err
+
+
+def test_the_time_that_is_shown_selects_its_change(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.put(own, 1)
+    table = kvorum("history", own).out
+    (shown,) = re.findall(r"\d{4}-\S+ \S+", table.splitlines()[1])
+
+    assert kvorum("history", own, "--since", shown, "--until", shown).out == table
 
 
 @pytest.mark.parametrize(("text", "reason"), [("40", "not a time"), ("2999-01-01", "the future")])
