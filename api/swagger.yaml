@@ -11878,7 +11878,7 @@ components:
           description: Whether a full store stops only its largest folder, or one user's leases.
         largestFolder:
           $ref: '#/components/schemas/StoreItemLargestFolder'
-          description: The folder that a full store stops. Null if it stops a user's leases instead.
+          description: The folder that a full store stops. Absent if it stops a user's leases.
         reservedBytes:
           $ref: '#/components/schemas/StoreItemReservedBytes'
           description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
@@ -11981,7 +11981,7 @@ components:
       type: boolean
       default: false
     StoreItemLargestFolder:
-      description: The folder that a full store stops. Null if it stops a user's leases instead.
+      description: The folder that a full store stops. Absent if it stops a user's leases.
       examples:
       - null
       anyOf:

@@ -93,7 +93,7 @@ class StoreItem(Model, frozen=True, kw_only=True):
     ] = False
     largest_folder: Annotated[
         str | None,
-        doc("The folder that a full store stops. Null if it stops a user's leases instead.", None),
+        doc("The folder that a full store stops. Absent if it stops a user's leases.", None),
     ] = None
     reserved_bytes: Annotated[int, doc(member_status.RESERVED_BYTES, 0)] = 0
     revision: Revision

@@ -141,9 +141,13 @@ def test_a_store_that_leases_have_filled_accepts_keys_without_a_folder(tmp_path:
         with Client(node.url) as client, httpx.Client(base_url=node.url) as rest:
             for _ in range(100):
                 rest.post("/leases", json={"ttlSeconds": 600}).raise_for_status()
-            with pytest.raises(Full, match="leases"):
-                for number in range(100):
-                    client.put(f"team{number}/a", "x" * 20_000)
+            for number in range(50):
+                client.put(f"team{number}/a", "x" * 20_000)
+            client.put("late/a", "x" * 20_000)  # This one needs the reserve.
+            assert "leases" in rest.post("/leases", json={"ttlSeconds": 600}).json()["detail"]
+            store = rest.get("/cluster/info").json()["store"]
+            assert store["isFull"]
+            assert "largestFolder" not in store
 
             CommandLine(node.url)("import", str(file), "--replace", "--prefix", "flag:")
             assert client.value("flag:on") is False
