@@ -10,7 +10,7 @@ import { Problem } from "../problem.tsx";
 import { below, may, single } from "../session.ts";
 import { consistency, isLeaderless, isLive, now } from "../status.ts";
 import { follow } from "../stream.ts";
-import { failure } from "../texts.ts";
+import { failure, PATTERN_PROBLEM } from "../texts.ts";
 import { type Claim, type Claimed, claimKey, claimKeys } from "./claims.ts";
 import { type Held, identity, Release, RevokeLease } from "./release.tsx";
 
@@ -155,6 +155,7 @@ function Claims({ all, page: { prefix, cursors, items, cursor } }: { all: Coordi
       {items.length === 0 && (
         <p class="muted">
           No {cursors.length > 0 && "further "}active locks or elections{prefix && ` start with "${visible(prefix)}"`}.
+          {prefix.includes("*") && ` ${PATTERN_PROBLEM}`}
         </p>
       )}
       <ul class="claimed">

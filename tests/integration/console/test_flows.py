@@ -200,6 +200,8 @@ def test_a_lock_beyond_the_first_thousand_entries_shows_its_holder(
     page.sees("many-a-100", "many-a-199")
     page.click("Previous page")
     page.sees("many-a-000")
+    page.write("[name=prefix]", "many-*")
+    page.sees("is not a pattern")
     page.write("[name=prefix]", "many-r")
     page.button_after("many-report", "Release…").click()
     page.sees("7 waiting", 'is held by "many-8"', 'passes to "many-7"')

@@ -83,6 +83,8 @@ def _scope_of(arguments: HistoryArguments) -> Scope:
         return Scope(arguments.prefix, is_prefix=True)
     if arguments.key is None and (arguments.changeset or arguments.changesets):
         return Scope("", is_prefix=True)
+    if arguments.key is None:
+        raise InvalidOption("give a KEY or --prefix PREFIX, or add --changesets to search all keys")
     raise InvalidOption("give either a KEY or --prefix PREFIX")
 
 

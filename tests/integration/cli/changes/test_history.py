@@ -174,6 +174,7 @@ def test_filters_select_by_author_message_and_end_time(
     nothing = kvorum(*words, "--author", "ann", "--message", "x").out
     assert f"no changes of {own} by ann with 'x' in their message" in nothing
     assert "swap" in kvorum(*words, "--since", "1h ago", "--until", "2h ago", code=2).err
+    assert "add --changesets" in kvorum("history", "--author", "ann", code=2).err
 
 
 def test_the_client_has_the_same_filters(client: Client, own: str) -> None:
