@@ -8,7 +8,15 @@ from collections.abc import Iterator
 import pytest
 import uvloop
 
-from kvorum.client import AsyncClient, Client, NotSignedIn, PermissionDenied, Written
+from kvorum.client import (
+    AsyncClient,
+    Client,
+    KeyValue,
+    NotSignedIn,
+    PermissionDenied,
+    Written,
+    WrongCluster,
+)
 from tests.support.processes.nodes import NodeProcess
 
 PASSWORD = "correct horse battery"
@@ -85,3 +93,31 @@ def test_joining_does_not_evade_the_rate_limit(node: NodeProcess) -> None:
     results = put_all(node, token, ["shop/b"] * 3 * RATE)
     assert len({written.revision for written in results}) == 3 * RATE
     assert time.monotonic() - start_s > 1.5  # Only the calls of one second are a burst.
+
+
+@pytest.mark.parametrize("is_write", [False, True])
+async def test_calls_that_wait_for_a_probe_share_it_and_are_then_joined(
+    node: NodeProcess, *, is_write: bool
+) -> None:
+    """A client that knows its cluster probes each endpoint before the first call to it."""
+    token, key = new_token(node, f"probe-{is_write}"), f"shop/probe-{is_write}"
+    with Client(node.url, token=token) as other:
+        other.put(key, 1)
+        uid = node.request("GET", "/livez").headers["kvorum-cluster"].partition(":")[2]
+    probes, trips = requests(node, "/livez", 200), requests(node, "/joined", 200)
+    async with AsyncClient(node.url, token=token, cluster_uid=uid, timeout_s=60) as client:
+        calls = (client.put(key, 1) if is_write else client.get(key) for _ in range(30))
+        results = await asyncio.gather(*calls)
+    assert {type(result) for result in results} == {Written if is_write else KeyValue}
+    assert requests(node, "/livez", 200) - probes <= 3  # Two calls go ahead of the others.
+    assert requests(node, "/joined", 200) > trips
+
+
+async def test_a_shared_probe_keeps_all_its_calls_from_another_cluster(node: NodeProcess) -> None:
+    token = new_token(node, "misdirected")
+    async with AsyncClient(node.url, token=token, cluster_uid="another") as client:
+        puts = (client.put("shop/misdirected", 1) for _ in range(30))
+        results = await asyncio.gather(*puts, return_exceptions=True)
+    assert {type(result) for result in results} == {WrongCluster}
+    with Client(node.url, token=token) as client:
+        assert client.value("shop/misdirected", None) is None

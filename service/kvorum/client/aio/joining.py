@@ -98,7 +98,7 @@ class Joiner:
             outcome = task.result()
         except (asyncio.CancelledError, Exception) as error:  # noqa: BLE001  # each call retries
             outcome = NoResponse(str(error) or "the request was cancelled", was_sent=True)
-        replies = replies_in(outcome, len(trip.requests), is_write=trip.first.call.is_write)
+        replies = replies_in(outcome, len(trip.requests), trip.first)
         if not task.cancelled():
             self._pauses.record(trip.first.endpoint, replies, self._loop.time())
         for future, reply in zip(trip.requests, replies, strict=True):

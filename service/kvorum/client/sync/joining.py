@@ -98,6 +98,6 @@ class Joiner:
         if len(requests) == 1:
             return [self._pool.exchange(first, headers, [])]
         outcome = self._pool.exchange(trip_step(first, requests), headers, [])
-        replies = replies_in(outcome, len(requests), is_write=first.call.is_write)
+        replies = replies_in(outcome, len(requests), first)
         self._pauses.record(first.endpoint, replies, time.monotonic())
         return replies

@@ -586,7 +586,10 @@ def attempts[T](
                 if (response := _record_attempt(state, step, reply)) is not None:
                     return _result(state, response)
                 _give_up_early(state, limits)
-            now_s, may_join = clock(), False
+                may_join = may_join and step.call is PROBE and not state.failures
+            else:
+                may_join = False
+            now_s = clock()
     except errors.ClientClosed as closed:
         raise state.cut_off(closed) from closed
 
@@ -607,9 +610,12 @@ def _next_step(
     state.sent_s, endpoint = outer_now_s, choice.endpoint
     if router.cluster.needs_probe(endpoint):
         sent, headers = state.probe(endpoint)
-        may_join = False
+        may_join = may_join and sent is PROBE
     else:
         sent, headers = call, state.headers()
+    if state.attempts and may_join and left_s > 1:
+        # Only attempts with equal timeouts are joined, and a probe has made them differ.
+        left_s = math.floor(left_s * 10) / 10
     connect_s = min(limits.connect_s, left_s)
     read_timeout_s = _read_timeout_s(sent, limits, left_s, len(router.endpoints))
     total_s = max(read_timeout_s, left_s)

@@ -5,6 +5,8 @@ carries the call's own HTTP request and response (:mod:`kvorum.schemas.joined`),
 its request ID, conditions, changeset, trace and error. Whatever a node does not serve in a trip is
 sent again by itself. So are all retries, which is why this module needs no retry rules.
 
+Calls that must first probe their endpoint share one probe in the same way, and then join a trip.
+
 Writes, linearizable reads and stale reads travel apart. The client sends a call singly if its
 response exceeds 16 KiB or if the node has no leader. Where joining fails, as with a node of 0.15.0,
 it pauses for up to a minute. The metrics count each call under its own route, and the shared
@@ -18,7 +20,7 @@ from msgspec.structs import replace
 
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.wire.http import ResponseReader, build_request
-from kvorum.client.wire.retry import NoResponse, Reply, RetryDecision, Send, classify
+from kvorum.client.wire.retry import PROBE, NoResponse, Reply, RetryDecision, Send, classify
 from kvorum.schemas.joined import JOINED_ROUTE, JOINED_TYPE, REQUEST_BYTES_MAX
 
 PAUSE_S_MIN = 0.1
@@ -35,6 +37,8 @@ def kind_of(step: Send, default_headers: Query) -> Hashable:
     one before it waits. All calls of a trip have the same timeout, so the trip's is also theirs.
     """
     call = step.call
+    if call is PROBE:
+        return step.endpoint, step.total_s, default_headers
     return step.endpoint, call.is_write, call.prefers_leader, step.total_s, default_headers
 
 
@@ -48,6 +52,8 @@ def request_for(step: Send) -> bytes | None:
 
 def trip_step(first: Send, requests: Sequence[bytes]) -> Send:
     """Return the attempt that carries ``requests``, of which the first belongs to ``first``."""
+    if first.call is PROBE:
+        return first
     content = _encode(requests)
     call = Call(
         "trip", "POST", JOINED_ROUTE, lambda _: None, content=content, content_type=JOINED_TYPE
@@ -55,10 +61,11 @@ def trip_step(first: Send, requests: Sequence[bytes]) -> Send:
     return replace(first, call=call)
 
 
-def replies_in(reply: Response | NoResponse, count: int, *, is_write: bool) -> list[Reply]:
+def replies_in(reply: Response | NoResponse, count: int, first: Send) -> list[Reply]:
     """Split the reply to a trip into those to its calls. None means to send a call by itself."""
-    if isinstance(reply, NoResponse):
+    if isinstance(reply, NoResponse) or first.call is PROBE:
         return [reply] * count
+    is_write = first.call.is_write
     if reply.status != 200:  # Such as a 404 from a node or a proxy that does not know the route.
         may_be_applied = is_write and classify(reply, is_write=True) is RetryDecision.UNSURE
         return [reply if may_be_applied else None] * count
