@@ -29,11 +29,25 @@ async function isAny(keys: Keys, where: { key: string } | { prefix: string }): P
   return (await json<{ items: unknown[] }>("GET", "keys", { query })).items.length > 0;
 }
 
+/** Return the link to the key with this name, or null if it does not exist. */
+async function placeOfKey(key: string): Promise<string | null> {
+  return (await isAny(single(key), { key })) ? to("keys", folderOf(key), { key }) : null;
+}
+
 /** Return the link to the key or folder with this name, or null if neither exists. */
 export async function place(name: string): Promise<string | null> {
-  if (await isAny(single(name), { key: name })) return to("keys", folderOf(name), { key: name });
+  const link = await placeOfKey(name);
+  if (link) return link;
   const folder = name.endsWith("/") ? name : `${name}/`;
   return (await isAny(below(folder), { prefix: folder })) ? to("keys", folder) : null;
+}
+
+/** Return the link to what a text names, as seen from a folder, or null if it is a text to search for. */
+async function placeFrom(prefix: string, text: string): Promise<string | null> {
+  if (!prefix) return place(text);
+  // Only a path opens another folder. A single word can also be a part of other names in this one.
+  if (!text.includes("/")) return placeOfKey(prefix + text);
+  return (await place(prefix + text)) ?? place(text);
 }
 
 export function SearchField({ prefix }: { prefix: string }) {
@@ -44,8 +58,7 @@ export function SearchField({ prefix }: { prefix: string }) {
     const wanted = text.value;
     if (!wanted) return;
     try {
-      // Only a path leads out of the open folder. A single word is a name to look for in it.
-      const found = (await place(prefix + wanted)) ?? (prefix && wanted.includes("/") ? await place(wanted) : null);
+      const found = await placeFrom(prefix, wanted);
       searches.value += 1;
       go(found ?? to("keys", prefix, { search: wanted }));
       text.value = problem.value = "";

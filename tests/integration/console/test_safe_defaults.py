@@ -115,7 +115,7 @@ def test_a_search_stays_in_its_folder_and_can_be_repeated(
     page.open("keys", "sought/")
     search("cfg")
     page.sees('1 match for "cfg" under sought/')
-    put(store, "sought/new-cfg", "1")
+    put(store, "sought/cfg/x", "1")  # Opening this subfolder would hide the other match.
     search("cfg")
     page.sees('2 matches for "cfg" under sought/')
     search("gone")
