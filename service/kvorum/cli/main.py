@@ -32,10 +32,19 @@ def main(argv: Sequence[str] | None = None) -> int:
             return _reported(None)
     except KeyboardInterrupt as interrupt:
         return getattr(interrupt, "code", Exit.INTERRUPTED)
+    except ModuleNotFoundError as missing:
+        # kvorum-client has the code of all commands, but not the server's dependencies.
+        console = process_console()
+        console.warn(
+            f"kvorum: this command needs the full kvorum package (module {missing.name} is "
+            "missing). See docs/getting-started/install.md in the kvorum repository."
+        )
+        console.settle()
+        return Exit.FAILED
 
 
 def _reported(argv: Sequence[str] | None) -> int:
-    """Run the command, and report output errors and missing dependencies."""
+    """Run the command, and report output errors."""
     console = process_console()
     try:
         return _run(argv, console)
@@ -43,13 +52,6 @@ def _reported(argv: Sequence[str] | None) -> int:
         return Exit.DONE
     except Unprintable as error:
         return report_unprintable(error, console)
-    except ModuleNotFoundError as missing:
-        # kvorum-client has the code of all commands, but not the server's dependencies.
-        console.warn(
-            f"kvorum: this command needs the full kvorum package (module {missing.name} is "
-            "missing). See docs/getting-started/install.md in the kvorum repository."
-        )
-        return Exit.FAILED
     finally:
         console.settle()
 

@@ -41,7 +41,7 @@ for line in sys.argv[1:]:
 """
 MAIN = """
 from kvorum.cli.main import main
-sys.exit(main(sys.argv[1:]))
+sys.exit(main())  # As the installed command does, which also tunes its imports.
 """
 IMPORT = """
 from kvorum.cli.main import main
