@@ -407,6 +407,7 @@ class UserPermissions(Permissions):
         ``action`` and ``detail`` go only to the audit log. ``grant`` is the command that would
         allow the request, and goes only to the caller.
         """
+        self._replay.check_denial()
         self._on_denied(self, f"{message}: {detail}" if detail else message, action)
         advice = f". To allow it, root can run: kvorum {grant}" if grant else ""
         raise PermissionDenied(message + advice)

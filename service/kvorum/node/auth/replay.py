@@ -1,9 +1,9 @@
-"""Withholds local reads while a node cannot know whether authentication is enabled.
+"""Withholds local reads and denials while a node cannot know the current users.
 
 A node that has just started applies its log from the last snapshot, or gets it from the leader.
 Until it has caught up, its state may be from before authentication was enabled, and include keys
 that are protected now. Writes and linearizable reads need no such guard, because they are checked
-against the newest state.
+against the newest state. A denial does need one: it is final, and comes before that check.
 """
 
 from contextlib import suppress
@@ -16,7 +16,7 @@ from kvorum.raft.types import Entry, EntryKind, Index
 
 
 class Replay:
-    """Decides whether a node that has not caught up since its start may serve local reads."""
+    """Decides whether a node that has not caught up since its start may trust its users table."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -36,6 +36,15 @@ class Replay:
             raise Rejected(
                 "this node has not caught up with a leader since it started, so it does not know "
                 "whether authentication is enabled; retry, or use another node"
+            )
+
+    def check_denial(self) -> None:
+        """Raise ``Rejected`` if a denial could rest on permissions from long before the start."""
+        freshness = self._context.leadership.freshness
+        if not freshness.has_caught_up and freshness.age_s(self._context.raft.log) is None:
+            raise Rejected(
+                "this node has not caught up with a leader since it started, so it does not know "
+                "the caller's current permissions; retry, or use another node"
             )
 
     @cached_property

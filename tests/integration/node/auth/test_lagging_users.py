@@ -147,6 +147,29 @@ async def test_a_starting_node_serves_no_stale_reads_before_it_has_caught_up() -
             ann.get_stale("b", b"jobs/1")
 
 
+@in_virtual_time
+async def test_a_starting_node_denies_nothing_by_old_permissions() -> None:
+    async with bench_of(3) as bench:
+        cluster, follower = bench.cluster, bench.follower
+        await bench.change(RevokeRole("ann", "jobs"), AddRole("later"))
+        await cluster.level()
+        cluster.crash(follower)
+        await bench.change(GrantRole("ann", "jobs"))
+        cluster.network.hold_data(follower)
+        await cluster.start(follower)
+        machine = cluster[follower].machine
+        await cluster.until(lambda: machine.users.mode is Mode.ON)
+        await asyncio.sleep(1)  # It applies what it knows to be committed.
+        ann = await bench.service(ANN, follower)
+        with pytest.raises(Rejected, match="has not caught up"):
+            await ann.put("a", b"jobs/1", b"1")
+        cluster.network.release()
+        await cluster.until(lambda: ann.staleness().behind_ms is not None)
+        with pytest.raises(PermissionDenied):
+            await ann.put("b", b"other", b"1")
+        assert (await ann.put("c", b"jobs/1", b"1")).status is Status.SUCCESS
+
+
 @pytest.mark.parametrize("is_direct", [True, False])
 @pytest.mark.parametrize("role", ["jobs", "root"])
 @in_virtual_time
