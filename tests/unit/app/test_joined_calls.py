@@ -109,6 +109,19 @@ async def test_each_joined_write_has_its_own_revision_and_request_id(is_direct: 
         ]
 
 
+async def test_the_tasks_that_a_trip_wakes_stay_together() -> None:
+    async with serving(is_direct=True) as node:
+
+        async def write(times: int) -> None:
+            for number in range(times):
+                await node.client.put("k", number)
+
+        await asyncio.gather(write(1), write(1), *(write(3) for _ in range(6)))
+        assert node.count("/key/{key}") == 20
+        assert node.count("/joined") == 3
+        assert node.client._executor._state.sender._woken == 0
+
+
 async def test_calls_in_turn_are_not_joined() -> None:
     async with serving(is_direct=True) as node:
         for number in range(5):

@@ -1,13 +1,14 @@
 """Joins the calls that tasks make in one iteration of the event loop into one request.
 
 The first call of an iteration is sent at once, so a lone call never waits. Further calls of its
-kind are collected, and leave together when the iteration ends or the trip is full.
+kind are collected, and leave together when the iteration ends or the trip is full. If a trip has
+just woken other tasks, the first call is collected too: by itself, it would cost a log entry.
 :mod:`kvorum.client.wire.trips` has the rules.
 """
 
 import asyncio
 from asyncio import Future, Task
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from contextvars import Context
 
 from kvorum.client.aio.open_stream import OpenStream
@@ -41,6 +42,7 @@ class Joiner:
         self._loop = asyncio.get_running_loop()
         self._pauses = JoinPauses()
         self._in_progress = 0  # Only the calls that may join.
+        self._woken = 0  # The calls whose trip has returned, and whose tasks have yet to run.
         self._boarding: dict[Hashable, _Trip] = {}
 
     async def exchange(self, step: Send, headers: Query, streams: list[OpenStream]) -> Reply:
@@ -62,6 +64,8 @@ class Joiner:
             except asyncio.CancelledError:
                 trip.abort_if_abandoned()
                 raise
+            finally:
+                self._woken -= not reply.cancelled()
         finally:
             self._in_progress -= 1
 
@@ -72,7 +76,8 @@ class Joiner:
         if trip is None and not self._pauses.is_paused(step.endpoint, self._loop.time()):
             if not self._boarding:
                 self._loop.call_soon(self._send_all)
-            self._boarding[kind] = _Trip(step, headers)
+            trip = self._boarding[kind] = _Trip(step, headers)
+            return trip if self._woken else None
         return trip
 
     def _send_all(self) -> None:
@@ -83,8 +88,7 @@ class Joiner:
     def _send(self, trip: _Trip) -> None:
         trip.requests = {reply: raw for reply, raw in trip.requests.items() if not reply.done()}
         if len(trip.requests) < 2:
-            for reply in trip.requests:
-                reply.set_result(None)
+            self._wake(trip, [None] * len(trip.requests))
             return
         step = trip_step(trip.first, list(trip.requests.values()))
         exchange = self._pool.exchange(step, trip.default_headers, [])
@@ -101,6 +105,10 @@ class Joiner:
         replies = replies_in(outcome, len(trip.requests), trip.first)
         if not task.cancelled():
             self._pauses.record(trip.first.endpoint, replies, self._loop.time())
+        self._wake(trip, replies)
+
+    def _wake(self, trip: _Trip, replies: Sequence[Reply]) -> None:
         for future, reply in zip(trip.requests, replies, strict=True):
             if not future.done():
                 future.set_result(reply)
+                self._woken += 1
