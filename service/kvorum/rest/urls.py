@@ -88,6 +88,7 @@ def _quote_names(path: bytes) -> str:
 
 def percent_decode(text: bytes, name: str) -> bytes:
     """Decode percent-encoded UTF-8. ``name`` identifies the text in errors."""
+    text = text.replace(b"%2F", b"/")  # The usual escape. No other one can overlap it.
     if b"%" in text:
         if _BROKEN_ESCAPE.search(text):
             raise InvalidRequest(

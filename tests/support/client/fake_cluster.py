@@ -92,7 +92,7 @@ class FakeCluster:
         if lease not in self.leases:
             return problem_response(404, "lease-not-found")
         if lease not in [entry[0] for entry in queue]:
-            if queue and not body["queue"]:
+            if queue and not body.get("queue", True):
                 return problem_response(409, "conflict", detail=f"lease {queue[0][0]} holds it")
             self.revision += 1
             queue.append((lease, self.revision, body["value"]))

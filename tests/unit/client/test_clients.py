@@ -356,7 +356,7 @@ async def test_a_transaction(kind: str) -> None:
     assert result.results[2].item.value == 1
     assert json.loads(log.requests[0].content) == {
         "compare": [
-            {"key": "a", "target": "version", "op": "=", "value": 0},
+            {"key": "a", "target": "version", "value": 0},
             {"key": "b", "target": "value", "op": ">", "value": 3},
         ],
         "then": [

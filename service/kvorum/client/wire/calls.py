@@ -388,6 +388,14 @@ class _CutResults(_UnavailableResults):
     )
 
 
+_PUT_RESULT = OpResult()
+
+
+def _without_defaults(fields: Mapping[str, object], **defaults: object) -> dict[str, object]:
+    """Omit fields that have the node's default, since they make it parse a body a second time."""
+    return {name: value for name, value in fields.items() if defaults.get(name, UNSET) != value}
+
+
 def _is_cut(operation: Operation, result: OpResult) -> bool:
     return isinstance(operation, Get) and result.more and "limit" not in operation.fields
 
@@ -400,11 +408,13 @@ def txn(
     request_id: str = "",
 ) -> Call[TxnResult]:
     if_true, if_false = many_of(Operation, then), many_of(Operation, otherwise)
-    body = {
-        "compare": [condition.fields for condition in many_of(Comparison, when)],
+    conditions = many_of(Comparison, when)
+    fields = {
+        "compare": [_without_defaults(condition.fields, op="=") for condition in conditions],
         "then": [wire_operation(operation) for operation in if_true],
         "else": [wire_operation(operation) for operation in if_false],
     }
+    body = {name: items for name, items in fields.items() if items}
 
     def read(response: Response) -> TxnResult:
         parsed = decoded(response, _Txn)
@@ -423,6 +433,8 @@ def txn(
 
 
 def _op_result(result: dict[str, _OpResult]) -> OpResult:
+    if "put" in result:
+        return _PUT_RESULT
     parsed = next(iter(result.values()), _OpResult())
     return OpResult(tuple(item.item() for item in parsed.items), parsed.more, parsed.deleted)
 
@@ -579,7 +591,8 @@ def acquire_with_new_lease(
 def _acquire(
     kind: QueueKind, name: str, lease: dict[str, object], value: Json, wait_s: float, *, queue: bool
 ) -> Call[Claim]:
-    body = {**lease, "value": Raw(json_text(value)), "waitSeconds": wait_s, "queue": queue}
+    options = _without_defaults({"waitSeconds": wait_s, "queue": queue}, waitSeconds=0, queue=True)
+    body = {**lease, "value": Raw(json_text(value)), **options}
     operation, path, read = f"{kind.noun}_acquire", claim_path(kind, name), reader(Claim)
     return write_call(operation, "POST", path, read, body, long_poll_s=wait_s, on_error=_taken)
 

@@ -189,7 +189,7 @@ def test_without_waiting_it_asks_once_and_stays_in_no_queue() -> None:
     ask = next(wanted.acquire(None, 0))
     assert isinstance(ask, CallStep)
     assert b'"queue":false' in (ask.call.content or b"")
-    assert b'"waitSeconds":0' in (ask.call.content or b"")
+    assert b"waitSeconds" not in (ask.call.content or b"")
 
 
 def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
