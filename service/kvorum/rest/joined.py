@@ -3,7 +3,7 @@
 Each call passes through the fast path as if it had come on a connection of its own. So it has its
 own permission check, rate limit, log command, metrics and span. Only the caller is taken from the
 outer request. A call that the fast path declines has had no effect, and the client sends it again
-by itself.
+singly.
 """
 
 from collections.abc import Callable, Sequence

@@ -1,7 +1,7 @@
 """The request by which concurrent calls of the Python client share one trip to a node.
 
 The body of ``POST /joined`` is a MessagePack array of whole HTTP/1.1 requests. The response is an
-array of their HTTP responses, with nil for each request that has to be sent by itself. Such a
+array of their HTTP responses, with nil for each request that has to be sent singly. Such a
 request has had no effect. The route is not a part of the public API.
 """
 

@@ -2,7 +2,7 @@
 
 The first call of an iteration is sent at once, so a lone call never waits. Further calls of its
 kind are collected, and leave together when the iteration ends or the trip is full. If a trip has
-just woken other tasks, the first call is collected too: by itself, it would cost a log entry.
+just woken other tasks, the first call is collected too: sent singly, it would cost a log entry.
 :mod:`kvorum.client.wire.trips` has the rules.
 """
 
@@ -46,7 +46,7 @@ class Joiner:
         self._boarding: dict[Hashable, _Trip] = {}
 
     async def exchange(self, step: Send, headers: Query, streams: list[OpenStream]) -> Reply:
-        """Do the same as the pool's method. Return None if ``step`` has to be sent by itself."""
+        """Do the same as the pool's method. Return None if ``step`` has to be sent singly."""
         if not step.may_join:
             return await self._pool.exchange(step, headers, streams)
         self._in_progress += 1

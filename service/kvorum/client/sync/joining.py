@@ -46,7 +46,7 @@ class Joiner:
         self._lock = threading.Lock()
 
     def exchange(self, step: Send, headers: Query, streams: list[OpenStream]) -> Reply:
-        """Do the same as the pool's method. Return None if ``step`` has to be sent by itself."""
+        """Do the same as the pool's method. Return None if ``step`` has to be sent singly."""
         caller = threading.get_ident()
         is_nested = caller in self._callers  # A finalizer would wait for its own thread's trip.
         if not step.may_join or is_nested:

@@ -368,7 +368,7 @@ class Send(Struct, frozen=True):
     whole attempt. ``headers`` are sent in addition to the call's.
 
     With ``may_join``, the call may share a request with others (:mod:`kvorum.client.wire.trips`).
-    The reply is then None if it had no effect, and has to be sent again by itself.
+    The reply is then None if it had no effect, and has to be sent again singly.
     """
 
     endpoint: str

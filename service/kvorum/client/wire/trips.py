@@ -3,7 +3,7 @@
 A call joins a trip only with its first attempt, and only if it is small and about one key. The trip
 carries the call's own HTTP request and response (:mod:`kvorum.schemas.joined`), so the call keeps
 its request ID, conditions, changeset, trace and error. Whatever a node does not serve in a trip is
-sent again by itself. So are all retries, which is why this module needs no retry rules.
+sent again singly. So are all retries, which is why this module needs no retry rules.
 
 Calls that must first probe their endpoint share one probe in the same way, and then join a trip.
 
@@ -62,7 +62,7 @@ def trip_step(first: Send, requests: Sequence[bytes]) -> Send:
 
 
 def replies_in(reply: Response | NoResponse, count: int, first: Send) -> list[Reply]:
-    """Split the reply to a trip into those to its calls. None means to send a call by itself."""
+    """Split the reply to a trip into those to its calls. None means to send a call singly."""
     if isinstance(reply, NoResponse) or first.call is PROBE:
         return [reply] * count
     is_write = first.call.is_write
