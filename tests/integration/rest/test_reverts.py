@@ -230,7 +230,7 @@ async def test_a_pin_outlives_a_compaction_and_a_restart(
             )
             assert state(api) == {b"z/expired": (b"0", ""), b"z/ttl": (b"0", "")}
             return
-        await (api("POST /retention/forget?key=other") if end == "forget" else asyncio.sleep(25))
+        await (api("POST /retention/forget?key=z/ttl") if end == "forget" else asyncio.sleep(25))
         assert (await api.send(f"GET /changesets/{number}/revert")).status == 410
 
 

@@ -93,7 +93,7 @@ class Store:
     def _holds(self, comparison: Mapping[str, Any]) -> bool:
         item = self.data.keys.get(comparison["key"])
         actual = {"exists": item is not None, "modRevision": item.mod_revision if item else 0}
-        assert "op" not in comparison
+        assert comparison["op"] == "="
         return actual[comparison["target"]] == _decoded(comparison)
 
     def _put(self, fields: Mapping[str, Any], now_s: float) -> Event:

@@ -77,7 +77,7 @@ def own(modules: set[str]) -> list[str]:
         ("lease grant 5s", 58, 83, ""),
         ("lock imports -- true", 66, 103, "hashlib inspect subprocess"),
         ("status", 70, 96, "pathlib"),
-        ("export keys.jsonl", 80, 95, "inspect pathlib"),
+        ("export --prefix imports/ keys.jsonl", 80, 95, "inspect pathlib"),
         ("snapshot save backup", 85, 102, "pathlib"),
     ],
 )
