@@ -33,8 +33,7 @@ from kvorum.mvcc.folder_pieces import Piece, pieces_of, sole_folder
 from kvorum.mvcc.folder_table import FolderTable
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.hashing import combine
-from kvorum.mvcc.retention_table import Sweeper, is_within, start_digest
-from kvorum.mvcc.retention_types import Discards
+from kvorum.mvcc.retention_table import Discards, Sweeper, is_within, start_digest
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import KeyRange, Start, StartReason, prefix_range, single_key
 

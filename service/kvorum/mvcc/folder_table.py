@@ -11,17 +11,26 @@ if its home has its start, and the other tables together still have that many of
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+
+from msgspec import Struct
 
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.retention_table import RetentionTable
-from kvorum.mvcc.retention_types import HomesView
 from kvorum.mvcc.types import Declaration, Start
 
 
 def home_digest(changeset: int, parts: int) -> int:
     """Return the contribution of a changeset and its parts elsewhere to the hash of its home."""
     return changeset * (parts + 1)
+
+
+class HomesView(Struct, frozen=True):
+    """A copy of :class:`Homes`, with their hash."""
+
+    changesets: Sequence[int]
+    parts: Sequence[int]
+    digest: int
 
 
 class Homes:

@@ -28,8 +28,7 @@ from kvorum.mvcc.folder_histories import FolderHistories
 from kvorum.mvcc.folder_table import FolderTable
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.retention import Retention
-from kvorum.mvcc.retention_table import RetentionTable, is_within
-from kvorum.mvcc.retention_types import RetainedChange
+from kvorum.mvcc.retention_table import RetainedChange, RetentionTable, is_within
 from kvorum.mvcc.store import STEPS_MAX, StoreReads, check_readable
 from kvorum.mvcc.types import (
     Attribution,

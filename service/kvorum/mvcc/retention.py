@@ -17,8 +17,7 @@ from typing import Final
 from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.commands import SetRetention
 from kvorum.mvcc.hashing import combine
-from kvorum.mvcc.retention_table import RetentionTable, Sweeper
-from kvorum.mvcc.retention_types import TableView
+from kvorum.mvcc.retention_table import RetentionTable, Sweeper, TableView
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import (
     PREFIX_OVERLAPS_MESSAGE,

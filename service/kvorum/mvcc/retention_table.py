@@ -22,15 +22,14 @@ from operator import attrgetter
 from typing import Final
 from zlib import crc32
 
-from msgspec import msgpack
+from msgspec import Struct, msgpack
 from msgspec.structs import replace
 
 from kvorum.mvcc.attribution import Attributions
-from kvorum.mvcc.changesets import UNLABELLED, Labels, PartialChangesets
+from kvorum.mvcc.changesets import UNLABELLED, Labels, LabelsView, PartialChangesets, PartialView
 from kvorum.mvcc.event_history import event_bytes
 from kvorum.mvcc.hashing import PRIME, combine, retained_digest
 from kvorum.mvcc.keys import OrderedKeys
-from kvorum.mvcc.retention_types import Discards, RetainedChange, TableView
 from kvorum.mvcc.types import Attribution, Declaration, Event, KeyRange, Record, Start, StartReason
 
 CHUNK_ROWS: Final = 256
@@ -41,7 +40,45 @@ _time_of: Final = attrgetter("time_ms")
 _size_before: Final = attrgetter("size_before")
 
 
+class RetainedChange(Struct, frozen=True, gc=False, order=True):
+    """A row of a table. Its first three fields are unique, and order the index.
+
+    ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
+    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A table's
+    first row of a revision is charged the ``message_bytes`` of that revision's message.
+    """
+
+    key: bytes
+    revision: int
+    ordinal: int = -1
+    previous: Record | None = None
+    time_ms: int = 0
+    attribution: Attribution | None = None
+    message_bytes: int = 0
+    size_before: int = 0
+    digest_before: int = 0
+
+
+class Discards(Struct, frozen=True):
+    """The oldest rows of a table: their number, their size, and the last of them."""
+
+    changes: int = 0
+    size_bytes: int = 0
+    last: RetainedChange | None = None
+
+
 _NO_DISCARDS: Final = Discards()
+
+
+class TableView(Struct, frozen=True):
+    """A point-in-time view of a table. ``rows`` can be read once."""
+
+    declaration: Declaration
+    start: Start
+    rows: Iterator[RetainedChange]
+    rows_digest: int
+    labels: LabelsView
+    partial: PartialView
 
 
 class _Rows:
@@ -70,17 +107,7 @@ class _Rows:
         first = self._chunks[0]
         if field(first[-1]) >= value:  # Limits drop few rows at a time, so this is the usual case.
             return bisect_left(first, value, key=field)
-        number = bisect_left(self._chunks, value, 1, key=lambda chunk: field(chunk[-1]))
-        if number == len(self._chunks):
-            return self._len
-        position = bisect_left(self._chunks[number], value, key=field)
-        return number * CHUNK_ROWS - self._gone + position
-
-    def search(
-        self, field: Callable[[RetainedChange], int], value: int, low: int, high: int
-    ) -> int:
-        """Like ``bisect_left``, which does not take a compiled class for a sequence."""
-        return bisect_left(range(high), value, low, key=lambda position: field(self[position]))
+        return bisect_left(self, value, len(first), key=field)
 
     def append(self, row: RetainedChange) -> None:
         if (self._gone + self._len) % CHUNK_ROWS:
@@ -257,10 +284,10 @@ class RetentionTable:
             last = rows[end - 1]
             # A revision has at most as many rows as events, which keeps this search short.
             lowest = max(0, end - 1 - last.ordinal)
-            first = rows.search(_revision_of, last.revision, lowest, end - 1)
+            first = bisect_left(rows, last.revision, lowest, end - 1, key=_revision_of)
             skipped = first
             if last.revision == revision:
-                skipped = rows.search(_ordinal_of, ordinal, first, end)
+                skipped = bisect_left(rows, ordinal, first, end, key=_ordinal_of)
             yield from map(rows.__getitem__, range(skipped, end))
             end = first
 

@@ -1,4 +1,4 @@
-"""A table of several chunks finds its rows, also in the compiled build."""
+"""A table of several chunks finds its rows."""
 
 import pytest
 

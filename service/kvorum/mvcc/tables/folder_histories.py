@@ -9,12 +9,12 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kvorum.mvcc.folder_histories import FolderHistories
-from kvorum.mvcc.folder_table import FolderTable, homes_total
+from kvorum.mvcc.folder_table import FolderTable, HomesView, homes_total
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.head import Head
-from kvorum.mvcc.retention_types import HomesView, TableView
+from kvorum.mvcc.retention_table import TableView
 from kvorum.mvcc.tables.attributions import ATTRIBUTIONS, LabelBlock
 from kvorum.mvcc.tables.interface import (
     BLOCK_ITEMS,

@@ -3,8 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kvorum.mvcc.hashing import PRIME
-from kvorum.mvcc.retention_table import RetentionTable, digest_of
-from kvorum.mvcc.retention_types import RetainedChange, TableView
+from kvorum.mvcc.retention_table import RetainedChange, RetentionTable, TableView, digest_of
 from kvorum.mvcc.tables.attributions import LabelBlock, LabelsLoader, label_blocks
 from kvorum.mvcc.tables.interface import Count, packed, require_intact
 from kvorum.mvcc.types import Attribution, Author, Record, Row

@@ -13,8 +13,7 @@ from kvorum.mvcc.format_level import CHANGESETS_LEVEL, RETENTION_LEVEL, TEAMS_LE
 from kvorum.mvcc.head import Head
 from kvorum.mvcc.members import declarations_in
 from kvorum.mvcc.retention import Retention, restored_retention
-from kvorum.mvcc.retention_table import RetentionTable
-from kvorum.mvcc.retention_types import TableView
+from kvorum.mvcc.retention_table import RetentionTable, TableView
 from kvorum.mvcc.tables.attributions import LabelBlock
 from kvorum.mvcc.tables.declarations import declare_histories
 from kvorum.mvcc.tables.interface import (
