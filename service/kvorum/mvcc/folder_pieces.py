@@ -1,6 +1,6 @@
 """Reading the shared history in short pieces, each with its size by folder."""
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Generator, Iterator, Sequence
 from itertools import islice
 from operator import attrgetter
 from typing import Final
@@ -91,11 +91,27 @@ def pieces_of(
             unpaused_bytes += EVENT_BYTES if has_one_event else totals[-1] - totals[0]
         else:  # It exceeds ``step_bytes``, so it is the piece's only revision.
             message_bytes = attributions.message_bytes(after + 1)
-            for start in range(0, len(first), step_keys):
-                _add_sizes(piece.sizes, first[start : start + step_keys], message_bytes)
-                yield None
+            folder = yield from _sole_folder_in_steps(first, step_keys)
+            if folder is not None:
+                piece.sizes = {folder: totals[-1] - totals[0]}
+            else:
+                for start in range(0, len(first), step_keys):
+                    _add_sizes(piece.sizes, first[start : start + step_keys], message_bytes)
+                    yield None
         yield piece
         after = piece.until
+
+
+def _sole_folder_in_steps(
+    events: list[Event], step_keys: int
+) -> Generator[None, None, bytes | None]:
+    """Return the folder of a large revision if it changes only one. That is cheaper than sizes."""
+    folder = folder_of(events[0].key)
+    for start in range(0, len(events), step_keys):
+        if sole_folder(events[start : start + step_keys], step_keys) != folder:
+            return None
+        yield None
+    return folder
 
 
 def sole_folder(entries: Sequence[Entry], events_max: int) -> bytes | None:

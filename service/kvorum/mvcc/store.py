@@ -694,6 +694,7 @@ class Store(StoreReads):
         """
         crcs = list(map(crc32, keys))
         records = self._pop_records(keys, crcs)
+        self.usage.account_deletions(keys, records)
         if self._view is not None:
             self._view.records.lose_all(keys, records)
         digests = record_digests(crcs, records)
@@ -704,12 +705,10 @@ class Store(StoreReads):
 
     def _pop_records(self, keys: Sequence[bytes], crcs: list[int]) -> list[Record]:
         """Remove and return the records of existing keys, given the keys' checksums."""
-        shards, usage, records = self._shards, self.usage, []
+        shards, records = self._shards, []
         for key, crc in zip(keys, crcs, strict=True):
             shard = shards[crc & MASK]
-            record = shard.pop(key)
-            records.append(record)
-            usage.account(key, record, None)
+            records.append(shard.pop(key))
             if not shard:
                 shard.clear()
         return records

@@ -1,13 +1,19 @@
 """The accounting of the bytes that stored keys count toward the quota."""
 
+from collections import Counter
 from collections.abc import Sequence
+from operator import attrgetter
+from typing import Final
 
 from kvorum.mvcc.commands import Put, PutOp
 from kvorum.mvcc.declarations import Declarations
 from kvorum.mvcc.folder_sizes import FolderSizes
-from kvorum.mvcc.folders import folder_of
+from kvorum.mvcc.folders import TOP_FOLDER, folder_of
 from kvorum.mvcc.types import Record, is_implicit
 from kvorum.schemas.space import charge
+
+_value_of: Final = attrgetter("value")
+_attributes_of: Final = attrgetter("lease", "content_type")
 
 
 def charge_of(key: bytes, record: Record | None) -> int:
@@ -21,7 +27,10 @@ def charge_of(key: bytes, record: Record | None) -> int:
 
 def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
     """Return the total bytes that these keys and records count toward the quota."""
-    return sum(map(charge_of, keys, records, strict=True))
+    size_bytes = sum(map(len, keys)) + sum(map(len, map(_value_of, records)))
+    for (lease, content_type), count in Counter(map(_attributes_of, records)).items():
+        size_bytes += count * charge(b"", 0, content_type, has_ttl=is_implicit(lease))
+    return size_bytes
 
 
 def charge_of_put(put: Put | PutOp) -> int:
@@ -47,7 +56,7 @@ class Usage:
     def account(self, key: bytes, old: Record | None, new: Record | None) -> None:
         """Count the change of a key's record, where None is a missing key.
 
-        The store calls this for every record that it writes, deletes or loads.
+        The store calls this or :meth:`account_deletions` for every record that changes or loads.
         """
         if old is None:
             growth_bytes = charge_of(key, new)
@@ -66,3 +75,14 @@ class Usage:
             for declared in self.declarations.covering(key):
                 if declared.has_counted(key):
                     declared.size_bytes += growth_bytes
+
+    def account_deletions(self, keys: Sequence[bytes], records: Sequence[Record]) -> None:
+        """Count the deletion of sorted keys, all at once if they have one folder."""
+        folder = folder_of(keys[0]) if keys else TOP_FOLDER
+        if folder and keys[-1].startswith(folder) and not self.declarations.by_prefix:
+            size_bytes = charge_of_all(keys, records)
+            self.size_bytes -= size_bytes
+            self.folders.add(folder, -size_bytes)
+        else:
+            for key, record in zip(keys, records, strict=True):
+                self.account(key, record, None)
