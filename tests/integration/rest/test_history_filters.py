@@ -121,6 +121,7 @@ async def test_the_keys_of_kvorum_count_only_if_they_are_selected() -> None:
     ("query", "complaint"),
     [
         ("message=+", "message is empty"),
+        pytest.param(f"message={'x' * 257}", "search for a part", id="long message"),
         ("author=ann", "anonymous"),
         ("sinceMs=5&untilMs=4", "ends before it starts"),
         ("sinceMs=yesterday", "sinceMs"),

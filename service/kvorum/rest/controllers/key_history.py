@@ -514,6 +514,10 @@ def _filter(
     for name, text in (("user", user), ("message", message)):
         if text is not None and not text.strip():
             raise InvalidRequest(f"{name} is empty; give a text to search for, or omit it")
+    if message is not None and len(message) > MESSAGE_BYTES_MAX:
+        raise InvalidRequest(
+            f"a message has at most {MESSAGE_BYTES_MAX} bytes; search for a part of this text"
+        )
     if since_ms is not None and until_ms is not None and until_ms < since_ms:
         raise InvalidRequest("the period ends before it starts; swap its two times")
     kind = None if author is None else AuthorKind[author.upper()]
