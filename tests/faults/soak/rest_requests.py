@@ -13,7 +13,7 @@ from tests.faults.soak.clients import (
     check_status,
     http_request,
 )
-from tests.faults.soak.cluster import PASSWORD, ROOT
+from tests.faults.soak.cluster import PASSWORD, ROOT, SETTINGS
 
 OPERATIONS = [
     (method.upper(), path)
@@ -146,7 +146,8 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest.stream("/watch?prefix=r/")
     await rest.stream(f"/watch?prefix=r/&previous=true&fromRevision={page['revision'] - 5}")
     await rest.stream(f"/changes?after={page['revision'] - 5}")
-    await rest("POST /compact", {"keepRevisions": 100_000})
+    # This also empties the folders' own histories, which would look like leaks until they are full.
+    await rest("POST /compact", {"keepRevisions": int(SETTINGS["HISTORY_REVISIONS_MAX"])})
     await rest(f"PUT /retention?prefix=kept/{unique}/", {"bytesMax": 1024})
     await rest(f"PUT /key/kept/{unique}/a", {"value": 1, "ttlSeconds": 1})
     await rest("GET /retention")
@@ -184,6 +185,10 @@ async def _locks(rest: Rest, unique: str) -> None:
             await rest.stream(f"{path}/observe")
         await rest(f"DELETE {path}?lease={lease}")
         await rest(f"DELETE /leases/{lease}")
+    held = await rest(f"POST /locks/released-{unique}", {"ttlSeconds": STEP_S_MAX})
+    acquisition = f"name=released-{unique}&lease={held['lease']}&token={held['token']}"
+    await rest(f"DELETE /holders?kind=lock&{acquisition}")
+    await rest(f"DELETE /leases/{held['lease']}")
 
 
 async def _cluster(rest: Rest, unique: str) -> None:
