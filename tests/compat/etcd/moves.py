@@ -168,7 +168,13 @@ def users_move_back(etcd_address: str, endpoint: str, directory: Path) -> None:
     back = ("export", "--to-etcd", etcd_address, "--once", "--replace")
     assert "copied only without --prefix" in run(*back, "--prefix", PREFIX).err
     assert "ann" not in str(etcd.ask("auth/user/list"))
-    printed = run(*back).err
+    etcd.ask("lease/grant", TTL=600, ID=4713)
+    etcd.change({"registered": b"1"}, lease=4713)
+    exported = run(*back)
+    assert exported.out.startswith("leaving alone "), exported.out
+    assert "registered" in etcd.all(), "a key stays if only etcd has its lease"
+    etcd.ask("lease/revoke", ID=4713)
+    printed = exported.err
     # The announcement appears only if the export needs several transactions.
     announcement = "kvorum: this takes several transactions. No command undoes this.*\n"
     assert re.match(f"({announcement})?kvorum: added ", printed), printed
@@ -253,6 +259,7 @@ def with_authentication(address: str, endpoint: str, directory: Path) -> None:
             revoke_tokens()
             run("put", f"{PREFIX}back", "3")
             eventually("it is copied back", lambda: root.all().get("back") == b"3")
+        root.ask("lease/revoke", ID=4712)
 
 
 def refusals(etcd_address: str) -> None:
