@@ -59,8 +59,8 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.delitem(sys.modules, "shop", raising=False)
-    monkeypatch.setattr("kvorum.cli.keys.verdicts.WAIT_S", 60)
-    monkeypatch.setattr("kvorum.cli.keys.verdicts._STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr("kvorum.cli.keys.verdict_wait.WAIT_S", 60)
+    monkeypatch.setattr("kvorum.cli.cluster.verdict_notes._STATUS_TIMEOUT_S", 60)
     monkeypatch.setattr("kvorum.client.sync.recorder.FLUSH_S", 60)
     for folder in ("users", "shop"):
         Path(folder).mkdir()

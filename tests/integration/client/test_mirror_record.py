@@ -14,7 +14,8 @@ import httpx
 import pytest
 from pydantic_settings import BaseSettings
 
-from kvorum.cli.keys import verdicts
+from kvorum.cli.cluster import verdict_notes
+from kvorum.cli.keys import verdict_wait
 from kvorum.client import (
     AsyncClient,
     Client,
@@ -63,7 +64,7 @@ def tune(monkeypatch: pytest.MonkeyPatch) -> Tune:
             monkeypatch.setattr(module, name, value)
 
     change("FLUSH_S", 60)
-    monkeypatch.setattr(verdicts, "WAIT_S", 60)
+    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
     return change
 
 
@@ -446,7 +447,7 @@ def test_the_advice_keeps_valid_changes(other: Client, url: str, prefix: str) ->
 def test_a_large_verdict_is_shortened_and_keeps_the_copy(
     other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(verdicts, "_STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr(verdict_notes, "_STATUS_TIMEOUT_S", 60)
     with worker(other, prefix, type=dict[str, int]):
         other.batch([txn.put(f"{prefix}{number:03000}\x1b", "x") for number in range(299)])
         warning = CommandLine(url)("put", f"{prefix}rate", "x", code=7).err
@@ -461,7 +462,9 @@ def test_a_large_verdict_is_shortened_and_keeps_the_copy(
 def test_status_says_that_it_could_not_read_the_verdicts(
     url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(verdicts, "_read", Mock(side_effect=DeadlineExceeded("too slow")))
+    monkeypatch.setattr(
+        verdict_notes, "read_verdicts", Mock(side_effect=DeadlineExceeded("too slow"))
+    )
     status = CommandLine(url)("status", "--once").out
     assert "note: cannot read the applications' verdicts" in status
 
@@ -469,7 +472,7 @@ def test_status_says_that_it_could_not_read_the_verdicts(
 def test_silence_is_not_acceptance(
     other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(verdicts, "WAIT_S", 2)
+    monkeypatch.setattr(verdict_wait, "WAIT_S", 2)
     worker(other, prefix).start(wait_s=60).stop()
     warning = CommandLine(url)("del", f"{prefix}rate").err
     assert warning == "warning: no verdict from shop v1 within 2 s. It may have stopped.\n"
@@ -478,8 +481,8 @@ def test_silence_is_not_acceptance(
 def test_a_put_without_a_record_asks_once(
     url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    read = Mock(wraps=verdicts._read)
-    monkeypatch.setattr(verdicts, "_read", read)
+    read = Mock(wraps=verdict_wait.read_verdicts)
+    monkeypatch.setattr(verdict_wait, "read_verdicts", read)
     assert not CommandLine(url)("put", f"{prefix}rate", "2").err
     assert read.call_count == 1
 

@@ -12,7 +12,8 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from kvorum.cli.keys import verdicts
+from kvorum.cli.cluster import verdict_notes
+from kvorum.cli.keys import verdict_wait
 from kvorum.cli.stdio import Console, Unprintable
 from kvorum.client import Client, Mirror, PermissionDenied, txn
 from tests.support.cli.command_line import CommandLine, Ran
@@ -75,8 +76,8 @@ def prefix() -> str:
 
 @pytest.fixture
 def shop(url: str, prefix: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Shop]:
-    monkeypatch.setattr(verdicts, "WAIT_S", 60)
-    monkeypatch.setattr(verdicts, "_STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
+    monkeypatch.setattr(verdict_notes, "_STATUS_TIMEOUT_S", 60)
     monkeypatch.setattr("kvorum.client.sync.recorder.FLUSH_S", 60)
     folder = f"{prefix}live settings/"
     with Client(url) as client:
@@ -275,6 +276,6 @@ def test_a_failed_take_back_is_reported(shop: Shop, monkeypatch: pytest.MonkeyPa
 def test_a_change_without_a_verdict_stays(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
     shop.put("rate", "6")
     shop.mirror.stop()
-    monkeypatch.setattr(verdicts, "WAIT_S", 2)
+    monkeypatch.setattr(verdict_wait, "WAIT_S", 2)
     assert "verdict" in shop.put("rate", "x")
     assert shop.stored()["rate"] == "x"

@@ -12,9 +12,9 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
+from kvorum.cli.cluster.verdict_notes import standing_rejections
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.errors import endpoint_failure
-from kvorum.cli.keys.verdicts import standing_rejections
 from kvorum.cli.output import Result, columns, counted, printable, start_text
 from kvorum.cli.parsers.cluster import StatusArguments
 from kvorum.cli.parsers.common import CommandArguments
