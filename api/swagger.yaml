@@ -12556,6 +12556,15 @@ components:
         hasAllChangesets:
           $ref: '#/components/schemas/VerdictHasAllChangesets'
           description: Whether the settings are rejected, and `changesets` omits none.
+        isPending:
+          $ref: '#/components/schemas/VerdictIsPending'
+          description: Whether the application is still validating newer settings.
+        cannotCheck:
+          $ref: '#/components/schemas/VerdictCannotCheck'
+          description: Whether its check does not work, so that it withholds newer settings.
+        user:
+          $ref: '#/components/schemas/VerdictUser'
+          description: The user of a `kvorum mirror`, as the mirror reports it.
       required:
       - prefix
       - application
@@ -12566,6 +12575,10 @@ components:
       - isCurrent
       - problems
       - warnings
+    VerdictCannotCheck:
+      description: Whether its check does not work, so that it withholds newer settings.
+      type: boolean
+      default: false
     VerdictChangesets:
       description: 'If rejected: those after `validRevision`, up to `revision`. Newest first.'
       type: array
@@ -12574,6 +12587,10 @@ components:
       default: []
     VerdictHasAllChangesets:
       description: Whether the settings are rejected, and `changesets` omits none.
+      type: boolean
+      default: false
+    VerdictIsPending:
+      description: Whether the application is still validating newer settings.
       type: boolean
       default: false
     VerdictOmittedProblems:
@@ -12588,6 +12605,10 @@ components:
       format: int64
     VerdictType:
       description: The type's module and name. Empty if the record has none.
+      type: string
+      default: ''
+    VerdictUser:
+      description: The user of a `kvorum mirror`, as the mirror reports it.
       type: string
       default: ''
     VerdictsAnswer:

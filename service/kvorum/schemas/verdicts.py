@@ -21,6 +21,8 @@ from kvorum.util.text import ELLIPSIS, printable
 RECORDS = "_mirrors/"
 COPY = "copy/"
 VERDICT = "verdict/"
+PENDING_S_MAX = 90
+"""How long a validation counts as pending. A mirror that was killed cannot withdraw that state."""
 
 _RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
 _VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}([^/]+)/(?:@([^/]+)/)?")
@@ -61,6 +63,10 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     The settings are unchanged since ``revision`` if none is newer and there are ``key_count``.
     ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
     newest copy that was complete after this write.
+
+    A mirror that has no verdict on newer settings names their revision in ``pending_revision``
+    while it validates them, or in ``unchecked_revision`` if its check does not work. The other
+    fields then still describe its last verdict, whose ``revision`` is 0 if there was none.
     """
 
     revision: int
@@ -73,6 +79,9 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     digest: int = 0
     copy_revision: int = 0
     copy_digest: int = 0
+    pending_revision: int = 0
+    unchecked_revision: int = 0
+    user: str = ""
 
 
 class ListedChangeset(Struct, frozen=True, rename="camel"):
@@ -111,6 +120,16 @@ class Verdict(Struct, frozen=True, rename="camel"):
     has_all_changesets: Annotated[
         bool, Meta(description="Whether the settings are rejected, and `changesets` omits none.")
     ] = False
+    is_pending: Annotated[
+        bool, Meta(description="Whether the application is still validating newer settings.")
+    ] = False
+    cannot_check: Annotated[
+        bool,
+        Meta(description="Whether its check does not work, so that it withholds newer settings."),
+    ] = False
+    user: Annotated[
+        str, Meta(description="The user of a `kvorum mirror`, as the mirror reports it.")
+    ] = ""
 
     def is_caused_by(self, changeset: int) -> bool:
         """Return whether a changeset is the only write between valid and rejected settings."""

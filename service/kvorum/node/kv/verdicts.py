@@ -19,6 +19,7 @@ from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
 from kvorum.node.kv.recent_changesets import RecentChangesets, find_changesets
 from kvorum.schemas.verdicts import (
     COPY,
+    PENDING_S_MAX,
     RECORDS,
     RecordName,
     Remark,
@@ -87,7 +88,14 @@ async def _stored_verdicts(
         if not (overlaps and (may_read(settings) or may_read(keys))):
             continue
         if (stored := _decoded(record)) is not None:
-            yield name, stored
+            is_abandoned = _age_ms(machine, record) > PENDING_S_MAX * 1000
+            yield name, replace(stored, pending_revision=0) if is_abandoned else stored
+
+
+def _age_ms(machine: StateMachine, record: Record) -> int:
+    """Return the log time since a key with a TTL was written or renewed."""
+    lease = machine.lease(record.lease)
+    return 0 if lease is None else machine.time_ms - (lease.deadline_ms - lease.ttl_ms)
 
 
 def _decoded(record: Record) -> StoredVerdict | None:
@@ -144,6 +152,9 @@ def _report(
         warnings=readable(stored.warnings),
         omitted_problems=stored.omitted_problems if may_read_all else 0,
         omitted_warnings=stored.omitted_warnings if may_read_all else 0,
+        is_pending=not is_current and stored.pending_revision > stored.revision,
+        cannot_check=not is_current and stored.unchecked_revision > stored.revision,
+        user=printable(stored.user),
     )
 
 

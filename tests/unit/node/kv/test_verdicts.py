@@ -9,8 +9,8 @@ import pytest
 from kvorum.mvcc.commands import Delete, Put
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.kv import recent_changesets, verdicts
-from kvorum.schemas.verdicts import Remark, StoredVerdict, Verdict
-from tests.unit.node.kv.applying import apply
+from kvorum.schemas.verdicts import PENDING_S_MAX, Remark, StoredVerdict, Verdict
+from tests.unit.node.kv.applying import ROOMY, apply
 from tests.unit.node.service_bench import ServiceBench
 
 
@@ -100,3 +100,28 @@ async def test_a_caller_learns_nothing_about_other_keys(bench: ServiceBench) -> 
     assert not verdict.is_accepted
     assert (verdict.problems, verdict.changesets, verdict.omitted_problems) == ([], [], 0)
     assert not verdict.has_all_changesets
+
+
+def accept_earlier(bench: ServiceBench, **state: int) -> None:
+    """Store an acceptance of the settings before the last write, with a newer state."""
+    revision = bench.machine.store.revision - 1
+    stored = StoredVerdict(revision, 1, revision, [], [], user="web\x1b", **state)
+    key = b"_mirrors/app/@web/verdict/mirror/@t/"
+    apply(bench, Put(uuid4().hex, key, msgspec.json.encode(stored), ttl_ms=300_000))
+
+
+async def test_a_broken_check_is_reported_beside_the_last_verdict(bench: ServiceBench) -> None:
+    accept_earlier(bench, unchecked_revision=bench.machine.store.revision)
+    [verdict] = await listed(bench)
+    assert (verdict.cannot_check, verdict.is_pending) == (True, False)
+    assert (verdict.is_accepted, verdict.is_current, verdict.user) == (True, False, r"web\x1b")
+
+
+async def test_a_killed_mirror_is_not_pending_for_ever(bench: ServiceBench) -> None:
+    accept_earlier(bench, pending_revision=bench.machine.store.revision)
+    [verdict] = await listed(bench)
+    assert (verdict.cannot_check, verdict.is_pending) == (False, True)
+    later = msgspec.structs.replace(ROOMY, time_ms=ROOMY.time_ms + PENDING_S_MAX * 1000 + 1)
+    apply(bench, Put(uuid4().hex, b"other", b"1"), stamp=later)
+    [verdict] = await listed(bench)
+    assert not verdict.is_pending
