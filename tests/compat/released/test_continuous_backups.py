@@ -75,6 +75,16 @@ def assert_has_changesets(node: NodeProcess, expected: Any) -> None:
             assert {name: now[name] for name in then} == then
 
 
+def assert_has_team(node: NodeProcess, expected: Any) -> None:
+    """Compare a folder's quota and its own history, which are recorded from 0.16.0 on."""
+    if "team" in expected:
+        arguments = ("history", "--prefix", "team/", "--changesets", "-o", "json")
+        changesets = CommandLine(node.url)(*arguments).json["changesets"]
+        for name, found in (("changesets", changesets), ("quotas", ask(node, "/quotas")["items"])):
+            for now, then in zip(found, expected["team"][name], strict=True):
+                assert {field: now[field] for field in then} == then
+
+
 def ranges(target: Path) -> Any:
     return offline("snapshot", "status", str(target), "-o", "json").json["ranges"]
 
@@ -121,6 +131,7 @@ def test_a_released_backup_is_continued_without_a_new_full_backup(
             assert_has_history(node, expected)
             assert_retains_history(node, expected)
             assert_has_changesets(node, expected)
+            assert_has_team(node, expected)
         with (
             Client(cluster.endpoints.split(",")) as client,
             following(tmp_path / "log", cluster.endpoints, target, "--full-every", "3650d") as job,

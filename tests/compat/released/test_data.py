@@ -47,6 +47,7 @@ MEMBERS = {
     "level-11": 1,
     "0.15.0": 1,
     "level-12": 1,
+    "0.16.0": 1,
 }
 """The number of data directories in each data set."""
 

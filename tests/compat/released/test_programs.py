@@ -34,8 +34,6 @@ MIXES = (
     "old-client",
     pytest.param("old-node", marks=pytest.mark.long),  # Applications are upgraded after the nodes.
 )
-AFTER_A_REJECTION = "kvorum put shop/settings/currency EUR exited with 7"
-"""An old node names no cause, so the page's invalid value stays, and this later write fails too."""
 
 
 @pytest.fixture(scope="module")
@@ -89,8 +87,6 @@ def test_the_examples_of_a_page_work(
             **credentials,
         )
     listed = tuple(start for each in BREAKS for start in each.examples)
-    if mix == "old-node":
-        listed += (AFTER_A_REJECTION,)
     unlisted = [text for text in json.loads(printed) if not text.startswith(listed)]
     assert not unlisted, "\n".join(unlisted)
 
