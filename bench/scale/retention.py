@@ -14,7 +14,7 @@ from typing import Any
 import httpx
 
 from bench.clusters.local_cluster import local_cluster
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.history.event_history import EVENT_BYTES
 
 PREFIX = "settings/"
 BATCH = 100

@@ -8,7 +8,6 @@ from typing import NamedTuple
 from argon2 import PasswordHasher
 
 from kvorum.etcd.convert import lease_id
-from kvorum.mvcc import auth
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -30,6 +29,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
+from kvorum.mvcc.users import auth
 from kvorum.node.auth.security import digest_of, token_text
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term

@@ -128,7 +128,7 @@ class Conflict(InvalidRequest):
 class UserChangeRefused(Conflict):
     """A change to users, roles or tokens is not allowed.
 
-    ``reason`` is a :class:`kvorum.mvcc.auth.AuthReason`, or None if it is unknown.
+    ``reason`` is a :class:`kvorum.mvcc.users.auth.AuthReason`, or None if it is unknown.
     """
 
     def __init__(self, *args: object, reason: StrEnum | None = None) -> None:

@@ -10,7 +10,6 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.mvcc import changes
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     ChangesetWrite,
     Command,
@@ -31,7 +30,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL, encode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import KeyRange, Label, prefix_range, single_key
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.simulator.history_checks import CheckedReplica, check_changesets, check_restored
 from tests.simulator.oracle import Oracle

@@ -8,7 +8,7 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.mvcc.json_compare import _sum, json_equal, json_less
+from kvorum.mvcc.keys.json_compare import _sum, json_equal, json_less
 
 # A value of the model: None, bool, Fraction, str, list or dict. Equality is Python's,
 # except between kinds.

@@ -5,9 +5,9 @@ from unittest.mock import patch
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.mvcc import keys as frozen_map
+from kvorum.mvcc import ordered as frozen_map
 from kvorum.mvcc.commands import Command, LeaseGrant, LeaseKeepAlive, Put, Stamp
-from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
+from kvorum.mvcc.leases.live_leases import LeaseRow, Leases, lease_rows
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Status

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.mvcc import keys as ordered
-from kvorum.mvcc.keys import OrderedKeys
+from kvorum.mvcc import ordered
+from kvorum.mvcc.ordered import OrderedKeys
 from tests.support.compiled import skip_if_compiled
 
 KEYS = st.integers(0, 60).map("{:02}".format)

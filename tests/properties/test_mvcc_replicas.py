@@ -8,10 +8,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from kvorum.mvcc import table
 from kvorum.mvcc.commands import DeleteOp, PutOp, Stamp, Txn
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables import interface
 from kvorum.mvcc.thresholds import THRESHOLDS
 from tests.support.mvcc.frozen_blocks import blocks_of, restored
 from tests.support.mvcc.mvcc_commands import LOGS, SMALL, Batch, entry, small_limits
@@ -20,7 +20,7 @@ from tests.support.mvcc.mvcc_commands import LOGS, SMALL, Batch, entry, small_li
 @pytest.fixture(autouse=True, scope="module")
 def _small_limits() -> Iterator[None]:
     """Use small limits, and small blocks so that a few items span several."""
-    with small_limits(), patch.object(interface, "BLOCK_ITEMS", 3):
+    with small_limits(), patch.object(table, "BLOCK_ITEMS", 3):
         yield
 
 

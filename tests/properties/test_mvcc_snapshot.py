@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc import event_history, keys
+from kvorum.mvcc import ordered, table
 from kvorum.mvcc.commands import (
     UNSTAMPED,
     Command,
@@ -27,8 +27,8 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.history import event_history
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables import interface
 from kvorum.mvcc.types import KeyRange
 from tests.support.mvcc.frozen_blocks import blocks_of, restored
 
@@ -108,9 +108,9 @@ LOGS = st.lists(STEPS, max_size=12)
 def _small_blocks() -> Iterator[None]:
     """Shrink the block sizes so that a few items span several blocks."""
     with (
-        patch.object(interface, "BLOCK_ITEMS", 3),
-        patch.object(keys, "READ_ITEMS", 2),
-        patch.multiple(keys, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
+        patch.object(table, "BLOCK_ITEMS", 3),
+        patch.object(ordered, "READ_ITEMS", 2),
+        patch.multiple(ordered, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
         patch.multiple(event_history, SEGMENT_BYTES=1000, SWEEP_EVENTS=2, _STRIDE=2),
         patch.object(event_history, "FEW_EVENTS", 1),
     ):

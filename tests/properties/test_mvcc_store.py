@@ -9,14 +9,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc import event_history
-from kvorum.mvcc import keys as ordered
-from kvorum.mvcc import store as reads
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc import ordered
 from kvorum.mvcc.hashing import PRIME, combine, event_factor, record_digest
-from kvorum.mvcc.store import ALL, Store
+from kvorum.mvcc.history import event_history
+from kvorum.mvcc.history.event_history import EVENT_BYTES
+from kvorum.mvcc.keys import store as reads
+from kvorum.mvcc.keys.store import ALL, Store
+from kvorum.mvcc.space.usage import charge_of
 from kvorum.mvcc.types import Change, Event, KeyRange, Record
-from kvorum.mvcc.usage import charge_of
 from tests.support.mvcc.store_steps import (
     Compact,
     Evict,
@@ -312,7 +312,7 @@ def test_a_view_shows_the_moment_it_was_made(
     records, events = sorted(model.present.items()), model.events
     view = store.freeze()
     got: list[tuple[bytes, Record]] = []
-    with patch("kvorum.mvcc.keys.READ_ITEMS", data.draw(st.integers(1, 3), label="at a time")):
+    with patch("kvorum.mvcc.ordered.READ_ITEMS", data.draw(st.integers(1, 3), label="at a time")):
         for step in second:
             for _ in range(data.draw(st.integers(0, 2), label="reads")):
                 got += view.records.read()

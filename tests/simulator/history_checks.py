@@ -9,8 +9,8 @@ from msgspec.structs import astuple
 from kvorum.errors import Compacted
 from kvorum.mvcc.commands import ForgetKey, decode_batch
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.history_sources import HistorySource, PageLimits
-from kvorum.mvcc.retention_table import RetentionTable
+from kvorum.mvcc.history.history_sources import HistorySource, PageLimits
+from kvorum.mvcc.history.prefix_history import RetentionTable
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (

@@ -6,8 +6,8 @@ from zlib import crc32
 
 from msgspec.structs import replace
 
+from kvorum.mvcc.keys.store import MASK
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import MASK
 from kvorum.mvcc.types import Event, Record
 from kvorum.raft.log import RaftLog
 

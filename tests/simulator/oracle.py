@@ -38,9 +38,9 @@ from kvorum.mvcc.format_level import (
     WHOLE_LEASES_LEVEL,
     decode_level,
 )
-from kvorum.mvcc.history_sources import PageLimits
+from kvorum.mvcc.history.history_sources import PageLimits
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import EVERYTHING, EXPIRY, Attribution, Author, Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind

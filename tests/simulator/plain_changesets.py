@@ -2,8 +2,7 @@
 
 from collections.abc import Sequence
 
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.types import Attribution, Author
+from kvorum.mvcc.types import Attribution, Author, Label
 from tests.simulator.plain_folders import folder_of
 from tests.simulator.plain_store import PlainStore
 

@@ -47,7 +47,7 @@ from kvorum.mvcc.commands import (
     UpdateOp,
     WriteOp,
 )
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import KeyRange, Status
 from kvorum.schemas.lease_ids import lease_number

@@ -6,7 +6,6 @@ from operator import itemgetter
 
 from msgspec import Struct
 
-from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -37,6 +36,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, Author, AuthorKind, KeyRange, Status
+from kvorum.mvcc.users.auth import UsersTable
 
 
 class _State(Struct):

@@ -16,7 +16,6 @@ from kvorum.errors import (
     UserChangeRefused,
     WatchEnded,
 )
-from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -33,6 +32,7 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.history.attribution import prefix_of
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.security import ID_BYTES, SECRET_BYTES, digest_of, token_text

@@ -57,8 +57,8 @@ from kvorum.app.signals import Terminal
 from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
+from kvorum.mvcc.cluster.members import restore_record_id
 from kvorum.mvcc.commands import Introduce
-from kvorum.mvcc.members import restore_record_id
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
 from kvorum.node.consensus.internal_writes import InternalWrites

@@ -28,9 +28,9 @@ from kvorum.errors import (
     Rejected,
     StartError,
 )
-from kvorum.mvcc.auth import MONITOR, ROOT
 from kvorum.mvcc.commands import GrantRole
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.users.auth import MONITOR, ROOT
 from kvorum.net.asgi import ASGIApp
 from kvorum.net.listen import is_local_only, listen
 from kvorum.net.tls.certificates import Certificates, Files

@@ -47,7 +47,6 @@ from kvorum.backup.files import (
 from kvorum.backup.targets import Target
 from kvorum.backup.timelines import Run, Timeline, route, timelines_of, tips_of
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.changes import (
     BatchHead,
     Replay,
@@ -59,7 +58,8 @@ from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.snapshot import decode_block
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.users import UsersBlock
+from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.user_table import UsersBlock
 from kvorum.raft.types import EntryId, Index
 from kvorum.restore.load import Backup, BackupLoader, Download
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError

@@ -25,7 +25,6 @@ from kvorum.etcd.api import METHODS, Headers, Messages, async_unary, caller_of, 
 from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.auth import ROOT
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -43,6 +42,7 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
+from kvorum.mvcc.users.auth import ROOT
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.node.api import NAME_CHARACTERS_MAX, Action, Authenticator, KvService
 

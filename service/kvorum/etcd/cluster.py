@@ -21,7 +21,7 @@ from kvorum.etcd.api import (
 )
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.auth import OPERATOR
+from kvorum.mvcc.users.auth import OPERATOR
 from kvorum.net.http2.calls import Call, Handlers, StreamHandler, UnaryCall
 from kvorum.node.api import Action, KvService, MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Move, Promote, Remove

@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Raw
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.json_compare import check_nesting
+from kvorum.mvcc.keys.json_compare import check_nesting
 from kvorum.mvcc.types import KeyRange, Record, single_key
 from kvorum.schemas.lease_ids import lease_number as lease_number  # noqa: PLC0414 - see lease_id
 

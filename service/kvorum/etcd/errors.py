@@ -30,9 +30,9 @@ from kvorum.errors import (
     UserLimited,
     WatchEnded,
 )
-from kvorum.mvcc.auth import AuthReason
 from kvorum.mvcc.types import Outcome
 from kvorum.mvcc.types import Status as WriteStatus
+from kvorum.mvcc.users.auth import AuthReason
 from kvorum.net.http2.calls import CallFailed, Status
 
 _PREFIX = "etcdserver: "

@@ -18,7 +18,7 @@ from kvorum.etcd.api import Callers, Headers, Messages, service, stream
 from kvorum.etcd.errors import check
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.results import renewed_ttls_ms
+from kvorum.mvcc.requests.results import renewed_ttls_ms
 from kvorum.mvcc.types import Status
 from kvorum.net.http2.calls import CallFailed, Handlers, StreamCall
 from kvorum.node.api import KvService

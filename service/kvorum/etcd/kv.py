@@ -35,7 +35,6 @@ from kvorum.etcd.txn import (
     put_op,
     translate,
 )
-from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.commands import (
     Compare,
     Delete,
@@ -44,8 +43,9 @@ from kvorum.mvcc.commands import (
     PutOp,
     parts_of,
 )
-from kvorum.mvcc.etcd_txn import Decision
+from kvorum.mvcc.keys.etcd_txn import Decision
 from kvorum.mvcc.types import CommandRejected, Outcome, Record, Status
+from kvorum.mvcc.users.auth import OPERATOR
 from kvorum.net.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.node.api import (
     Action,

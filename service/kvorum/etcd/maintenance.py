@@ -32,8 +32,8 @@ from kvorum.etcd.api import (
 )
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
+from kvorum.mvcc.users.auth import OPERATOR
 from kvorum.net.asgi import TEXT_TYPE, EncodedResponse, encode_json
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.node.api import Action, Backup, KvService

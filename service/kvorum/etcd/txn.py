@@ -1,7 +1,7 @@
 """Validation and translation of etcd transactions, and construction of their responses.
 
 :func:`translate` converts a request to the command that the state machine executes
-(:mod:`kvorum.mvcc.etcd_txn`). :class:`TxnResponseBuilder` then builds the response from the
+(:mod:`kvorum.mvcc.keys.etcd_txn`). :class:`TxnResponseBuilder` then builds the response from the
 command's outcome and events.
 
 Repeated fields are sliced before a loop, because iterating over them ends with a costly exception.
@@ -49,7 +49,7 @@ from kvorum.mvcc.commands import (
     Relation,
     UpdateOp,
 )
-from kvorum.mvcc.results import branches_of
+from kvorum.mvcc.requests.results import branches_of
 from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.api import (

@@ -3,7 +3,7 @@
 :class:`Execution` applies one command and returns its outcome. A command is fully validated before
 it changes a key, so a rejected command changes none. :class:`PlainPuts` is a fast path for runs of
 simple puts. :func:`expire_leases` runs after every batch. Other commands are applied by their
-tables (:mod:`kvorum.mvcc.tables`).
+tables (:mod:`kvorum.mvcc.catalog`).
 
 Work of unbounded size is a generator, which pauses so that the node can send heartbeats and serve
 reads. It pauses in the middle of a revision only while the store hides its changes.
@@ -36,13 +36,13 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.ended_leases import EndedLeases
-from kvorum.mvcc.etcd_txn import RELATIONS, Decision
-from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
-from kvorum.mvcc.leases import Leases, attach_key
-from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.quota import Quota
-from kvorum.mvcc.store import Store
+from kvorum.mvcc.history.ended_leases import EndedLeases
+from kvorum.mvcc.keys.etcd_txn import RELATIONS, Decision
+from kvorum.mvcc.keys.json_compare import differ_trivially, json_equal, json_less
+from kvorum.mvcc.keys.store import Store
+from kvorum.mvcc.leases.live_leases import Leases, attach_key
+from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.space.quota import Quota
 from kvorum.mvcc.types import (
     LEASE_RESERVED_MESSAGE,
     LEASE_TAKEN_MESSAGE,

@@ -17,27 +17,27 @@ from zlib import crc32
 import msgspec
 from msgspec.structs import replace
 
-from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
-from kvorum.mvcc.declarations import Declarations, DeclaredPrefix, PrefixLimits
+from kvorum.mvcc.catalog import TABLES
+from kvorum.mvcc.cluster.member_table import MEMBERS
+from kvorum.mvcc.cluster.record_table import CLUSTER_RECORDS
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
-from kvorum.mvcc.leases import LeaseRow, Leases
-from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.retained_changes import Declared, RetainedFrame, RetainedReplay
+from kvorum.mvcc.history.retained_changes import Declared, RetainedFrame, RetainedReplay
+from kvorum.mvcc.history.retention_table import RETENTION
+from kvorum.mvcc.keys.store import Store
+from kvorum.mvcc.keys.store_table import STORE
+from kvorum.mvcc.leases.lease_table import LEASES
+from kvorum.mvcc.leases.live_leases import LeaseRow, Leases
+from kvorum.mvcc.requests.outcome_table import OUTCOMES
+from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
+from kvorum.mvcc.space.declarations import Declarations, DeclaredPrefix, PrefixLimits
+from kvorum.mvcc.space.fullness_tables import FULLNESS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import Store
-from kvorum.mvcc.tables.catalog import TABLES
-from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
-from kvorum.mvcc.tables.declarations import DECLARATIONS
-from kvorum.mvcc.tables.fullness import FULLNESS
-from kvorum.mvcc.tables.interface import BLOCK_BYTES, BLOCK_ITEMS
-from kvorum.mvcc.tables.leases import LEASES
-from kvorum.mvcc.tables.members import MEMBERS
-from kvorum.mvcc.tables.outcomes import OUTCOMES
-from kvorum.mvcc.tables.retention import RETENTION
-from kvorum.mvcc.tables.store import STORE
-from kvorum.mvcc.tables.users import USERS, UsersBlock
+from kvorum.mvcc.table import BLOCK_BYTES, BLOCK_ITEMS
 from kvorum.mvcc.types import Event, Record, Row, Start, StartReason, is_implicit
+from kvorum.mvcc.users.auth import Counters, Token, UsersTable, UsersView
+from kvorum.mvcc.users.user_table import USERS, UsersBlock
 
 _LENGTH: Final = Layout("<I")
 END: Final = _LENGTH.pack(0)

@@ -11,8 +11,8 @@ write. The lower levels remain because stored data has them, and old logs must r
 level  what it adds
 =====  ===========================================================================
 3      the formats of the first release
-4      outcomes are bounded by bytes, too (:mod:`kvorum.mvcc.outcome_table`)
-5      users, roles and tokens (:mod:`kvorum.mvcc.auth`)
+4      outcomes are bounded by bytes, too (:mod:`kvorum.mvcc.requests.outcomes`)
+5      users, roles and tokens (:mod:`kvorum.mvcc.users.auth`)
 6      stores that start at revision 1 (:class:`kvorum.mvcc.commands.Begin`), and alarms
        (:class:`kvorum.mvcc.commands.SetAlarm`)
 7      client addresses of members (:class:`kvorum.mvcc.commands.Advertise`)
@@ -21,24 +21,24 @@ level  what it adds
        (:class:`kvorum.mvcc.commands.EtcdTxn`), leases of any size that end at one revision,
        and members that have moved (:class:`kvorum.raft.membership.Move`)
 9      the progress of members (:class:`kvorum.mvcc.commands.RecordProgress`),
-       typed results in outcomes (:mod:`kvorum.mvcc.results`),
+       typed results in outcomes (:mod:`kvorum.mvcc.requests.results`),
        renewals of many leases at once (:class:`kvorum.mvcc.commands.LeaseKeepAlives`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`),
        the cluster's UID (:mod:`kvorum.node.bootstrap.new_cluster`),
        read indexes that may be uncommitted (:mod:`kvorum.raft.early_commit`),
        a minimum age of the history (:class:`kvorum.mvcc.commands.Stamp`),
-       leases that count toward the quota (:class:`kvorum.mvcc.quota.Quota`)
-10     the time and author of each revision (:mod:`kvorum.mvcc.attribution`),
-       prefixes that retain their history (:mod:`kvorum.mvcc.retention`)
-11     changesets and their messages (:mod:`kvorum.mvcc.changesets`),
-       the fingerprints of requests (:mod:`kvorum.mvcc.fingerprints`)
-12     pinned changesets (:mod:`kvorum.mvcc.pins`),
-       the deadlines of ended TTLs (:mod:`kvorum.mvcc.ended_leases`),
+       leases that count toward the quota (:class:`kvorum.mvcc.space.quota.Quota`)
+10     the time and author of each revision (:mod:`kvorum.mvcc.history.attribution`),
+       prefixes that retain their history (:mod:`kvorum.mvcc.history.retention`)
+11     changesets and their messages (:mod:`kvorum.mvcc.history.changesets`),
+       the fingerprints of requests (:mod:`kvorum.mvcc.requests.fingerprints`)
+12     pinned changesets (:mod:`kvorum.mvcc.history.pins`),
+       the deadlines of ended TTLs (:mod:`kvorum.mvcc.history.ended_leases`),
        the owners of leases (:class:`kvorum.mvcc.types.Lease`),
-       a table of the cluster's records (:mod:`kvorum.mvcc.tables.cluster`),
+       a table of the cluster's records (:mod:`kvorum.mvcc.cluster.record_table`),
        backups at the cluster's level (:func:`kvorum.mvcc.snapshot.backup_of`),
-       the reserve of a full store (:mod:`kvorum.mvcc.reserve`),
-       quotas of prefixes (:mod:`kvorum.mvcc.declarations`),
+       the reserve of a full store (:mod:`kvorum.mvcc.space.reserve`),
+       quotas of prefixes (:mod:`kvorum.mvcc.space.declarations`),
        the limit that rejected a write (:class:`kvorum.mvcc.types.Exceeded`)
 =====  ===========================================================================
 """

@@ -33,7 +33,7 @@ _ORDINAL_FACTOR: Final = 0x3E6C53B5
 REVISION_FACTOR: Final = 0x1D8AF6C7
 _CHANGESET: Final = 0x2B3C9F15
 DETAILS_BITS: Final = 32
-"""The size of the lower half of a fingerprint (:mod:`kvorum.mvcc.fingerprints`)."""
+"""The size of the lower half of a fingerprint (:mod:`kvorum.mvcc.requests.fingerprints`)."""
 DETAILS_MASK: Final = (1 << DETAILS_BITS) - 1
 _FOLD: Final = 0x9E3779B97F4A7C15
 _BOUNDARY: Final = 0x5BE0CD19

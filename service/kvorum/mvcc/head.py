@@ -1,12 +1,13 @@
 """The first block of a snapshot. Commands that only show it need not load the tables."""
 
-from typing import Annotated
+from collections.abc import Iterable, Mapping
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta
 
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.types import Introduction, Row
+from kvorum.mvcc.types import Declaration, Introduction, Row
 
 _Count = Annotated[int, Meta(ge=0)]
 
@@ -38,3 +39,26 @@ def decode_head(block: bytes) -> Head:
         return _head_decoder.decode(memoryview(block)[1:])
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ValueError(f"invalid snapshot header block: {error}") from error
+
+
+DECLARATION_MARK: Final = "="
+"""Starts the IDs under which an older backup lists declarations among the members."""
+
+
+def declaration_entries(declarations: Iterable[Declaration]) -> dict[str, Introduction]:
+    """Encode declarations as the entries that a backup stores."""
+    entries: dict[str, Introduction] = {}
+    for declaration in declarations:
+        limits = Introduction(uid=str(declaration.bytes_max), name=str(declaration.age_s_max))
+        entries[DECLARATION_MARK + declaration.prefix.hex()] = limits
+    return entries
+
+
+def declarations_in(members: Mapping[str, Introduction]) -> list[Declaration]:
+    """Decode the declarations among the entries of a backup, in key order."""
+    declarations: list[Declaration] = []
+    for member_id, limits in sorted(members.items()):
+        if member_id.startswith(DECLARATION_MARK):
+            prefix = bytes.fromhex(member_id.removeprefix(DECLARATION_MARK))
+            declarations.append(Declaration(prefix, int(limits.uid), int(limits.name)))
+    return declarations

@@ -3,12 +3,12 @@
 from typing import Any
 
 from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.catalog import TABLES, contents_with
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.head import Head, decode_head
 from kvorum.mvcc.snapshot import decode_block
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.catalog import TABLES, contents_with
-from kvorum.mvcc.tables.interface import State, Table
+from kvorum.mvcc.table import State, Table
 from kvorum.mvcc.types import Row
 
 

@@ -2,7 +2,7 @@
 
 Each block is a MessagePack array that starts with its tag. The first one is the :class:`Head`, and
 is preceded by one byte, the format level (:mod:`kvorum.mvcc.format_level`). The blocks of each
-table follow in the order of :mod:`kvorum.mvcc.tables.catalog`. A table's module defines them, with
+table follow in the order of :mod:`kvorum.mvcc.catalog`. A table's module defines them, with
 the level that each requires.
 
 Block boundaries depend only on the content, so equal states give equal bytes on every node. The
@@ -18,18 +18,18 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from kvorum.mvcc.catalog import TABLES
+from kvorum.mvcc.cluster.member_table import head_entries
 from kvorum.mvcc.format_level import FIRST_LEVEL, TEAMS_LEVEL, encode_level
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.head import Head
-from kvorum.mvcc.tables.catalog import TABLES
-from kvorum.mvcc.tables.fullness import FULLNESS
-from kvorum.mvcc.tables.interface import Frozen, State
-from kvorum.mvcc.tables.leases import LEASES
-from kvorum.mvcc.tables.members import head_entries
-from kvorum.mvcc.tables.outcomes import OUTCOMES
-from kvorum.mvcc.tables.store import STORE, compacted_revision_of
-from kvorum.mvcc.tables.users import USERS
+from kvorum.mvcc.keys.store_table import STORE, compacted_revision_of
+from kvorum.mvcc.leases.lease_table import LEASES
+from kvorum.mvcc.requests.outcome_table import OUTCOMES
+from kvorum.mvcc.space.fullness_tables import FULLNESS
+from kvorum.mvcc.table import Frozen, State
 from kvorum.mvcc.types import Row
+from kvorum.mvcc.users.user_table import USERS
 
 _LEVEL_POSITION: Final = 6
 """The place of the format level among the tables' ``hash_position``."""

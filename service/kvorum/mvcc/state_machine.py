@@ -11,9 +11,10 @@ from typing import Any, Final, cast
 from msgspec.structs import force_setattr, replace
 
 from kvorum.mvcc.apply import Execution, PlainPuts, Writes, expire_leases
-from kvorum.mvcc.attribution import Attributions, authors_of, user_name_of
-from kvorum.mvcc.auth import UsersTable
-from kvorum.mvcc.changesets import Label
+from kvorum.mvcc.catalog import TABLES, contents_with
+from kvorum.mvcc.cluster.member_table import MEMBERS, retain_members
+from kvorum.mvcc.cluster.members import ClusterRecords, Introductions
+from kvorum.mvcc.cluster.record_table import CLUSTER_RECORDS
 from kvorum.mvcc.commands import (
     REPEATABLE,
     UNSTAMPED,
@@ -33,9 +34,6 @@ from kvorum.mvcc.commands import (
     checked_index_of,
     decode_batch,
 )
-from kvorum.mvcc.ended_leases import SWEPT_ROWS, EndedLeases
-from kvorum.mvcc.fingerprints import fingerprint_of
-from kvorum.mvcc.folder_histories import FolderHistories
 from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
     CHANGESETS_LEVEL,
@@ -45,37 +43,36 @@ from kvorum.mvcc.format_level import (
     TEAMS_LEVEL,
     WHOLE_LEASES_LEVEL,
 )
-from kvorum.mvcc.history_sources import (
+from kvorum.mvcc.history.attribution import Attributions, authors_of, user_name_of
+from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
+from kvorum.mvcc.history.ended_lease_table import ENDED_LEASES
+from kvorum.mvcc.history.ended_leases import SWEPT_ROWS, EndedLeases
+from kvorum.mvcc.history.folder_histories import FolderHistories
+from kvorum.mvcc.history.folder_history_table import FOLDER_HISTORIES
+from kvorum.mvcc.history.history_sources import (
     HistorySource,
     WindowSource,
     choose_source,
     source_of_changeset,
 )
-from kvorum.mvcc.leases import LeaseRow, Leases
-from kvorum.mvcc.members import ClusterRecords, Introductions, MemberProgress
-from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.pins import Pins
-from kvorum.mvcc.quota import Quota
-from kvorum.mvcc.results import in_form_of
-from kvorum.mvcc.retained_changes import RetainedFrame, retained_frames
-from kvorum.mvcc.retention import Retention
+from kvorum.mvcc.history.pin_table import PINS
+from kvorum.mvcc.history.pins import Pins
+from kvorum.mvcc.history.retained_changes import RetainedFrame, retained_frames
+from kvorum.mvcc.history.retention import Retention
+from kvorum.mvcc.history.retention_table import RETENTION
+from kvorum.mvcc.keys.store import Store, StoreReads
+from kvorum.mvcc.keys.store_table import STORE
+from kvorum.mvcc.leases.lease_table import LEASES
+from kvorum.mvcc.leases.live_leases import LeaseRow, Leases
+from kvorum.mvcc.requests.fingerprints import fingerprint_of
+from kvorum.mvcc.requests.outcome_table import OUTCOMES
+from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.results import in_form_of
 from kvorum.mvcc.snapshot import FrozenState, backup_of, hash_of
-from kvorum.mvcc.store import Store, StoreReads
-from kvorum.mvcc.tables.attributions import ATTRIBUTIONS
-from kvorum.mvcc.tables.catalog import TABLES, contents_with
-from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
-from kvorum.mvcc.tables.declarations import DECLARATIONS
-from kvorum.mvcc.tables.ended_leases import ENDED_LEASES
-from kvorum.mvcc.tables.folder_histories import FOLDER_HISTORIES
-from kvorum.mvcc.tables.fullness import ALARMS, FULLNESS, Fullness
-from kvorum.mvcc.tables.interface import Contents, State, Table
-from kvorum.mvcc.tables.leases import LEASES
-from kvorum.mvcc.tables.members import MEMBERS, retain_members
-from kvorum.mvcc.tables.outcomes import OUTCOMES
-from kvorum.mvcc.tables.pins import PINS
-from kvorum.mvcc.tables.retention import RETENTION
-from kvorum.mvcc.tables.store import STORE
-from kvorum.mvcc.tables.users import USERS
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
+from kvorum.mvcc.space.fullness_tables import ALARMS, FULLNESS, Fullness
+from kvorum.mvcc.space.quota import Quota
+from kvorum.mvcc.table import Contents, State, Table
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     ANONYMOUS,
@@ -92,13 +89,17 @@ from kvorum.mvcc.types import (
     Exceeded,
     Introduction,
     KeyRange,
+    Label,
     Lease,
+    MemberProgress,
     Outcome,
     Repeated,
     Status,
     prefix_range,
     single_key,
 )
+from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.user_table import USERS
 
 
 class StateReads:
@@ -345,10 +346,10 @@ _TABLE_OF: Final = {command: table for table in TABLES for command in table.comm
 
 
 class StateMachine(StateReads):
-    """One node's replicated state, which consists of the tables of :mod:`kvorum.mvcc.tables`.
+    """One node's replicated state, which consists of the tables of :mod:`kvorum.mvcc.catalog`.
 
     Entries must be applied in log order, each exactly once. ``get``, ``get_at``, ``range``,
-    ``count`` and ``events`` are the methods of its :class:`~kvorum.mvcc.store.Store`.
+    ``count`` and ``events`` are the methods of its :class:`~kvorum.mvcc.keys.store.Store`.
     """
 
     __slots__ = (

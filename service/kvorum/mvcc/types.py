@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from kvorum.mvcc.keys import FrozenMap, OrderedKeys
+from kvorum.mvcc.ordered import FrozenMap, OrderedKeys
 from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
 from kvorum.schemas.space import (
     Limit,
@@ -201,7 +201,7 @@ class Status(IntEnum):
     TOO_MANY = 8  # It would delete or compare more than one command may.
     COMPACTED = 9  # The compaction target is already compacted.
     FUTURE_REVISION = 10  # The store has not reached the requested revision.
-    USERS_REFUSED = 11  # An auth change was rejected; see kvorum.mvcc.auth.
+    USERS_REFUSED = 11  # An auth change was rejected; see kvorum.mvcc.users.auth.
     CHANGESET_REFUSED = 12  # The write names a changeset that its author has not started.
 
 
@@ -282,7 +282,7 @@ class CommandRejected(Exception):
 
 
 type Result = Incremented | Branches | Renewed | Exceeded
-"""What a command returns besides its status. Read it with :mod:`kvorum.mvcc.results`."""
+"""What a command returns besides its status. Read it with :mod:`kvorum.mvcc.requests.results`."""
 
 
 class Outcome(Struct, frozen=True, gc=False):
@@ -298,7 +298,9 @@ class Outcome(Struct, frozen=True, gc=False):
     time_ms: int  # the batch's log time, for retention
     changed: int = 0  # keys put or deleted; 0 if it created no revision
     result: Result | None = None
-    fingerprint: int = 0  # of the command (kvorum.mvcc.fingerprints); 0 below format level 11
+    fingerprint: int = (
+        0  # of the command (kvorum.mvcc.requests.fingerprints); 0 below format level 11
+    )
     changeset: int = 0  # set only if the command was an InChangeset that created a revision
 
     @property
@@ -368,6 +370,13 @@ class Attribution(Row, frozen=True):
     author: Author
 
 
+class Label(Row, frozen=True):
+    """The changeset that a write continues, or 0 if it starts one, and that changeset's message."""
+
+    changeset: int = 0
+    message: str = ""
+
+
 class Introduction(Row, frozen=True):
     """The metadata that a member registers about itself.
 
@@ -377,6 +386,38 @@ class Introduction(Row, frozen=True):
 
     uid: str
     name: str
+
+
+class Position(Row, frozen=True):
+    """A member's current term and its last log index."""
+
+    term: int
+    last_index: int
+
+    def covers(self, other: Position) -> bool:
+        return self.term >= other.term and self.last_index >= other.last_index
+
+
+class MemberProgress(Row, frozen=True):
+    """A position that one process of a member has durably reached.
+
+    A member's log and term only move forward, also across restarts (thesis §3.8). Two rules follow:
+
+    - A process has everything that it acknowledged itself.
+    - When it starts, it has everything that any *other* process of its member acknowledges, ever.
+      The others are its predecessors, and have ended.
+
+    A process that breaks the first rule was resumed from a memory image. One that breaks the second
+    was started from an old disk image, or is one of two that descend from one data directory. The
+    test involves no clock, and a late or outdated record cannot make an up-to-date process fail it.
+
+    ``uid`` identifies its data directory, and ``incarnation`` the process. The index is committed,
+    so no later leader can truncate it (§3.6.3).
+    """
+
+    uid: str
+    incarnation: int
+    position: Position
 
 
 class Declaration(Row, frozen=True):
@@ -414,7 +455,7 @@ class Start(Row, frozen=True):
 
 
 class Lease(Struct, gc=False, eq=False):
-    """A lease and its attached keys. Only :mod:`kvorum.mvcc.leases` may modify it.
+    """A lease and its attached keys. Only :mod:`kvorum.mvcc.leases.live_leases` may modify it.
 
     It expires when log time reaches ``deadline_ms``: the time of its grant or last renewal plus
     ``ttl_ms``. The garbage collector tracks neither a lease nor its tuple of sorted keys, so a
@@ -455,7 +496,7 @@ class Change(Struct, frozen=True, gc=False):
     """An entry in a key's history: a put, or a delete if ``record`` is None.
 
     ``time_ms`` is the log time, or None if the revision has been compacted. Only the sources in
-    :mod:`kvorum.mvcc.history_sources` set ``attribution``.
+    :mod:`kvorum.mvcc.history.history_sources` set ``attribution``.
     """
 
     revision: int

@@ -11,7 +11,6 @@ event loop.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     Access,
@@ -47,6 +46,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Lease, prefix_range, single_key
+from kvorum.mvcc.users.auth import UsersTable
 from kvorum.net.shared_limits import Holder, current_holder
 from kvorum.node.types import Action
 

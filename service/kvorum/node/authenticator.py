@@ -41,9 +41,9 @@ from kvorum.errors import (
     UnknownHost,
     UserLimited,
 )
-from kvorum.mvcc.auth import LOGINS_MAX, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.users.auth import LOGINS_MAX, User
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.access import UNRESTRICTED, Permissions

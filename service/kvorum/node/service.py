@@ -6,9 +6,9 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
 from kvorum.errors import Conflict, KvorumError, NoLeader
-from kvorum.mvcc.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
+from kvorum.mvcc.users.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
 from kvorum.node.auth.wiring import Users

@@ -6,7 +6,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Introduce, Mode
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.node.integrity.divergence import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter

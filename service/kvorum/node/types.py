@@ -9,7 +9,6 @@ from typing import Final, NamedTuple, Protocol
 
 from msgspec import Struct
 
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Change as UserChange
 from kvorum.mvcc.types import (
     Attribution,
@@ -17,6 +16,7 @@ from kvorum.mvcc.types import (
     Change,
     Event,
     KeyRange,
+    Label,
     Level,
     RangePage,
     Record,

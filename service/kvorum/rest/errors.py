@@ -14,8 +14,8 @@ from msgspec import Struct
 
 from kvorum import errors
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
-from kvorum.mvcc.auth import AuthReason
 from kvorum.mvcc.types import Outcome, Repeated, Status
+from kvorum.mvcc.users.auth import AuthReason
 from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.node.api import (
     Leadership,

@@ -22,8 +22,7 @@ from litestar.typing import FieldDefinition
 from msgspec import Struct
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.types import EVERYTHING, KeyRange
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Label
 from kvorum.net.asgi import (
     JSON_TYPE,
     LARGE_BYTES,

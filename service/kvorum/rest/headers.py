@@ -6,8 +6,8 @@ from typing import Final
 from urllib.parse import unquote_to_bytes
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Compare, Field, Relation
+from kvorum.mvcc.types import Label
 from kvorum.rest.errors import UNKNOWN_CODING, UNSUPPORTED_MEDIA_TYPE, RequestFailed
 from kvorum.util.text import check_message
 

@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Raw
 
 from kvorum.errors import InvalidRequest, TooLarge
-from kvorum.mvcc.json_compare import NESTING_MAX, check_nesting
+from kvorum.mvcc.keys.json_compare import NESTING_MAX, check_nesting
 from kvorum.net.asgi import encode_json
 from kvorum.rest.errors import MalformedJson
 from kvorum.rest.schemas import Position, RequestBody

@@ -11,7 +11,7 @@ from msgspec import UNSET, UnsetType
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
-from kvorum.mvcc.json_compare import check_nesting
+from kvorum.mvcc.keys.json_compare import check_nesting
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.net.asgi import EncodedResponse, encode_json
 from kvorum.node.api import (

@@ -6,7 +6,7 @@ from pathlib import Path
 from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.tables.declarations import DECLARATIONS
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.types import Declaration
 from kvorum.restore.load import Backup, Restored, RestoreId
 from kvorum.schemas.retention import set_command

@@ -26,15 +26,15 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.etcd.auth import BCRYPT_HASH
 from kvorum.etcd.convert import content_type_of, key_range, lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.auth import RESERVED_PREFIX, ROOT, Counters, Role, User, UsersTable
 from kvorum.mvcc.commands import Access, Mode, Permission
-from kvorum.mvcc.leases import TTL_MS_MAX, Leases
+from kvorum.mvcc.keys.store import Store
+from kvorum.mvcc.keys.store_table import STORE
+from kvorum.mvcc.leases.lease_table import LEASES
+from kvorum.mvcc.leases.live_leases import TTL_MS_MAX, Leases
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import Store
-from kvorum.mvcc.tables.leases import LEASES
-from kvorum.mvcc.tables.store import STORE
-from kvorum.mvcc.tables.users import USERS
 from kvorum.mvcc.types import KeyRange, Record
+from kvorum.mvcc.users.auth import RESERVED_PREFIX, ROOT, Counters, Role, User, UsersTable
+from kvorum.mvcc.users.user_table import USERS
 from kvorum.restore.etcd_head import INDEX
 
 # --- bbolt ----------------------------------------------------------------------------------------

@@ -33,12 +33,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.members import declaration_entries
+from kvorum.mvcc.head import declaration_entries
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.users import USERS
+from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.user_table import USERS
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryKind, NodeId
 from kvorum.restore.etcd_head import ETCD_HEAD

@@ -21,7 +21,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.tables.declarations import DECLARATIONS
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.types import Declaration
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId

@@ -17,12 +17,12 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.mvcc.auth import MONITOR, Token, UsersTable, change_users
 from kvorum.mvcc.changes import are_same_users, lasting_users
 from kvorum.mvcc.commands import AddRole, AddUser, Change, GrantRole, Mode, SetMode, SetPassword
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.users import USERS, UsersBlock
+from kvorum.mvcc.users.auth import MONITOR, Token, UsersTable, change_users
+from kvorum.mvcc.users.user_table import USERS, UsersBlock
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Passwords
 from kvorum.raft.types import EntryId, Index

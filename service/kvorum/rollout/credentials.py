@@ -16,7 +16,7 @@ import msgspec
 from cryptography import x509
 from msgspec import Struct
 
-from kvorum.mvcc.auth import ROOT
+from kvorum.mvcc.users.auth import ROOT
 from kvorum.settings.credentials import JOBS, PROMETHEUS
 from kvorum.transport.hello import WITHOUT_SECRET
 from kvorum.util.reporting import ToolError

@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Final
 
 from kvorum.errors import InvalidRequest, StartError
-from kvorum.mvcc.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access, GrantPermission, Permission
 from kvorum.mvcc.types import prefix_range
+from kvorum.mvcc.users.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.net.tls.certificates import Credentials, Files, load
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.security import check_password, check_user_name

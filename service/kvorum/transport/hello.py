@@ -13,7 +13,7 @@ from msgspec import Struct, convert
 from msgspec.structs import astuple
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.integrity.divergence import EntryDigest
 from kvorum.raft.types import EntryId, Index, NodeId, Term

@@ -17,7 +17,7 @@ The functions decide, and ``ProcessRules`` passes facts and results between them
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.mvcc.members import MemberProgress
+from kvorum.mvcc.types import MemberProgress
 from kvorum.node.integrity.divergence import (
     Comparison,
     OwnHistory,

@@ -10,8 +10,6 @@ from random import Random
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.attribution import prefix_of
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -50,7 +48,8 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.mvcc.types import implicit_lease_id, prefix_range
+from kvorum.mvcc.history.attribution import prefix_of
+from kvorum.mvcc.types import Label, implicit_lease_id, prefix_range
 from tests.compat.released.kept import compress
 from tests.compat.released.state_hashes import hashes_of
 from tests.faults.mutants import twin_kit

@@ -1,6 +1,6 @@
 """Mutants of changesets, reverts and fingerprints, each with the check that must detect it."""
 
-from kvorum.mvcc import fingerprints
+from kvorum.mvcc.requests import fingerprints
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.kv import revert_rules, reverts
 from tests.faults.mutants.mutant import Edit, Mutant

@@ -2,11 +2,11 @@
 
 from kvorum.mvcc import apply
 from kvorum.mvcc.apply import Writes
-from kvorum.mvcc.leases import Leases
-from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.quota import Quota
+from kvorum.mvcc.keys.store import StoreReads
+from kvorum.mvcc.leases.live_leases import Leases
+from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.space.quota import Quota
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import StoreReads
 from kvorum.node.consensus.log_time import EmptyBatches, LogTime
 from kvorum.node.kv import locks, txn_results
 from kvorum.node.kv.locks import LockService

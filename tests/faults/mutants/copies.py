@@ -1,6 +1,6 @@
 """Mutants of the detection of clones and old disk images, and of automatic repairs."""
 
-from kvorum.mvcc import members
+from kvorum.mvcc.cluster import members
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
 from kvorum.node.integrity import divergence, quarantine_rules

@@ -4,7 +4,11 @@ from types import ModuleType
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.tables import leases, members, outcomes, store, users
+from kvorum.mvcc.cluster import member_table
+from kvorum.mvcc.keys import store_table
+from kvorum.mvcc.leases import lease_table
+from kvorum.mvcc.requests import outcome_table
+from kvorum.mvcc.users import user_table
 from kvorum.node.consensus import snapshots
 from kvorum.node.integrity.scrub import DiskScrub, MemoryScrub
 from kvorum.storage.scrub import StoredFiles
@@ -38,12 +42,12 @@ def _unverified(part: str, table: ModuleType, function: str) -> Mutant:
 
 
 CORRUPTION = (
-    _unverified("records", store, "verified_records"),
-    _unverified("history", store, "verified_events"),
-    _unverified("leases", leases, "verified_leases"),
-    _unverified("outcomes", outcomes, "verified_outcomes"),
-    _unverified("users", users, "verified_users"),
-    _unverified("members", members, "_verified"),
+    _unverified("records", store_table, "verified_records"),
+    _unverified("history", store_table, "verified_events"),
+    _unverified("leases", lease_table, "verified_leases"),
+    _unverified("outcomes", outcome_table, "verified_outcomes"),
+    _unverified("users", user_table, "verified_users"),
+    _unverified("members", member_table, "_verified"),
     _mutant(
         "memory-not-scrubbed",
         "only snapshots and backups verify the data",

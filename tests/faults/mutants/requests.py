@@ -1,10 +1,10 @@
 """Mutants of the write and read paths of a node, and of their cleanup."""
 
 from kvorum.mvcc import snapshot
-from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.keys.store import Store
+from kvorum.mvcc.requests.outcome_table import OUTCOMES
+from kvorum.mvcc.requests.outcomes import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import Store
-from kvorum.mvcc.tables.outcomes import OUTCOMES
 from kvorum.node.consensus.applier import Applier
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.linearizable import LinearizableReads

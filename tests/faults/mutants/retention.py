@@ -1,12 +1,12 @@
 """Mutants of times, authors and retained histories, each with the check that must detect it."""
 
-from kvorum.mvcc.attribution import Attributions
-from kvorum.mvcc.folder_histories import FolderHistories
-from kvorum.mvcc.history_sources import TableSource
-from kvorum.mvcc.retention import Retention
-from kvorum.mvcc.retention_table import RetentionTable
+from kvorum.mvcc.history import retention_table
+from kvorum.mvcc.history.attribution import Attributions
+from kvorum.mvcc.history.folder_histories import FolderHistories
+from kvorum.mvcc.history.history_sources import TableSource
+from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.retention import Retention
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables import retention
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
@@ -53,7 +53,9 @@ RETENTION_VERDICTS = (
         _mutant(
             "forget-spares-the-window",
             "erasing a key leaves its values in the store's history",
-            Edit(type(retention.RETENTION), "execute", "store.compact(store.revision)", "pass"),
+            Edit(
+                type(retention_table.RETENTION), "execute", "store.compact(store.revision)", "pass"
+            ),
         ),
         "was not forgotten",
     ),
@@ -85,7 +87,9 @@ RETENTION_VERDICTS = (
         _mutant(
             "backup-without-histories",
             "a backup has the declarations, but not their rows",
-            Edit(type(retention.RETENTION), "for_backup", "state.level >= TEAMS_LEVEL", "False"),
+            Edit(
+                type(retention_table.RETENTION), "for_backup", "state.level >= TEAMS_LEVEL", "False"
+            ),
         ),
         "a backup declares",
     ),

@@ -1,7 +1,7 @@
 """Mutants of the reserve of a full store, and of the quotas of prefixes."""
 
-from kvorum.mvcc.quota import Quota
-from kvorum.mvcc.reserve import Reserve
+from kvorum.mvcc.space.quota import Quota
+from kvorum.mvcc.space.reserve import Reserve
 from tests.faults.mutants.mutant import Edit, Mutant
 
 SPACE = (

@@ -21,8 +21,8 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import TEAMS_LEVEL, encode_level
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Exceeded
 from kvorum.raft.types import Entry, EntryKind, Index, Term

@@ -6,7 +6,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from kvorum.etcd import keep_alive
-from kvorum.mvcc.tables import outcomes
+from kvorum.mvcc.requests import outcome_table
 from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.leader import Freshness
 from kvorum.node.consensus.log_time import ApplyGrace
@@ -96,6 +96,6 @@ TIMING = (
         "results-not-in-snapshots",
         "a snapshot omits the typed results of outcomes",
         ("values",),
-        (Edit(outcomes, "_outcome_block", "[outcome.result for", "[None for"),),
+        (Edit(outcome_table, "_outcome_block", "[outcome.result for", "[None for"),),
     ),
 )

@@ -5,12 +5,14 @@ from kvorum.etcd.concurrency import Candidates
 from kvorum.etcd.kv import KeyValues
 from kvorum.etcd.leader import _RetryingCall
 from kvorum.etcd.watch import ClientWatch
-from kvorum.mvcc import auth, json_compare, results
 from kvorum.mvcc.apply import PlainPuts
 from kvorum.mvcc.changes import Replay
-from kvorum.mvcc.etcd_txn import Decision
+from kvorum.mvcc.keys import json_compare
+from kvorum.mvcc.keys.etcd_txn import Decision
+from kvorum.mvcc.keys.store import Listing
+from kvorum.mvcc.requests import results
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import Listing
+from kvorum.mvcc.users import auth
 from kvorum.node.consensus.membership import MembershipChanges
 from kvorum.restore import load
 from kvorum.transport.members import KnownMembers

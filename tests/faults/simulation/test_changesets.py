@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL
-from kvorum.mvcc.retention import Retention as Tables
+from kvorum.mvcc.history.retention import Retention as Tables
 from kvorum.node.kv.revert_rules import RevertAction
 from tests.faults.mutants.workload_kits import CLUSTER, WORKLOAD_KITS
 from tests.simulator.sim_faults import FaultOptions
@@ -18,7 +18,7 @@ from tests.support.compiled import skip_if_compiled
 
 
 def test_retained_histories_survive_the_upgrade(monkeypatch: pytest.MonkeyPatch) -> None:
-    skip_if_compiled("kvorum.mvcc.retention")
+    skip_if_compiled("kvorum.mvcc.history.retention")
     start_changesets, table_counts = Tables.start_changesets, []
 
     def counting(tables: Tables, revision: int) -> None:

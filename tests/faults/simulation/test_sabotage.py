@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from kvorum.mvcc import state_machine
-from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.requests.outcomes import OutcomeTable
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.kv.reads import ReadService
 from kvorum.node.types import KeyQuery, ReadResult

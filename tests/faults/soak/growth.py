@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Sequence
 
-from kvorum.mvcc.tables.interface import BLOCK_ITEMS
+from kvorum.mvcc.table import BLOCK_ITEMS
 from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES
 from tests.faults.soak.node import BLOCKS, SNAPSHOT_ROWS
 

@@ -18,8 +18,8 @@ from types import FrameType, FunctionType, MethodType
 from typing import Any
 
 from kvorum.cli.main import main
-from kvorum.mvcc.leases import Leases
-from kvorum.mvcc.tables.store_blocks import RowKind
+from kvorum.mvcc.keys.store_blocks import RowKind
+from kvorum.mvcc.leases.live_leases import Leases
 from kvorum.node.status.load.accounts import SOURCES_MAX, TopK
 from kvorum.node.status.load.exchange import LoadExchange
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import httpx
 
-from kvorum.mvcc.json_compare import NESTING_MAX
+from kvorum.mvcc.keys.json_compare import NESTING_MAX
 from kvorum.schemas.space import charge
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_file, upload

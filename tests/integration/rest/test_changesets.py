@@ -6,9 +6,9 @@ from urllib.parse import quote
 import pytest
 
 from kvorum.errors import Compacted, InvalidRequest, RequestIdReused
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL
+from kvorum.mvcc.types import Label
 from kvorum.node.api import RevertPosition
 from tests.support.node.node_cluster import cluster_of
 from tests.support.rest.asgi import Reply

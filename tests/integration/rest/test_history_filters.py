@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.mvcc import history_sources
+from kvorum.mvcc.history import history_sources
 from tests.support.rest.secured_api import Api, api_of
 from tests.support.virtual_time import in_virtual_time
 

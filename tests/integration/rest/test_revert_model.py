@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from kvorum.mvcc import pins
+from kvorum.mvcc.history import pins
 from kvorum.node.kv import revert_rules
 from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.rest.asgi import Reply

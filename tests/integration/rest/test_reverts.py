@@ -7,8 +7,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from kvorum.mvcc import pins
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     Access,
     DeleteOp,
@@ -17,7 +15,8 @@ from kvorum.mvcc.commands import (
     PutOp,
     WriteOp,
 )
-from kvorum.mvcc.types import EVERYTHING, prefix_range
+from kvorum.mvcc.history import pins
+from kvorum.mvcc.types import EVERYTHING, Label, prefix_range
 from kvorum.node.kv import held_changesets, reverts
 from tests.support.node.node_cluster import cluster_of
 from tests.support.rest.secured_api import Api, api_of

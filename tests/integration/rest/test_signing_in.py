@@ -13,8 +13,8 @@ from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Overloaded, Unauthenticated
-from kvorum.mvcc.auth import Role, User
 from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.users.auth import Role, User
 from kvorum.node import authenticator
 from kvorum.node.auth import admin, login_limits
 from kvorum.node.auth.login import Caller

@@ -21,11 +21,10 @@ from kvorum.errors import (
     Rejected,
     RequestIdReused,
 )
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DeleteOp, PutOp, WriteOp
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL
-from kvorum.mvcc.net_changes import NetChanges
-from kvorum.mvcc.types import Outcome, Record, Status
+from kvorum.mvcc.history.net_changes import NetChanges
+from kvorum.mvcc.types import Label, Outcome, Record, Status
 from kvorum.node.service import KvService
 from kvorum.node.types import ATTEMPT
 from tests.simulator.history import WrongAnswer

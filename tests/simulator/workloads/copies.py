@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import NodeId
 from kvorum.transport.hello import Hello

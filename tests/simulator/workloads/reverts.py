@@ -15,10 +15,9 @@ from functools import partial
 from typing import cast
 
 from kvorum.errors import Compacted, InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Access, DeleteOp, PutOp, WriteOp
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.types import KeyRange, Outcome
+from kvorum.mvcc.types import KeyRange, Label, Outcome
 from kvorum.node.access import Permissions
 from kvorum.node.kv.revert_rules import RevertAction, RevertPosition
 from kvorum.node.kv.reverts import RevertPage, Reverts

@@ -1,7 +1,7 @@
 """The workload of commands that interpret values: counters and comparisons of JSON."""
 
 from kvorum.mvcc.commands import Compare, CompareAndSet, Field, PutOp, Relation
-from kvorum.mvcc.results import incremented_value
+from kvorum.mvcc.requests.results import incremented_value
 from kvorum.mvcc.types import Outcome
 from tests.simulator.history import WrongAnswer
 from tests.simulator.oracle import Oracle

@@ -4,7 +4,6 @@ from contextlib import closing
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.commands import (
     AddUser,
     ChangeUsers,
@@ -17,7 +16,8 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import RETENTION_LEVEL
-from kvorum.mvcc.history_sources import PageLimits, PastEvent
+from kvorum.mvcc.history.attribution import prefix_of
+from kvorum.mvcc.history.history_sources import PageLimits, PastEvent
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds

@@ -6,7 +6,6 @@ from unittest.mock import patch
 
 from hypothesis import strategies as st
 
-from kvorum.mvcc import leases, store
 from kvorum.mvcc.commands import (
     FIRST_ATTEMPT,
     UNSTAMPED,
@@ -29,6 +28,8 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.keys import store
+from kvorum.mvcc.leases import live_leases
 from kvorum.mvcc.thresholds import Thresholds
 from tests.support.compiled import skip_if_compiled
 from tests.support.mvcc.mvcc_model import Limits
@@ -46,7 +47,7 @@ SMALL = Thresholds(
 def small_limits() -> Iterator[None]:
     """Lower the state machine's limits to ``LIMITS`` and its size thresholds to two."""
     with ExitStack() as stack:
-        for module, name, value in ((store, "THRESHOLDS", SMALL), (leases, "_FEW_KEYS", 2)):
+        for module, name, value in ((store, "THRESHOLDS", SMALL), (live_leases, "_FEW_KEYS", 2)):
             skip_if_compiled(module.__name__)
             stack.enter_context(patch.object(module, name, value))
         yield

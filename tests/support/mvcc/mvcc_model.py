@@ -33,7 +33,7 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.event_history import EVENT_BYTES
+from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.types import Event, Outcome, Record, Status
 from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES
 

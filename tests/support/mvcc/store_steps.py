@@ -7,7 +7,7 @@ from hypothesis.strategies import SearchStrategy
 from msgspec import Struct
 
 from kvorum.mvcc.commands import PutOp
-from kvorum.mvcc.store import Store
+from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import Record
 
 

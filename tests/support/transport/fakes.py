@@ -1,7 +1,7 @@
 """A fake of the node state that a transport reads."""
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.node.integrity.divergence import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter

@@ -27,7 +27,7 @@ from kvorum.client.request import json_text
 from kvorum.client.txn import key
 from kvorum.client.typed_settings.fields import Fields
 from kvorum.client.values import decode
-from kvorum.mvcc.json_compare import json_less
+from kvorum.mvcc.keys.json_compare import json_less
 from tests.support.client.scripted import (
     Log,
     entered,

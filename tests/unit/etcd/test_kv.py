@@ -150,7 +150,7 @@ async def test_a_read_without_a_leader(node: FakeService, client: Client) -> Non
 async def test_keys_of_the_past_are_counted_in_slices(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.mvcc.store.COUNTED_AT_ONCE", 3)
+    monkeypatch.setattr("kvorum.mvcc.keys.store.COUNTED_AT_ONCE", 3)
     for number in range(12):
         key = b"%d" % (number % 5)
         node.append(Put(f"p{number}", key, b"1"))

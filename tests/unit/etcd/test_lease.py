@@ -10,7 +10,7 @@ from kvorum.etcd.convert import lease_number
 from kvorum.etcd.lease import LEASES_PER_SLICE, LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put
-from kvorum.mvcc.leases import NEWEST_MAX
+from kvorum.mvcc.leases.live_leases import NEWEST_MAX
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.types import LeaseView
 from tests.support.etcd.fake_calls import FakeStreamCall, ask

@@ -21,8 +21,8 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import Store
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Event, Outcome, Record, Status
 

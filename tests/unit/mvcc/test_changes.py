@@ -7,7 +7,6 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.changes import (
     END,
     UNKNOWN_TTL_MS,
@@ -42,11 +41,12 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.commands import encode_batch as encode_entry
-from kvorum.mvcc.event_history import NOT_HELD
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.history.attribution import prefix_of
+from kvorum.mvcc.history.event_history import NOT_HELD
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.declarations import DECLARATIONS
-from kvorum.mvcc.tables.interface import BLOCK_ITEMS
+from kvorum.mvcc.table import BLOCK_ITEMS
 from tests.support.mvcc.frozen_blocks import copy_of
 
 UNLIMITED = 1 << 64

@@ -21,13 +21,13 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.keys.store import SHARDS
+from kvorum.mvcc.keys.store_blocks import EventBlock, RecordBlock
 from kvorum.mvcc.snapshot import decode_block
+from kvorum.mvcc.space.fullness_tables import AlarmBlock
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import SHARDS
-from kvorum.mvcc.tables.fullness import AlarmBlock
-from kvorum.mvcc.tables.interface import BLOCK_BYTES, BLOCK_ITEMS
-from kvorum.mvcc.tables.store_blocks import EventBlock, RecordBlock
-from kvorum.mvcc.tables.users import UsersBlock
+from kvorum.mvcc.table import BLOCK_BYTES, BLOCK_ITEMS
+from kvorum.mvcc.users.user_table import UsersBlock
 from tests.support.mvcc.frozen_blocks import blocks_of, restored
 
 STAMP = Stamp(5_000, 10_000, 60, 10_000, 60, 1 << 30)

@@ -21,7 +21,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.event_history import SWEEP_EVENTS
+from kvorum.mvcc.history.event_history import SWEEP_EVENTS
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome, Record, Status
 

@@ -9,7 +9,7 @@ from kvorum.errors import StateDamaged
 from kvorum.mvcc.commands import Delete, Introduce, Put
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.interface import BLOCK_ITEMS
+from kvorum.mvcc.table import BLOCK_ITEMS
 from tests.simulator.memory_faults import FLIPS, flip_value
 from tests.unit.mvcc.users_bench import ROOT, UsersBench
 

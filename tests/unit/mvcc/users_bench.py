@@ -1,6 +1,5 @@
 """A state machine for testing user changes, with one log entry per change."""
 
-from kvorum.mvcc.auth import AuthReason, UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -20,6 +19,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
+from kvorum.mvcc.users.auth import AuthReason, UsersTable
 from tests.support.mvcc import frozen_blocks
 
 ALL = KeyRange(b"", None)

@@ -2,7 +2,6 @@
 
 import pytest
 
-from kvorum.mvcc.auth import Role
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     AddRole,
@@ -34,6 +33,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.users.auth import Role
 from kvorum.node.access import HEAVY, weight_of
 from tests.unit.mvcc.users_bench import READ_A, UsersBench
 

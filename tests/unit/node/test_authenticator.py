@@ -2,9 +2,9 @@
 
 import pytest
 
-from kvorum.mvcc.auth import LOGINS_MAX, change_users
 from kvorum.mvcc.commands import AddToken, AddUser
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.users.auth import LOGINS_MAX, change_users
 from kvorum.node.authenticator import (
     CLIENT_RETENTION_S,
     CLIENTS_MAX,

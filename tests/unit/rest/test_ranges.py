@@ -659,7 +659,7 @@ async def test_a_search_can_ignore_case(app: ASGIApp) -> None:
 async def test_a_search_examines_a_limited_number_of_keys_per_page(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 3)
+    monkeypatch.setattr("kvorum.mvcc.keys.store.PASSED_OVER_MAX", 3)
     await fill(app, *(f"k{number}" for number in range(9)), "x")
     found = [page async for page in pages(app, b"?contains=x")]
     assert [len(page["items"]) for page in found] == [0, 0, 1]

@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.cluster.members import CLUSTER
 from kvorum.mvcc.commands import Introduce, Mode, Put, encode_batch, encode_command
-from kvorum.mvcc.members import CLUSTER
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.snapshots import load_state
 from kvorum.raft.membership import Membership

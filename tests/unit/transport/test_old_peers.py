@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.raft.types import ORIGIN, EntryId
 from kvorum.transport.hello import RejectionKind
 from tests.support.transport.parties import (

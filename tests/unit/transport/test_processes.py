@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.node.restrictions import ALLOWED, Cause
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import EntryId

@@ -10,9 +10,9 @@ from kvorum.cli.output import counted, json_line, printable, shortened
 from kvorum.cli.parsers.node import WalDumpArguments
 from kvorum.cli.stdio import Console, Exit
 from kvorum.errors import DataDirectoryError
-from kvorum.mvcc.auth import described
 from kvorum.mvcc.commands import ChangeUsers, Command, InChangeset, decode_batch
 from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.users.auth import described
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState
 from kvorum.storage.fs import FileSystem, OsFileSystem

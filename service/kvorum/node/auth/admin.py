@@ -22,17 +22,6 @@ from kvorum.errors import (
     TooLarge,
     UserChangeRefused,
 )
-from kvorum.mvcc.auth import (
-    FIXED_ROLES,
-    MONITOR,
-    ROOT,
-    AuthReason,
-    Role,
-    Token,
-    User,
-    UsersTable,
-    limit_text,
-)
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -57,6 +46,17 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
+from kvorum.mvcc.users.auth import (
+    FIXED_ROLES,
+    MONITOR,
+    ROOT,
+    AuthReason,
+    Role,
+    Token,
+    User,
+    UsersTable,
+    limit_text,
+)
 from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
 from kvorum.node.auth.seal import UsersSeal, outlasts_restore

@@ -26,8 +26,8 @@ from itertools import islice
 from math import ceil, inf
 from typing import Final, NamedTuple
 
-from kvorum.mvcc.auth import Token, UsersTable
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.users.auth import Token, UsersTable
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.token_usage import USAGE_INTERVAL_S

@@ -31,9 +31,9 @@ from argon2.exceptions import VerificationError
 from msgspec import Struct
 
 from kvorum.errors import PasswordsWait, Unauthenticated
-from kvorum.mvcc.auth import BCRYPT_PREFIX, User
 from kvorum.mvcc.commands import RehashPassword
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.users.auth import BCRYPT_PREFIX, User
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.login_limits import LoginQueue, LoginThrottle, network_of
 from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, invalid_token

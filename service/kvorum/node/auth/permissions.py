@@ -16,8 +16,6 @@ from kvorum.errors import (
     Rejected,
     Unauthenticated,
 )
-from kvorum.mvcc.attribution import prefix_of
-from kvorum.mvcc.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, Counters, User, UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddToken,
@@ -53,8 +51,10 @@ from kvorum.mvcc.commands import (
     Txn,
     parts_of,
 )
+from kvorum.mvcc.history.attribution import prefix_of
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Lease, Record, prefix_range, single_key
+from kvorum.mvcc.users.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, Counters, User, UsersTable
 from kvorum.node.access import Need, Permissions, limits_action, needs_of
 from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from typing import Final
 
 from kvorum.errors import OutcomeUnknown, Rejected
-from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import AddToken, Change, RevokeTokens
+from kvorum.mvcc.users.auth import UsersTable
 
 _REASON: Final = "a restore is replacing this cluster's data"
 _ADVICE: Final = "repeat the change of users, roles or tokens when it has ended"

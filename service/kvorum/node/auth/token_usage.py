@@ -5,9 +5,9 @@ from itertools import islice
 from math import inf
 from typing import Final
 
-from kvorum.mvcc.auth import LOGINS_MAX, Token
 from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.users.auth import LOGINS_MAX, Token
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites

@@ -1,8 +1,8 @@
 """Records what a member's data directory knows in the log: its id, its name and its origin."""
 
+from kvorum.mvcc.cluster.members import restore_record_id
 from kvorum.mvcc.commands import Advertise, Introduce
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
-from kvorum.mvcc.members import restore_record_id
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from hashlib import sha256
 from typing import Final
 
+from kvorum.mvcc.cluster.members import CLUSTER
 from kvorum.mvcc.commands import Begin, Introduce, Mode
 from kvorum.mvcc.format_level import BEGIN_LEVEL, CLUSTER_UID_LEVEL
-from kvorum.mvcc.members import CLUSTER
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals

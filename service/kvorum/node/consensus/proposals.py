@@ -36,7 +36,7 @@ from kvorum.errors import (
     Stopped,
 )
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
-from kvorum.mvcc.fingerprints import are_different
+from kvorum.mvcc.requests.fingerprints import are_different
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of

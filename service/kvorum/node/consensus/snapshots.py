@@ -26,8 +26,8 @@ from msgspec import Struct
 
 from kvorum.errors import Rejected, SnapshotDamaged, StateDamaged, Stopped
 from kvorum.mvcc.changes import encode_batch
-from kvorum.mvcc.event_history import NOT_HELD
 from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.history.event_history import NOT_HELD
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine

@@ -3,7 +3,7 @@
 Raft assumes that no disk goes back in time. If one does, two members can disagree in two ways:
 
 - One *lacks progress*: a record shows that its member acknowledged more than its data holds
-  (:mod:`kvorum.mvcc.members`). Its data is an old copy, and has nothing that is needed.
+  (:mod:`kvorum.mvcc.cluster.members`). Its data is an old copy, and has nothing that is needed.
 - They have *forked*: each has committed entries that the other lacks. Neither's data is useless.
 
 A fork shows in a committed entry that differs, in cluster UIDs that differ, or in records that
@@ -23,7 +23,8 @@ from zlib import crc32
 
 from msgspec import Struct
 
-from kvorum.mvcc.members import MemberProgress, Position, find_lost_progress
+from kvorum.mvcc.cluster.members import find_lost_progress
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.raft.view import LogView
 

@@ -1,6 +1,6 @@
 """Records the progress of members, and checks this node against the records about itself.
 
-:mod:`kvorum.mvcc.members` explains what a record proves. The leader observes what each
+:mod:`kvorum.mvcc.cluster.members` explains what a record proves. The leader observes what each
 member's process acknowledges, and writes that to the log about once a second, so that later leaders
 know it too. Nodes present their records about each other in every handshake. If one cannot
 account for a record, the two exchange no Raft message (:mod:`.divergence`).
@@ -15,9 +15,10 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
+from kvorum.mvcc.cluster.members import find_lost_progress, merge_progress
 from kvorum.mvcc.commands import Command, RecordProgress
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
-from kvorum.mvcc.members import MemberProgress, Position, find_lost_progress, merge_progress
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.node.consensus.context import NodeContext, commands_about
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites

@@ -2,7 +2,7 @@
 
 Three tasks run beside the driver:
 
-* ``MemoryScrub`` recomputes the state hash from the data (:mod:`kvorum.mvcc.tables`).
+* ``MemoryScrub`` recomputes the state hash from the data (:mod:`kvorum.mvcc.catalog`).
 * ``DiskScrub`` rereads the snapshots and the log, and compares the log with its copy in memory.
 * ``Scrubber`` checks every second that the data directory is still the one that the node opened,
   and that the newest snapshot exists.

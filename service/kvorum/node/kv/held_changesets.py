@@ -7,7 +7,7 @@ history has the same changes, so the cache cannot outgrow the history, or show w
 from asyncio import Lock, sleep
 from typing import Final
 
-from kvorum.mvcc.net_changes import NetChanges, last_revision_of, read_net_changes
+from kvorum.mvcc.history.net_changes import NetChanges, last_revision_of, read_net_changes
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.kv.revert_rules import has_several_pages
 from kvorum.node.ports import Clock

@@ -17,12 +17,11 @@ from math import inf
 from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.history_sources import ChangesPage, HistorySource, PageLimits, PastEvent
-from kvorum.mvcc.retention_table import RetentionTable
+from kvorum.mvcc.history.history_sources import ChangesPage, HistorySource, PageLimits, PastEvent
+from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.keys.store import check_readable
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import check_readable
-from kvorum.mvcc.types import Attribution, Change, KeyRange, StartReason, single_key
+from kvorum.mvcc.types import Attribution, Change, KeyRange, Label, StartReason, single_key
 from kvorum.node.kv.history_search import ChangesetList, Search
 from kvorum.node.options import RANGE_BYTES_MAX
 from kvorum.node.ports import Clock

@@ -18,8 +18,8 @@ from collections.abc import Callable, Generator, Iterator
 from itertools import takewhile
 from typing import Final
 
-from kvorum.mvcc import history_sources
-from kvorum.mvcc.history_sources import HistorySource, PageLimits, PastEvent
+from kvorum.mvcc.history import history_sources
+from kvorum.mvcc.history.history_sources import HistorySource, PageLimits, PastEvent
 from kvorum.mvcc.types import AuthorKind, Event
 from kvorum.node.types import ChangesetsPosition, HistoryFilter, Totals, Walk
 

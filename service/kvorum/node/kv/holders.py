@@ -18,10 +18,9 @@ from urllib.parse import quote, unquote
 import msgspec
 from msgspec import Raw, Struct
 
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import Compare, DeleteOp, Field, Relation
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, Outcome, prefix_range
+from kvorum.mvcc.types import KeyRange, Label, Outcome, prefix_range
 from kvorum.node.kv.locks import WaitQueue, WaitQueues
 from kvorum.node.kv.writes import ReadWriteService
 from kvorum.schemas.holders import PREVIEW_CHARACTERS, WAITERS_MAX, Acquisition, HeldQueue, Kind

@@ -2,9 +2,13 @@
 
 from kvorum.errors import Conflict, InvalidRequest, QuotaNotFound
 from kvorum.mvcc.commands import QuotaCommand, SetQuota
-from kvorum.mvcc.declarations import DeclaredPrefix
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.tables.declarations import DECLARATIONS, QUOTA_MISSING_MESSAGE, QUOTAS_FULL_MESSAGE
+from kvorum.mvcc.space.declaration_table import (
+    DECLARATIONS,
+    QUOTA_MISSING_MESSAGE,
+    QUOTAS_FULL_MESSAGE,
+)
+from kvorum.mvcc.space.declarations import DeclaredPrefix
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.access import Permissions, limits_action
 from kvorum.node.consensus.context import NodeContext

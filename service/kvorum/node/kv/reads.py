@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from kvorum.errors import Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
 from kvorum.mvcc.commands import Access
-from kvorum.mvcc.history_sources import EXAMINED_MAX
-from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
+from kvorum.mvcc.history.history_sources import EXAMINED_MAX
+from kvorum.mvcc.keys.store import PASSED_OVER_MAX, StoreReads
 from kvorum.mvcc.types import (
     EVERYTHING,
     INTERNAL_KEY_MESSAGE,
@@ -420,7 +420,7 @@ class ReadService:
     ) -> Future[LevelRead]:
         """List the keys and folders directly below ``prefix``, from ``start`` on.
 
-        See :meth:`kvorum.mvcc.store.StoreReads.level`.
+        See :meth:`kvorum.mvcc.keys.store.StoreReads.level`.
         """
         query = DirectoryQuery(
             request_id, prefix, delimiter, start, limit, value_bytes_max, stale=stale

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc.history_sources import PageLimits
+from kvorum.mvcc.history.history_sources import PageLimits
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import AuthorKind, KeyRange, Record, prefix_range, single_key
 from kvorum.schemas.verdicts import ListedChangeset, is_record

@@ -20,7 +20,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.mvcc.net_changes import Absence, NetChange
+from kvorum.mvcc.history.net_changes import Absence, NetChange
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Record
 from kvorum.node.options import TXN_OPS_MAX

@@ -8,14 +8,14 @@ from msgspec.structs import replace
 from kvorum.errors import Full
 from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.net_changes import NetChange
-from kvorum.mvcc.reserve import Reserve
+from kvorum.mvcc.history.net_changes import NetChange
+from kvorum.mvcc.keys.store_table import STORE
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
+from kvorum.mvcc.space.fullness_tables import FULLNESS
+from kvorum.mvcc.space.reserve import Reserve
+from kvorum.mvcc.space.usage import charge_of
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.declarations import DECLARATIONS
-from kvorum.mvcc.tables.fullness import FULLNESS
-from kvorum.mvcc.tables.store import STORE
 from kvorum.mvcc.types import Consumer, Exceeded
-from kvorum.mvcc.usage import charge_of
 from kvorum.schemas.space import Limit, is_relieved, reserve_bytes
 
 
@@ -58,7 +58,7 @@ class RevertSpace:
             raise Full(self._exceeded.describe())
 
     def _admit_to_store(self, step: Counter[Consumer]) -> Exceeded | None:
-        """Return the limit that rejects a step, as :mod:`kvorum.mvcc.quota` will decide."""
+        """Return the limit that rejects a step, as :mod:`kvorum.mvcc.space.quota` will decide."""
         if step.total() <= 0:
             return None
         machine, earlier_bytes = self._machine, self._by_folder.total()

@@ -10,8 +10,8 @@ race therefore takes a key out of the page, and no client can starve the revert.
 comes from a preview has the preview's revision from the start, so what that has kept stays kept.
 
 The first request checks every key. If there are several pages, it then pins the changeset
-(:mod:`kvorum.mvcc.pins`), because the revert's own writes can push it out of the history. Any node
-can continue from a position, or start over.
+(:mod:`kvorum.mvcc.history.pins`), because the revert's own writes can push it out of the history.
+Any node can continue from a position, or start over.
 """
 
 import logging
@@ -29,7 +29,6 @@ from kvorum.errors import (
     PermissionDenied,
     Rejected,
 )
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     Access,
     Compare,
@@ -41,18 +40,25 @@ from kvorum.mvcc.commands import (
     WriteOp,
 )
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.net_changes import Absence, NetChange, NetChanges, absence_of, last_revision_of
-from kvorum.mvcc.pins import PIN_MS, size_of
+from kvorum.mvcc.history.net_changes import (
+    Absence,
+    NetChange,
+    NetChanges,
+    absence_of,
+    last_revision_of,
+)
+from kvorum.mvcc.history.pins import PIN_MS, size_of
+from kvorum.mvcc.space.usage import charge_of
 from kvorum.mvcc.types import (
     Attribution,
     AuthorKind,
+    Label,
     Outcome,
     Record,
     Status,
     is_implicit,
     single_key,
 )
-from kvorum.mvcc.usage import charge_of
 from kvorum.node.access import Permissions
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.held_changesets import HeldChangesets

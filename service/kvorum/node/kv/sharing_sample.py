@@ -3,8 +3,8 @@
 from collections import Counter
 from collections.abc import Iterable
 
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv.history_reads import prefix_text
 from kvorum.node.kv.watches.watch import Watch

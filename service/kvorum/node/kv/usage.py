@@ -19,11 +19,11 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.errors import Overloaded
-from kvorum.mvcc.event_history import event_bytes
+from kvorum.mvcc.history.event_history import event_bytes
+from kvorum.mvcc.space.declaration_table import DECLARATIONS
+from kvorum.mvcc.space.usage import charge_of
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.tables.declarations import DECLARATIONS
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.mvcc.usage import charge_of
 
 STEP_ITEMS: Final = 256
 """The keys or events that one step examines."""

@@ -28,7 +28,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, TooLarge
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import (
     REPEATABLE,
     Begin,
@@ -62,9 +61,9 @@ from kvorum.mvcc.commands import (
     encode_command,
     parts_of,
 )
-from kvorum.mvcc.fingerprints import fingerprint_of, outline_of
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
-from kvorum.mvcc.types import Outcome, Record, Repeated
+from kvorum.mvcc.requests.fingerprints import fingerprint_of, outline_of
+from kvorum.mvcc.types import Label, Outcome, Record, Repeated
 from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
 from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.context import NodeContext
@@ -329,7 +328,8 @@ class ReadWriteService(ReadService):
 
         The request id must be newly generated unless ``may_repeat`` is set. The request's own
         ``after_index`` is ignored; see the module docstring. ``is_derived`` means that the request
-        depends on what this node has read, so a retry may differ (:mod:`kvorum.mvcc.fingerprints`).
+        depends on what this node has read, so a retry may differ
+        (:mod:`kvorum.mvcc.requests.fingerprints`).
 
         Raises ``InvalidRequest`` or ``Rejected`` if the write is not accepted. Later, the waiter
         can fail with ``Rejected`` (certainly not applied), ``OutcomeUnknown``, ``RequestIdReused``,

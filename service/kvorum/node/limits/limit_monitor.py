@@ -7,8 +7,8 @@ from itertools import islice
 from math import inf
 from typing import Final
 
-from kvorum.mvcc.event_history import EVENT_BYTES
-from kvorum.mvcc.store import StoreReads
+from kvorum.mvcc.history.event_history import EVENT_BYTES
+from kvorum.mvcc.keys.store import StoreReads
 from kvorum.mvcc.types import FULL_MESSAGE
 from kvorum.net.shared_limits import SharedLimit, top_prefix
 from kvorum.node.consensus.context import NodeContext

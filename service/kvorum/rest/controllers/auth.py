@@ -12,9 +12,9 @@ from msgspec.structs import asdict
 
 from kvorum.errors import InvalidRequest, PermissionDenied, Unauthenticated, UserChangeRefused
 from kvorum.mvcc import commands
-from kvorum.mvcc.auth import ROOT, AuthReason
 from kvorum.mvcc.commands import Access, Change, Mode, Permission
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
+from kvorum.mvcc.users.auth import ROOT, AuthReason
 from kvorum.net.asgi import encode_json
 from kvorum.node.api import (
     ROLES_PER_BATCH,

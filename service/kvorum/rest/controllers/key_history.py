@@ -10,8 +10,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.types import Attribution, AuthorKind, Event, KeyRange
+from kvorum.mvcc.types import Attribution, AuthorKind, Event, KeyRange, Label
 from kvorum.node.api import (
     RANGE_BYTES_MAX,
     Age,

@@ -13,13 +13,13 @@ from msgspec import UNSET, Raw, UnsetType
 
 from kvorum.errors import PermissionDenied, Rejected
 from kvorum.mvcc.apply import COUNTER_MAX, COUNTER_MIN
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation
-from kvorum.mvcc.results import incremented_value, with_result_in_message
+from kvorum.mvcc.requests.results import incremented_value, with_result_in_message
 from kvorum.mvcc.types import (
     READ_MISSING_MESSAGE,
     SUCCESS_MESSAGE,
     KeyRange,
+    Label,
     Outcome,
     Record,
     Status,

@@ -7,8 +7,7 @@ from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.types import Status
+from kvorum.mvcc.types import Label, Status
 from kvorum.net.asgi import EncodedResponse, encode_json
 from kvorum.node.api import KvService, LeaseView
 from kvorum.rest import schemas

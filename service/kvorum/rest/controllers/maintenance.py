@@ -11,8 +11,8 @@ from msgspec import UNSET, Raw, UnsetType
 
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc import commands
-from kvorum.mvcc.auth import OPERATOR, described
 from kvorum.mvcc.types import Status
+from kvorum.mvcc.users.auth import OPERATOR, described
 from kvorum.net.asgi import NO_STORE, Headers, encode_json
 from kvorum.node.api import Action, Backup, LogEntry
 from kvorum.rest import schemas

@@ -47,7 +47,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, KvorumError, StartError
-from kvorum.mvcc.auth import ROOT
+from kvorum.mvcc.users.auth import ROOT
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.raft.types import ORIGIN

@@ -15,14 +15,14 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.errors import KvorumError
-from kvorum.mvcc.auth import AuthChangeRejected, UsersTable
+from kvorum.mvcc.cluster.member_table import MEMBERS
+from kvorum.mvcc.cluster.members import ClusterRecords, Introductions
+from kvorum.mvcc.cluster.record_table import CLUSTER_RECORDS
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.members import ClusterRecords, Introductions
-from kvorum.mvcc.tables.cluster import CLUSTER_RECORDS
-from kvorum.mvcc.tables.interface import Contents
-from kvorum.mvcc.tables.members import MEMBERS
-from kvorum.mvcc.tables.users import USERS
+from kvorum.mvcc.table import Contents
 from kvorum.mvcc.types import Introduction
+from kvorum.mvcc.users.auth import AuthChangeRejected, UsersTable
+from kvorum.mvcc.users.user_table import USERS
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.checks import describe_declarations

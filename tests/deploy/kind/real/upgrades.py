@@ -5,8 +5,8 @@ from functools import cache
 
 import yaml
 
-from kvorum.mvcc.auth import MONITOR
 from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.mvcc.users.auth import MONITOR
 from tests.compat.released.kept import unpack_documents, unpack_program
 from tests.deploy.kind.real import cluster
 from tests.deploy.kind.real.cluster import STATE, create, get, kubectl, run_documented, wait_for

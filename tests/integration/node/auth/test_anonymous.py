@@ -6,9 +6,9 @@ import pytest
 
 from kvorum.errors import AnonymousDenied, Conflict, PermissionDenied, Unauthenticated, UnknownHost
 from kvorum.etcd.api import METHODS, Callers
-from kvorum.mvcc.auth import BACKUP, OPERATOR
 from kvorum.mvcc.commands import GrantRole, Mode, SetMode
 from kvorum.mvcc.types import Status
+from kvorum.mvcc.users.auth import BACKUP, OPERATOR
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.auth.login import Caller
 from kvorum.raft.membership import AddLearner

@@ -17,7 +17,6 @@ from kvorum.errors import (
     UserChangeRefused,
     WatchEnded,
 )
-from kvorum.mvcc.auth import MONITOR
 from kvorum.mvcc.commands import (
     AddRole,
     GrantRole,
@@ -28,6 +27,7 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import Outcome, Status, prefix_range, single_key
+from kvorum.mvcc.users.auth import MONITOR
 from kvorum.node.auth.login import Caller
 from kvorum.node.kv.txn_results import Get, Transaction
 from kvorum.node.service import KvService

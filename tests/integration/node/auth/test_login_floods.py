@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from kvorum.errors import Unauthenticated
-from kvorum.mvcc.auth import LOGINS_MAX, User
 from kvorum.mvcc.types import Status, prefix_range
+from kvorum.mvcc.users.auth import LOGINS_MAX, User
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.token_usage import ACTIVE_MS
 from tests.integration.node.users_bench import Bench, bench_of

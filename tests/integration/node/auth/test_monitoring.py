@@ -11,10 +11,10 @@ import pytest
 from kvorum.app.security import provide_users
 from kvorum.errors import Conflict
 from kvorum.etcd.gateway import EtcdHttp
-from kvorum.mvcc.auth import MONITOR
 from kvorum.mvcc.commands import Access, GrantRole, Mode, Permission, SetMode, SetRetention
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import prefix_range
+from kvorum.mvcc.users.auth import MONITOR
 from kvorum.node.auth.login import Passwords
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions

@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kvorum.errors import Conflict, Rejected
-from kvorum.mvcc.changesets import Label
 from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.mvcc.types import Label
 from tests.integration.node.clients import write
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -21,7 +21,7 @@ from kvorum.mvcc.commands import (
     Relation,
 )
 from kvorum.mvcc.format_level import WHOLE_LEASES_LEVEL
-from kvorum.mvcc.results import incremented_value
+from kvorum.mvcc.requests.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome, prefix_range

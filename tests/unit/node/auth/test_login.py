@@ -11,7 +11,6 @@ import pytest
 from argon2 import PasswordHasher
 
 from kvorum.errors import Overloaded, Unauthenticated
-from kvorum.mvcc.auth import change_users
 from kvorum.mvcc.commands import (
     AddToken,
     AddUser,
@@ -23,6 +22,7 @@ from kvorum.mvcc.commands import (
     decode_batch,
 )
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.users.auth import change_users
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth import login, login_limits
 from kvorum.node.auth.login import (

@@ -4,7 +4,7 @@ from itertools import product
 
 import pytest
 
-from kvorum.mvcc.members import MemberProgress, Position
+from kvorum.mvcc.types import MemberProgress, Position
 from kvorum.node.integrity.divergence import OwnHistory, PeerHistory, committed_entry, compare
 from tests.support.node.histories import log_of
 

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
-from kvorum.mvcc import history_sources
-from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL
-from kvorum.mvcc.history_sources import PageLimits, WindowSource
-from kvorum.mvcc.store import Store
+from kvorum.mvcc.history import history_sources
+from kvorum.mvcc.history.attribution import Attributions
+from kvorum.mvcc.history.history_sources import PageLimits, WindowSource
+from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import EVERYTHING, prefix_range
 from kvorum.node.types import Age, ChangesQuery, ChangesRead
 from tests.support.node.node_cluster import RunningNode, cluster_of

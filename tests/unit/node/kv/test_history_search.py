@@ -7,11 +7,10 @@ from random import Random
 
 import pytest
 
-from kvorum.mvcc import history_sources
-from kvorum.mvcc.attribution import Attributions
-from kvorum.mvcc.changesets import Label
-from kvorum.mvcc.history_sources import PageLimits, WindowSource
-from kvorum.mvcc.store import Store
+from kvorum.mvcc.history import history_sources
+from kvorum.mvcc.history.attribution import Attributions
+from kvorum.mvcc.history.history_sources import PageLimits, WindowSource
+from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import (
     ANONYMOUS,
     EVERYTHING,
@@ -19,6 +18,7 @@ from kvorum.mvcc.types import (
     AuthorKind,
     Event,
     KeyRange,
+    Label,
     prefix_range,
     single_key,
 )

@@ -166,7 +166,7 @@ async def test_skipping_many_foreign_keys_yields_to_the_loop() -> None:
 async def test_concurrent_writes_do_not_truncate_a_listing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 1)
+    monkeypatch.setattr("kvorum.mvcc.keys.store.PASSED_OVER_MAX", 1)
     keys = Keys(*(PREFIX + b"n%03d/l" % number for number in range(100)))
     listing = asyncio.create_task(claims_of(keys).names(limit=200))
     await asyncio.sleep(0)

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from kvorum.errors import Compacted, FutureRevision, Overloaded
-from kvorum.mvcc import store
 from kvorum.mvcc.commands import Compact, Delete, Put
+from kvorum.mvcc.keys import store
 from kvorum.mvcc.types import EVERYTHING, Record
 from kvorum.node.consensus import linearizable
 from kvorum.node.kv.reads import RecentReads

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from kvorum.errors import Full
 from kvorum.mvcc.commands import DeleteOp, Put, PutOp, SetQuota, Txn
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.space.usage import charge_of, charge_of_put
 from kvorum.mvcc.types import Status
-from kvorum.mvcc.usage import charge_of, charge_of_put
 from kvorum.node.kv.revert_space import RevertSpace
 from tests.support.mvcc.dated_log import DatedLog
 

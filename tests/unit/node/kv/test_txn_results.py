@@ -5,7 +5,6 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvorum.mvcc import store
 from kvorum.mvcc.commands import (
     Command,
     Compact,
@@ -18,8 +17,9 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.keys import store
+from kvorum.mvcc.keys.store import PASSED_OVER_MAX as LOOKED_AT_MAX
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import PASSED_OVER_MAX as LOOKED_AT_MAX
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range, single_key
 from kvorum.node.kv.txn_results import (
     ITEMS_PER_SLICE,

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Command, Compact, Delete, Put, SetRetention
-from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv import usage
 from kvorum.node.kv.usage import Usage, UsageReport, UsageScan

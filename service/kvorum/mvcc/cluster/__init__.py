@@ -1,0 +1,1 @@
+"""What the cluster records about itself and its members."""

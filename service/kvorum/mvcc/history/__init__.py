@@ -1,0 +1,1 @@
+"""The histories of the keys, with their authors and changesets."""

@@ -1,0 +1,466 @@
+"""The retained history of one declared prefix (format level 10).
+
+A table has a *start*, and one row for every change of its prefix after that revision. Limits,
+erasure and restores only move the start, so the table never has a hole.
+
+A row holds the record that its change replaced. The record that it wrote is held by the key's next
+row or, if there is none, by the store::
+
+    rows of one key     (7, None)   (9, "a")   (12, "b")      store: "c"
+    state at revision   6: absent   7, 8: "a"  9 to 11: "b"   from 12: "c"
+
+Each row also has the running totals of bytes and digests before it, so moving the start is cheap
+however much it discards. :meth:`RetentionTable.sweep` frees the memory later. Until then, dropped
+rows stay in the index, where no read at or after the start can find them.
+"""
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Iterator
+from itertools import chain, groupby
+from operator import attrgetter
+from typing import Final
+from zlib import crc32
+
+from msgspec import Struct, msgpack
+from msgspec.structs import replace
+
+from kvorum.mvcc.hashing import PRIME, combine, retained_digest
+from kvorum.mvcc.history.attribution import Attributions
+from kvorum.mvcc.history.changesets import (
+    UNLABELLED,
+    Labels,
+    LabelsView,
+    PartialChangesets,
+    PartialView,
+)
+from kvorum.mvcc.history.event_history import event_bytes
+from kvorum.mvcc.ordered import OrderedKeys
+from kvorum.mvcc.types import Attribution, Declaration, Event, KeyRange, Record, Start, StartReason
+
+CHUNK_ROWS: Final = 256
+
+_revision_of: Final = attrgetter("revision")
+_ordinal_of: Final = attrgetter("ordinal")
+_time_of: Final = attrgetter("time_ms")
+_size_before: Final = attrgetter("size_before")
+
+
+class RetainedChange(Struct, frozen=True, gc=False, order=True):
+    """A row of a table. Its first three fields are unique, and order the index.
+
+    ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
+    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A table's
+    first row of a revision is charged the ``message_bytes`` of that revision's message.
+    """
+
+    key: bytes
+    revision: int
+    ordinal: int = -1
+    previous: Record | None = None
+    time_ms: int = 0
+    attribution: Attribution | None = None
+    message_bytes: int = 0
+    size_before: int = 0
+    digest_before: int = 0
+
+
+class Discards(Struct, frozen=True):
+    """The oldest rows of a table: their number, their size, and the last of them."""
+
+    changes: int = 0
+    size_bytes: int = 0
+    last: RetainedChange | None = None
+
+
+_NO_DISCARDS: Final = Discards()
+
+
+class TableView(Struct, frozen=True):
+    """A point-in-time view of a table. ``rows`` can be read once."""
+
+    declaration: Declaration
+    start: Start
+    rows: Iterator[RetainedChange]
+    rows_digest: int
+    labels: LabelsView
+    partial: PartialView
+
+
+class _Rows:
+    """An indexable queue of rows, which is copied and shortened a chunk at a time."""
+
+    __slots__ = ("_chunks", "_gone", "_len")
+
+    def __init__(self) -> None:
+        self._chunks: list[list[RetainedChange]] = []  # Only the last one is ever modified.
+        self._gone = 0  # the rows that the first chunk has lost
+        self._len = 0
+
+    def __len__(self) -> int:
+        return self._len
+
+    def __getitem__(self, position: int) -> RetainedChange:
+        place = position + self._gone
+        if place < CHUNK_ROWS:  # The first chunk no longer has its lost rows.
+            return self._chunks[0][position]
+        return self._chunks[place // CHUNK_ROWS][place % CHUNK_ROWS]
+
+    def count_below(self, field: Callable[[RetainedChange], int], value: int) -> int:
+        """Count the rows whose ``field``, by which they are sorted, is below ``value``."""
+        if not self._len:
+            return 0
+        first = self._chunks[0]
+        if field(first[-1]) >= value:  # Limits drop few rows at a time, so this is the usual case.
+            return bisect_left(first, value, key=field)
+        return bisect_left(self, value, len(first), key=field)
+
+    def append(self, row: RetainedChange) -> None:
+        if (self._gone + self._len) % CHUNK_ROWS:
+            self._chunks[-1].append(row)
+        else:
+            self._chunks.append([row])
+        self._len += 1
+
+    def take_first(self, count: int) -> list[list[RetainedChange]]:
+        """Remove the first ``count`` rows, and return them in chunks."""
+        whole, gone = divmod(self._gone + count, CHUNK_ROWS)
+        taken = self._chunks[:whole]
+        del self._chunks[:whole]
+        cut = gone if whole else count
+        if cut:
+            taken.append(self._chunks[0][:cut])
+            self._chunks[0] = self._chunks[0][cut:]
+        self._gone = gone
+        self._len -= count
+        return taken
+
+    def view(self) -> Iterator[RetainedChange]:
+        """Iterate over the present rows. Later changes do not affect the iterator."""
+        return chain.from_iterable([*self._chunks[:-1], *map(list, self._chunks[-1:])])
+
+
+def _head_digest(declaration: Declaration, start: Start) -> int:
+    """Return the hash of a table's declaration and start."""
+    return crc32(msgpack.encode((declaration, start)))
+
+
+def start_digest(start: Start) -> int:
+    return crc32(msgpack.encode(start))
+
+
+def is_within(inner: KeyRange, outer: KeyRange) -> bool:
+    """Return whether ``outer`` contains all keys of ``inner``."""
+    ends_within = outer.end is None or (inner.end is not None and inner.end <= outer.end)
+    return outer.start <= inner.start and ends_within
+
+
+class RetentionTable:
+    """The changes of one prefix after ``start``, in order, with an index by key and revision.
+
+    ``labels`` and ``partial`` describe the changesets of those changes. ``size_bytes`` is the size
+    of the rows, which cost what their events cost in the store's history.
+    """
+
+    __slots__ = (
+        "_digest",
+        "_dropped",
+        "_head_digest",
+        "_index",
+        "_newest",
+        "_rows",
+        "_size",
+        "declaration",
+        "labels",
+        "partial",
+        "size_bytes",
+        "start",
+    )
+
+    def __init__(self, declaration: Declaration, start: Start) -> None:
+        self._rows = _Rows()
+        self._index: OrderedKeys[RetainedChange] = OrderedKeys()
+        self._dropped: deque[list[RetainedChange]] = deque()
+        self._size = 0  # running totals, including dropped rows
+        self._digest = 0
+        self.size_bytes = 0
+        self._newest = 0  # the revision of the last row that was added
+        self.labels = Labels()
+        self.partial = PartialChangesets()
+        self._set_head(declaration, start)
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    @property
+    def digest(self) -> int:
+        """The hash of the declaration, the start, the rows and their changesets."""
+        digest = combine(self._head_digest, self._rows_digest())
+        return digest ^ combine(self.labels.digest(self.start.revision), self.partial.digest)
+
+    @property
+    def has_intact_head(self) -> bool:
+        """Whether the declaration and the start still have the hash with which they were set."""
+        return _head_digest(self.declaration, self.start) == self._head_digest
+
+    @property
+    def expiry_ms(self) -> int | None:
+        """The log time after which the oldest row is too old, or None for never."""
+        age_s_max = self.declaration.age_s_max
+        return self._rows[0].time_ms + age_s_max * 1000 if age_s_max and self._rows else None
+
+    @property
+    def oldest_ms(self) -> int | None:
+        """The log time of the oldest row, if there is one."""
+        return self._rows[0].time_ms if self._rows else None
+
+    @property
+    def needs_sweep(self) -> bool:
+        return bool(self._dropped)
+
+    def view(self) -> TableView:
+        return TableView(
+            self.declaration,
+            self.start,
+            self._rows.view(),
+            self._rows_digest(),
+            self.labels.view(self.start.revision),
+            self.partial.view(),
+        )
+
+    def copy(self) -> RetentionTable:
+        """Return an equal table that shares only the records with this one."""
+        view, other = self.view(), RetentionTable(self.declaration, self.start)
+        for row in view.rows:
+            position = row.revision, row.ordinal
+            other.add(
+                row.key,
+                row.previous,
+                position,
+                row.time_ms,
+                row.attribution,
+                message_bytes=row.message_bytes,
+            )
+        for revision, label in view.labels.rows:
+            other.labels.add(revision, label)
+        for changeset in view.partial.numbers:
+            other.partial.add(changeset)
+        other.partial.until = view.partial.until
+        return other
+
+    def _rows_digest(self) -> int:
+        return (self._digest - self._rows[0].digest_before) % PRIME if self._rows else 0
+
+    # --- Reading --------------------------------------------------------------------------
+
+    def first_after(self, key: bytes, revision: int) -> RetainedChange | None:
+        """Return the first change of ``key`` after a revision that is not before the start."""
+        row = self._index.ceiling(RetainedChange(key, revision + 1))
+        return row if row is not None and row.key == key else None
+
+    def first_of(self, revision: int) -> RetainedChange | None:
+        """Return the first row of a revision, if it has any."""
+        rows, count = self._rows, self._rows.count_below(_revision_of, revision)
+        return rows[count] if count < len(rows) and rows[count].revision == revision else None
+
+    def next_of_key(self, row: RetainedChange) -> RetainedChange | None:
+        """Return the change of the same key that follows ``row``."""
+        following = self._index.higher(row)
+        return following if following is not None and following.key == row.key else None
+
+    def of_key(self, key: bytes, before: int | None = None) -> Iterator[RetainedChange]:
+        """Iterate over the changes of ``key`` before a revision, or all of them, newest first."""
+        end = RetainedChange(key + b"\0", 0) if before is None else RetainedChange(key, before)
+        return self._index.between(RetainedChange(key, self.start.revision + 1), end, reverse=True)
+
+    def firsts_after(
+        self, keys: KeyRange, revision: int
+    ) -> Iterator[tuple[bytes, RetainedChange | None]]:
+        """Yield each key of a range that is in the index, with its :meth:`first_after`."""
+        row = self._index.ceiling(RetainedChange(keys.start, 0))
+        while row is not None and row.key in keys:
+            yield row.key, row if row.revision > revision else self.first_after(row.key, revision)
+            row = self._index.ceiling(RetainedChange(row.key + b"\0", 0))
+
+    def back_from(self, revision: int, ordinal: int) -> Iterator[RetainedChange]:
+        """Yield the rows of ``revision`` from position ``ordinal``, then those of earlier ones."""
+        rows = self._rows
+        end = self._rows.count_below(_revision_of, revision + 1)
+        while end:
+            last = rows[end - 1]
+            # A revision has at most as many rows as events, which keeps this search short.
+            lowest = max(0, end - 1 - last.ordinal)
+            first = bisect_left(rows, last.revision, lowest, end - 1, key=_revision_of)
+            skipped = first
+            if last.revision == revision:
+                skipped = bisect_left(rows, ordinal, first, end, key=_ordinal_of)
+            yield from map(rows.__getitem__, range(skipped, end))
+            end = first
+
+    def of_key_back_from(self, key: bytes, revision: int, ordinal: int) -> Iterator[RetainedChange]:
+        """Yield the rows of :meth:`back_from` that have ``key``, without reading any others."""
+        for _, same_revision in groupby(self.of_key(key, revision + 1), _revision_of):
+            for row in sorted(same_revision, key=_ordinal_of):
+                if row.revision < revision or row.ordinal >= ordinal:
+                    yield row
+
+    def until(self, revision: int) -> Discards:
+        """Return the rows up to and including a revision."""
+        count = self._rows.count_below(_revision_of, revision + 1)
+        if not count:
+            return _NO_DISCARDS
+        size_after = self._rows[count].size_before if count < len(self._rows) else self._size
+        return Discards(count, size_after - self._rows[0].size_before, self._rows[count - 1])
+
+    def beyond_budget(self, bytes_max: int) -> Discards:
+        """Return the fewest oldest whole revisions without which the rest fit in ``bytes_max``."""
+        if self.size_bytes <= bytes_max:
+            return _NO_DISCARDS
+        return self._whole_revisions(self._rows.count_below(_size_before, self._size - bytes_max))
+
+    def beyond_age(self, age_s_max: int, now_ms: int) -> Discards:
+        """Return the rows that are older than ``age_s_max`` in log time. 0 means no limit."""
+        if not age_s_max:
+            return _NO_DISCARDS
+        return self._whole_revisions(self._rows.count_below(_time_of, now_ms - age_s_max * 1000))
+
+    def until_last_change_of(self, key: bytes) -> Discards:
+        """Return the rows up to the last revision that changed ``key``."""
+        last = next(self.of_key(key), None)
+        return _NO_DISCARDS if last is None else self.until(last.revision)
+
+    def _whole_revisions(self, count: int) -> Discards:
+        return self.until(self._rows[count - 1].revision) if count else _NO_DISCARDS
+
+    # --- Writing --------------------------------------------------------------------------
+
+    def add(
+        self,
+        key: bytes,
+        previous: Record | None,
+        position: tuple[int, int],
+        time_ms: int,
+        attribution: Attribution | None,
+        *,
+        message_bytes: int = 0,
+    ) -> int:
+        """Append a change that replaced ``previous``, and return its size.
+
+        ``position`` is its revision and ordinal.
+        """
+        (revision, ordinal), size, digest = position, self._size, self._digest
+        row = RetainedChange(
+            key, revision, ordinal, previous, time_ms, attribution, message_bytes, size, digest
+        )
+        self._newest = revision
+        self._rows.append(row)
+        self._index.add(row)
+        size_bytes = event_bytes(key, previous) + message_bytes
+        self._size += size_bytes
+        self.size_bytes += size_bytes
+        self._digest = (self._digest + digest_of(row)) % PRIME
+        return size_bytes
+
+    def add_event(
+        self, event: Event, ordinal: int, time_ms: int, attributions: Attributions
+    ) -> int:
+        """Append an event with its revision's author and label, and return its size."""
+        revision, message_bytes = event.revision, 0
+        if revision != self._newest:
+            label = attributions.labels.find(revision)
+            if label is not UNLABELLED:
+                self.labels.add(revision, label)
+                message_bytes = attributions.message_bytes(revision)
+        position, attribution = (revision, ordinal), attributions.find(revision)
+        return self.add(
+            event.key, event.previous, position, time_ms, attribution, message_bytes=message_bytes
+        )
+
+    def mark_partial(self, changeset: int) -> None:
+        """Record that a changeset has also written outside of the prefix."""
+        if changeset > self.start.revision:
+            self.partial.add(changeset)
+
+    def set_limits(self, declaration: Declaration) -> None:
+        """Replace the declaration. The caller must then drop what exceeds its limits."""
+        self._set_head(declaration, self.start)
+
+    def fill_in_start_time(self, unix_ms: int) -> None:
+        """Give the start a time at which the table is known to be complete, if it has none."""
+        if unix_ms and not self.start.unix_ms:
+            self._set_head(self.declaration, replace(self.start, unix_ms=unix_ms))
+
+    def drop(self, discards: Discards, reason: StartReason) -> None:
+        """Move the start past ``discards``, if there are any."""
+        last = discards.last
+        if last is not None:
+            unix_ms = 0 if last.attribution is None else last.attribution.unix_ms
+            self._cut(discards.changes, Start(last.revision, last.time_ms, unix_ms, reason))
+
+    def move_start(self, start: Start) -> int:
+        """Move the start to a later one, and return the size of the rows that this drops."""
+        discards = self.until(start.revision)
+        self._cut(discards.changes, start)
+        return discards.size_bytes
+
+    def _cut(self, count: int, start: Start) -> None:
+        """Drop the first ``count`` rows, which are those up to ``start``."""
+        rows = self._rows
+        self._dropped.extend(rows.take_first(count))
+        self.size_bytes = self._size - rows[0].size_before if rows else 0
+        self._set_head(self.declaration, start)
+        self.partial.drop(start.revision)
+
+    def drop_all(self) -> None:
+        """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""
+        self._dropped.extend(self._rows.take_first(len(self._rows)))
+        self.size_bytes = 0
+
+    def sweep(self) -> int:
+        """Free one chunk of dropped rows, and return their number. This changes no result."""
+        rows = self._dropped.popleft()
+        for row in rows:
+            self._index.remove(row)
+        self.labels.trim(rows[-1].revision)
+        return len(rows)
+
+    def _set_head(self, declaration: Declaration, start: Start) -> None:
+        self.declaration = declaration
+        self.start = start
+        self._head_digest = _head_digest(declaration, start)
+
+
+def digest_of(row: RetainedChange) -> int:
+    """Return a row's contribution to the hash of its table."""
+    position = row.revision, row.ordinal, row.time_ms
+    digest = retained_digest(row.key, row.previous, position, row.attribution)
+    return digest + row.message_bytes * row.revision
+
+
+class Sweeper:
+    """Frees the rows that tables have dropped, a few at a time. This changes no result."""
+
+    __slots__ = ("_tables", "has_work")
+
+    def __init__(self) -> None:
+        self._tables: dict[RetentionTable, None] = {}  # including removed ones
+        self.has_work = False
+
+    def note(self, table: RetentionTable) -> None:
+        """Remember a table if it has dropped rows."""
+        if table.needs_sweep:
+            self._tables[table] = None
+        self.has_work = bool(self._tables)
+
+    def sweep(self, count: int) -> None:
+        """Free about ``count`` dropped rows."""
+        while count > 0 and self._tables:
+            table = self._tables.popitem()[0]
+            count -= table.sweep()
+            self.note(table)
+
+    def drain(self) -> Iterator[None]:
+        """Free all dropped rows, yielding after each chunk."""
+        while self._tables:
+            self.sweep(1)
+            yield

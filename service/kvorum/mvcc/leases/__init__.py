@@ -1,0 +1,1 @@
+"""The leases, and how they have ended."""

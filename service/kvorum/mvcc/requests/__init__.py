@@ -1,0 +1,1 @@
+"""The outcomes of requests, which make a retry safe."""

@@ -1,0 +1,1 @@
+"""The space that keys and leases use, and the quotas that limit it."""

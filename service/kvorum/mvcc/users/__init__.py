@@ -1,0 +1,1 @@
+"""The users, roles and tokens."""
