@@ -124,8 +124,11 @@ class RestApp:
             scope["headers"] = combine_repeated(headers)
         if method == "HEAD":  # The server omits the body.
             scope["method"] = "GET"
-        is_trip = method == "POST" and scope["path"] == JOINED_ROUTE
-        backend, route = self._backend, JOINED_ROUTE if is_trip else self._find_route(scope["path"])
+        is_joined = method == "POST" and scope["path"] == JOINED_ROUTE
+        backend, route = (
+            self._backend,
+            JOINED_ROUTE if is_joined else self._find_route(scope["path"]),
+        )
         context = RequestContext(backend, method, route, backend.auth.anonymous)
         scope.setdefault("state", {})[CONTEXT] = context
         await self._stack(scope, receive, send)

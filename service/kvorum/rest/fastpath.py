@@ -71,7 +71,7 @@ from kvorum.rest.headers import (
     parse_label,
     parse_media_type,
 )
-from kvorum.rest.joined import Trip, parse_trip
+from kvorum.rest.joined import CallGroup, parse_joined
 from kvorum.rest.json_body import EMPTY_BODIES, decode_body
 from kvorum.rest.key_columns import SHORT_PAGE_KEYS, columns_response, wants_columns
 from kvorum.rest.keys import (
@@ -106,7 +106,7 @@ from kvorum.rest.types import (
     TxnRequest,
 )
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode
-from kvorum.schemas.joined import JOINED_ROUTE, REQUEST_BYTES_MAX, TRIP_BYTES_MAX
+from kvorum.schemas.joined import JOINED_BYTES_MAX, JOINED_ROUTE, REQUEST_BYTES_MAX
 from kvorum.telemetry.spans import RequestSpans, Span
 from kvorum.util.compiling import mypyc_attr
 from kvorum.util.futures import drop_traceback
@@ -681,26 +681,26 @@ class _Handled(FastRequest):
 class _Joined(FastRequest):
     """The outer request of joined calls, which are traced and accounted in its place."""
 
-    __slots__ = ("_requests", "_server", "_trip")
+    __slots__ = ("_group", "_requests", "_server")
 
     def __init__(self, parsed: ParsedRequest, server: FastPath) -> None:
         super().__init__(parsed)
-        self._requests = parse_trip(parsed.head.content_type, parsed.body)
+        self._requests = parse_joined(parsed.head.content_type, parsed.body)
         self._server = server
-        self._trip: Trip | None = None
+        self._group: CallGroup | None = None
 
     def _submit(self, kv: KvService) -> None:
-        trip = self._trip = Trip(self._server, self.connection, self._complete)
-        trip.start(self._requests, kv)
+        group = self._group = CallGroup(self._server, self.connection, self._complete)
+        group.start(self._requests, kv)
 
     def _complete(self, response: EncodedResponse) -> None:
-        self._trip = None
+        self._group = None
         self.set_result(response)
 
     def cancel(self) -> bool:
-        trip, self._trip = self._trip, None
-        if trip is not None:
-            trip.cancel()
+        group, self._group = self._group, None
+        if group is not None:
+            group.cancel()
         return super().cancel()
 
     def response(self) -> EncodedResponse:
@@ -708,7 +708,7 @@ class _Joined(FastRequest):
         return response
 
     def operation(self) -> Operation:
-        raise AssertionError("only the calls of a trip are accounted")
+        raise AssertionError("only the joined calls are accounted")
 
 
 def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
@@ -894,7 +894,7 @@ class FastPath:
         return True
 
     def take_joined(self, data: bytes, call: Connection, kv: KvService | None) -> bool:
-        """Do the same for a call of a trip, with ``kv`` if it has been admitted already.
+        """Start a joined call, or return False to decline it. ``kv`` skips its admission.
 
         It must be small and about one key. A write must have a small response too, so it cannot
         have the query that asks for the previous value.
@@ -917,7 +917,7 @@ class FastPath:
         try:
             if parsed.route != JOINED_ROUTE:
                 return prepare_request(parsed, self._options)
-            return _Joined(parsed, self) if len(parsed.body) <= TRIP_BYTES_MAX else None
+            return _Joined(parsed, self) if len(parsed.body) <= JOINED_BYTES_MAX else None
         except Exception:  # noqa: BLE001 - the ASGI application will meet it too, and report it
             return None
 

@@ -22,8 +22,8 @@ _encode: Final = msgspec.msgpack.Encoder().encode
 _decode: Final = msgspec.msgpack.Decoder(list[bytes]).decode
 
 
-def parse_trip(content_type: bytes, body: bytes) -> list[bytes]:
-    """Return the requests in the body of a trip. Raises ``InvalidRequest``."""
+def parse_joined(content_type: bytes, body: bytes) -> list[bytes]:
+    """Return the requests in the body of a joined request. Raises ``InvalidRequest``."""
     expected = f"send {JOINED_TYPE}: an array of 1 to {CALLS_MAX} HTTP requests"
     try:
         requests = _decode(body)
@@ -35,7 +35,7 @@ def parse_trip(content_type: bytes, body: bytes) -> list[bytes]:
 
 
 class Origin(Protocol):
-    """The connection on which a trip has arrived."""
+    """The connection on which a joined request has arrived."""
 
     @property
     def caller(self) -> Caller: ...
@@ -57,7 +57,7 @@ class Server(Protocol):
     def cancel(self, request: Any) -> None: ...
 
 
-class Trip:
+class CallGroup:
     """The calls of one request. ``on_done`` gets the response once all have finished."""
 
     def __init__(
@@ -72,7 +72,7 @@ class Trip:
     def start(self, requests: Sequence[bytes], kv: KvService) -> None:
         """Start all calls. ``kv`` is the service for which the outer request was admitted.
 
-        The first call uses that, so that a trip counts against a rate limit as its calls do.
+        The first call uses that, so that only the calls count against a rate limit.
         Without a leader, all are declined: a write that waits for one must have its own connection,
         so that its caller can withdraw it.
         """
@@ -109,26 +109,26 @@ class Trip:
 class JoinedCall:
     """What the fast path takes for the connection of one call."""
 
-    __slots__ = ("_position", "_trip", "caller", "fast_request", "unread")
+    __slots__ = ("_group", "_position", "caller", "fast_request", "unread")
 
     keep_alive = True
     default_headers: Sequence[tuple[bytes, bytes]] = ()
 
-    def __init__(self, trip: Trip, position: int) -> None:
-        self._trip, self._position = trip, position
-        self.caller = trip.origin.caller
-        self.unread = trip.origin.unread
+    def __init__(self, group: CallGroup, position: int) -> None:
+        self._group, self._position = group, position
+        self.caller = group.origin.caller
+        self.unread = group.origin.unread
         self.fast_request: Any = None
 
     @property
     def scheme(self) -> str | None:
-        return self._trip.origin.scheme
+        return self._group.origin.scheme
 
     def respond(self, response: bytes, *, last: bool) -> None:  # noqa: ARG002  # as a connection
         request, self.fast_request = self.fast_request, None
         is_read = request is not None and request.method == "GET"
         is_too_large = is_read and len(response) > RESPONSE_BYTES_MAX
-        self._trip.complete(self._position, None if is_too_large else response)
+        self._group.complete(self._position, None if is_too_large else response)
 
     def unsent_bytes(self) -> int:
-        return self._trip.origin.unsent_bytes()
+        return self._group.origin.unsent_bytes()

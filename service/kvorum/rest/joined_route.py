@@ -1,6 +1,6 @@
-"""The ASGI route of joined calls, for the trips that the fast path declines.
+"""The ASGI route of joined calls, for the requests that the fast path declines.
 
-That includes a trip that arrives in many pieces, or through a proxy that speaks HTTP/1.0. The calls
+That includes one that arrives in many chunks, or through a proxy that speaks HTTP/1.0. The calls
 in it still take the fast path (:mod:`kvorum.rest.joined`).
 """
 
@@ -14,7 +14,7 @@ from kvorum.net.asgi import UNREAD, EncodedResponse, HTTPScope, Receive, Send, U
 from kvorum.node.api import Caller
 from kvorum.rest.fastpath import FastPath
 from kvorum.rest.headers import parse_content_length
-from kvorum.rest.joined import Trip, parse_trip
+from kvorum.rest.joined import CallGroup, parse_joined
 from kvorum.rest.middleware import (
     UNSENT,
     Backend,
@@ -24,7 +24,7 @@ from kvorum.rest.middleware import (
     context_of,
     error_response,
 )
-from kvorum.schemas.joined import JOINED_ROUTE, TRIP_BYTES_MAX
+from kvorum.schemas.joined import JOINED_BYTES_MAX, JOINED_ROUTE
 from kvorum.telemetry.spans import RequestSpans
 
 
@@ -67,7 +67,7 @@ class JoinedMiddleware:
             await self._app(scope, receive, send)
             return
         try:
-            requests = await _read_trip(scope, receive)
+            requests = await _read_requests(scope, receive)
         except (InvalidRequest, Rejected) as error:
             response = error_response(scope, error)
         else:
@@ -79,16 +79,16 @@ class JoinedMiddleware:
         unread = state.get(UNREAD) or UnreadResponses()
         origin = _Origin(caller_of(scope), unread, scope["scheme"], state.get(UNSENT, lambda: 0))
         responses: asyncio.Queue[EncodedResponse] = asyncio.Queue()
-        trip = Trip(self._server, origin, responses.put_nowait)
-        trip.start(requests, context_of(scope).kv)
+        group = CallGroup(self._server, origin, responses.put_nowait)
+        group.start(requests, context_of(scope).kv)
         try:
             return await responses.get()
         finally:
-            trip.cancel()  # This task is cancelled if the client disconnects.
+            group.cancel()  # This task is cancelled if the client disconnects.
 
 
-async def _read_trip(scope: HTTPScope, receive: Receive) -> list[bytes]:
+async def _read_requests(scope: HTTPScope, receive: Receive) -> list[bytes]:
     headers = dict(scope["headers"])
     length = parse_content_length(headers.get(b"content-length", b""))
-    body = await context_of(scope).backend.bodies.read(receive, length, TRIP_BYTES_MAX)
-    return parse_trip(headers.get(b"content-type", b""), body)
+    body = await context_of(scope).backend.bodies.read(receive, length, JOINED_BYTES_MAX)
+    return parse_joined(headers.get(b"content-type", b""), body)

@@ -24,7 +24,7 @@ class Proxy:
         broken: The nodes whose links to this client lose all requests and responses.
         loss: The probability that a connection is closed instead of relaying a response.
         is_holding: While true, the first write to each key is kept for :meth:`deliver_held`.
-        trips: How many requests have carried joined calls.
+        joined_requests: How many requests have carried joined calls.
         held: Those writes and their nodes, by request line.
     """
 
@@ -34,7 +34,7 @@ class Proxy:
         self.broken = set[Address]()
         self.loss = 0.0
         self.lost = 0
-        self.trips = 0
+        self.joined_requests = 0
         self.is_holding = False
         self.held: dict[bytes, tuple[Address, bytes]] = {}
         self._random = random
@@ -83,7 +83,7 @@ class Proxy:
             try:
                 while True:
                     request = await _read_request(requests)
-                    self.trips += request.startswith(b"POST /joined ")
+                    self.joined_requests += request.startswith(b"POST /joined ")
                     await self.is_up.wait()
                     if node not in self.broken and not self._holds(node, request):
                         upstream.write(request)
@@ -94,7 +94,7 @@ class Proxy:
     def _holds(self, node: Address, request: bytes) -> bool:
         line = request.partition(b" HTTP/")[0]
         is_for_key = re.match(rb"(PUT|POST) /(key|increment|txn|batch|joined)", line) is not None
-        is_write = b"idempotency-key" in request  # A trip may carry reads.
+        is_write = b"idempotency-key" in request  # A joined request may carry reads.
         if not (self.is_holding and is_for_key and is_write) or line in self.held:
             return False
         self.held[line] = node, request

@@ -287,7 +287,7 @@ async def play(
             history.changes = await _all_changes(direct)
             for each in applications:
                 await _finish_reading(each, history)
-                faults.injected["trip"] += each.proxy.trips
+                faults.injected["joined request"] += each.proxy.joined_requests
     return history, faults.injected
 
 

@@ -33,7 +33,7 @@ async def test_retries_and_recipes_keep_their_guarantees_under_faults() -> None:
     assert not problems, "\n".join(problems)
     assert counts["late request"] >= 12
     assert counts["applied write"] > 100
-    assert counts["trip"] > 50
+    assert counts["joined request"] > 50
     assert min(counts[kind] for kind in ("lock", "leader", "semaphore")) > 5
 
 

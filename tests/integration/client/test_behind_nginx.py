@@ -34,7 +34,7 @@ def proxied(node: NodeProcess, directory: Path, options: str, other: str = "") -
         yield f"http://127.0.0.1:{port}"
 
 
-def trips(node: NodeProcess) -> int:
+def joined_requests(node: NodeProcess) -> int:
     metrics = node.request("GET", "/metrics").text
     return sum(map(int, re.findall(r'_total{.*route="/joined",status="200"} (\d+)', metrics)))
 
@@ -52,7 +52,10 @@ def trips(node: NodeProcess) -> int:
 async def test_each_call_gets_its_own_result(
     one_node: NodeProcess, tmp_path: Path, options: str, other: str, is_joined: bool
 ) -> None:
-    keys, before = [f"nginx/{tmp_path.name}/{n}//ü" for n in range(CALLS)], trips(one_node)
+    keys, before = (
+        [f"nginx/{tmp_path.name}/{n}//ü" for n in range(CALLS)],
+        joined_requests(one_node),
+    )
     with proxied(one_node, tmp_path, options, other) as url:
         async with AsyncClient(url) as client:
             await client.put("nginx/first", 0)
@@ -61,7 +64,7 @@ async def test_each_call_gets_its_own_result(
     assert [(each.value, each.mod_revision, each.version) for each in found] == [
         (key, each.revision, 1) for key, each in zip(keys, written, strict=True)
     ]
-    assert (trips(one_node) > before) == is_joined
+    assert (joined_requests(one_node) > before) == is_joined
 
 
 async def test_a_forwarded_anonymous_caller_is_denied_each_call(

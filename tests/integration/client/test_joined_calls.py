@@ -104,13 +104,13 @@ async def test_calls_that_wait_for_a_probe_share_it_and_are_then_joined(
     with Client(node.url, token=token) as other:
         other.put(key, 1)
         uid = node.request("GET", "/livez").headers["kvorum-cluster"].partition(":")[2]
-    probes, trips = requests(node, "/livez", 200), requests(node, "/joined", 200)
+    probes, joined = requests(node, "/livez", 200), requests(node, "/joined", 200)
     async with AsyncClient(node.url, token=token, cluster_uid=uid, timeout_s=60) as client:
         calls = (client.put(key, 1) if is_write else client.get(key) for _ in range(30))
         results = await asyncio.gather(*calls)
     assert {type(result) for result in results} == {Written if is_write else KeyValue}
     assert requests(node, "/livez", 200) - probes <= 3  # Two calls go ahead of the others.
-    assert requests(node, "/joined", 200) > trips
+    assert requests(node, "/joined", 200) > joined
 
 
 async def test_a_shared_probe_keeps_all_its_calls_from_another_cluster(node: NodeProcess) -> None:

@@ -29,7 +29,7 @@ from kvorum.client.sync import joining as thread_joining
 from kvorum.errors import Overloaded
 from kvorum.net.asgi import EncodedResponse
 from kvorum.net.listen import bind
-from kvorum.schemas.joined import CALLS_MAX, JOINED_TYPE, REQUEST_BYTES_MAX, TRIP_BYTES_MAX
+from kvorum.schemas.joined import CALLS_MAX, JOINED_BYTES_MAX, JOINED_TYPE, REQUEST_BYTES_MAX
 from tests.support.client.http_node import running_node
 from tests.support.rest.connections import GET, Requests, fast_path, framework_app, put
 from tests.support.rest.fake_service import FakeService
@@ -37,13 +37,13 @@ from tests.support.wait import eventually, soon
 
 
 class Node:
-    """A node's REST port. ``proxy`` can respond to trips in its place, unless it ``is_direct``."""
+    """A node's REST port. ``proxy`` can respond to groups in its place, unless it ``is_direct``."""
 
     def __init__(self, *, is_direct: bool) -> None:
         self.service, self.requests = FakeService(), Requests()
         self.proxy: EncodedResponse | None = None
         self.forwards = False
-        """Whether ``proxy`` replaces only the response, after the node has served the trip."""
+        """Whether ``proxy`` replaces only the response, after the node has served the group."""
         self.intercepted = 0
         self._app = framework_app(self.service, self.requests)
         direct = fast_path(self.service, self.requests) if is_direct else None
@@ -109,7 +109,7 @@ async def test_each_joined_write_has_its_own_revision_and_request_id(is_direct: 
         ]
 
 
-async def test_the_tasks_that_a_trip_wakes_stay_together() -> None:
+async def test_the_tasks_that_a_group_wakes_stay_together() -> None:
     async with serving(is_direct=True) as node:
 
         async def write(times: int) -> None:
@@ -169,7 +169,7 @@ async def test_each_call_has_its_own_error(is_direct: bool) -> None:
 async def test_cancelling_a_call_affects_no_other(is_direct: bool) -> None:
     async with serving(is_direct=is_direct) as node:
         tasks = await node.hold(*(node.client.put(f"k{n}", n) for n in range(8)))
-        cancelled = tasks.pop(2)  # The first of its trip.
+        cancelled = tasks.pop(2)  # The first of its group.
         cancelled.cancel()
         await asyncio.wait([cancelled])
         node.service.release()
@@ -177,7 +177,7 @@ async def test_cancelling_a_call_affects_no_other(is_direct: bool) -> None:
         assert node.count("/joined") == 1
 
 
-async def test_a_call_that_is_cancelled_before_its_trip_leaves_is_not_sent() -> None:
+async def test_a_call_that_is_cancelled_before_its_group_leaves_is_not_sent() -> None:
     async with serving(is_direct=True) as node:
         tasks = [asyncio.Task(node.client.put(f"k{n}", n), eager_start=True) for n in range(6)]
         tasks.pop(3).cancel()
@@ -223,7 +223,7 @@ async def test_no_read_waits_for_a_write_and_no_stale_read_for_a_quorum() -> Non
 
 
 async def test_large_and_long_calls_are_not_joined(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kvorum.client.wire.trips.REQUEST_BYTES_MAX", 250)
+    monkeypatch.setattr("kvorum.client.wire.join_rules.REQUEST_BYTES_MAX", 250)
     async with serving(is_direct=True) as node:
         client = node.client
         lease = await client.leases.grant(60)
@@ -269,12 +269,12 @@ async def test_closing_the_client_cuts_off_each_write() -> None:
         assert [error.request_id for error in errors] == [f"id{n}" for n in range(6)]
 
 
-async def test_calls_survive_the_cancellation_of_their_trips_task() -> None:
+async def test_calls_survive_the_cancellation_of_their_groups_task() -> None:
     async with serving(is_direct=True) as node:
         tasks = await node.hold(*(node.client.put(f"k{n}", n) for n in range(6)))
-        [trip] = [task for task in asyncio.all_tasks() if task.get_name() == "kvorum trip"]
-        trip.cancel()
-        await asyncio.wait([trip])
+        [group] = [task for task in asyncio.all_tasks() if task.get_name() == "kvorum joined"]
+        group.cancel()
+        await asyncio.wait([group])
         node.service.release()
         assert len({written.revision for written in await asyncio.gather(*tasks)}) == 6
 
@@ -315,7 +315,7 @@ THREADS = 8
 
 @pytest.fixture
 def threads(monkeypatch: pytest.MonkeyPatch) -> Iterator[ThreadPoolExecutor]:
-    """Provide threads whose calls always join. Each test decides when a trip leaves."""
+    """Provide threads whose calls always join. Each test decides when a group leaves."""
     monkeypatch.setattr(thread_joining, "IN_PROGRESS_MIN", 1)
     with ThreadPoolExecutor(THREADS) as pool:
         yield pool
@@ -324,12 +324,12 @@ def threads(monkeypatch: pytest.MonkeyPatch) -> Iterator[ThreadPoolExecutor]:
 def leave_when_full(
     client: Client, monkeypatch: pytest.MonkeyPatch, then: Callable[[], object] = lambda: None
 ) -> None:
-    """Make a trip wait until all threads have joined it, and call ``then`` before it leaves."""
-    boarding = client._executor._state._joiner._boarding
+    """Make a group wait until all threads have joined it, and call ``then`` before it leaves."""
+    collecting = client._executor._state._joiner._collecting
 
     def wait() -> None:
         eventually(
-            "all have joined", lambda: len(next(iter(boarding.values())).waiters) == THREADS - 1
+            "all have joined", lambda: len(next(iter(collecting.values())).waiters) == THREADS - 1
         )
         then()
 
@@ -446,12 +446,12 @@ async def test_without_a_leader_every_call_is_declined(is_direct: bool) -> None:
 
 
 @both_paths
-async def test_a_malformed_trip_is_rejected(is_direct: bool) -> None:
+async def test_a_malformed_group_is_rejected(is_direct: bool) -> None:
     encode = msgspec.msgpack.encode
     async with serving(is_direct=is_direct) as node:
         for body in (b"", b"\xc1", encode([]), encode(["text"]), encode([GET] * (CALLS_MAX + 1))):
             response = await post(node, body)
             assert (response.status_code, JOINED_TYPE in response.text) == (400, True)
         assert (await post(node, encode([GET]), "text/plain")).status_code == 400
-        assert (await post(node, encode([bytes(TRIP_BYTES_MAX)]))).status_code == 413
+        assert (await post(node, encode([bytes(JOINED_BYTES_MAX)]))).status_code == 413
         assert node.count("/key/{key}") == 0

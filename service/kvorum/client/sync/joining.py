@@ -1,8 +1,8 @@
 """Joins the calls that several threads make at the same moment into one request.
 
 While many calls are in progress, a thread that has one to send first lets the other runnable
-threads run. Their calls of the same kind join its trip, and they wait while it does the I/O.
-:mod:`kvorum.client.wire.trips` has the rules.
+threads run. Their calls of the same kind join its group, and they wait while it does the I/O.
+:mod:`kvorum.client.wire.join_rules` has the rules.
 """
 
 import threading
@@ -12,12 +12,12 @@ from collections.abc import Hashable
 from kvorum.client.request import Query
 from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.sync.pool import ConnectionPool
+from kvorum.client.wire.join_rules import JoinPauses, joined_step, kind_of, replies_in, request_for
 from kvorum.client.wire.retry import NoResponse, Reply, Send
-from kvorum.client.wire.trips import JoinPauses, kind_of, replies_in, request_for, trip_step
 from kvorum.schemas.joined import CALLS_MAX
 
 IN_PROGRESS_MIN = 4
-"""With fewer calls in progress, including the new one, company is too unlikely to yield for it."""
+"""With fewer calls in progress, including the new one, joining is too rare to be worth a yield."""
 
 _INTERRUPTED = NoResponse("the thread that sent the request was interrupted", was_sent=True)
 
@@ -26,7 +26,7 @@ def _let_others_run() -> None:
     time.sleep(0)  # noqa: TID251  # It only passes the interpreter's lock on.
 
 
-class _Trip:
+class _Group:
     """The calls that share a request. The thread of the first one sends it."""
 
     def __init__(self, request: bytes) -> None:
@@ -42,13 +42,13 @@ class Joiner:
         self._pool = pool
         self._pauses = JoinPauses()
         self._callers: set[int] = set()  # The threads that have a call in progress which may join.
-        self._boarding: dict[Hashable, _Trip] = {}
+        self._collecting: dict[Hashable, _Group] = {}
         self._lock = threading.Lock()
 
     def exchange(self, step: Send, headers: Query, streams: list[OpenStream]) -> Reply:
-        """Do the same as the pool's method. Return None if ``step`` has to be sent singly."""
+        """Send an attempt, joined if possible. Return None if it has to be sent again singly."""
         caller = threading.get_ident()
-        is_nested = caller in self._callers  # A finalizer would wait for its own thread's trip.
+        is_nested = caller in self._callers  # A finalizer would wait for its own thread.
         if not step.may_join or is_nested:
             return self._pool.exchange(step, headers, streams)
         self._callers.add(caller)
@@ -67,37 +67,37 @@ class Joiner:
         kind, done = kind_of(step, headers), threading.Lock()
         done.acquire()
         with self._lock:
-            trip = self._boarding.get(kind)
-            if trip is None or len(trip.requests) == CALLS_MAX:
-                trip, position = _Trip(request), 0
-                self._boarding[kind] = trip
+            group = self._collecting.get(kind)
+            if group is None or len(group.requests) == CALLS_MAX:
+                group, position = _Group(request), 0
+                self._collecting[kind] = group
             else:
-                position = len(trip.requests)
-                trip.requests.append(request)
-                trip.waiters.append(done)
+                position = len(group.requests)
+                group.requests.append(request)
+                group.waiters.append(done)
         if position:
             done.acquire()
         else:
-            self._lead(trip, kind, step, headers)
-        return trip.replies[position] if trip.replies else _INTERRUPTED
+            self._lead(group, kind, step, headers)
+        return group.replies[position] if group.replies else _INTERRUPTED
 
-    def _lead(self, trip: _Trip, kind: Hashable, step: Send, headers: Query) -> None:
+    def _lead(self, group: _Group, kind: Hashable, step: Send, headers: Query) -> None:
         try:
             try:
                 _let_others_run()
             finally:
                 with self._lock:
-                    if self._boarding.get(kind) is trip:
-                        del self._boarding[kind]
-            trip.replies = self._send(trip.requests, step, headers)
+                    if self._collecting.get(kind) is group:
+                        del self._collecting[kind]
+            group.replies = self._send(group.requests, step, headers)
         finally:
-            for done in trip.waiters:
+            for done in group.waiters:
                 done.release()
 
     def _send(self, requests: list[bytes], first: Send, headers: Query) -> list[Reply]:
         if len(requests) == 1:
             return [self._pool.exchange(first, headers, [])]
-        outcome = self._pool.exchange(trip_step(first, requests), headers, [])
+        outcome = self._pool.exchange(joined_step(first, requests), headers, [])
         replies = replies_in(outcome, len(requests), first)
         self._pauses.record(first.endpoint, replies, time.monotonic())
         return replies

@@ -367,7 +367,7 @@ class Send(Struct, frozen=True):
     ``read_timeout_s`` limits the wait for the first byte and between reads. ``total_s`` limits the
     whole attempt. ``headers`` are sent in addition to the call's.
 
-    With ``may_join``, the call may share a request with others (:mod:`kvorum.client.wire.trips`).
+    With ``may_join``, the call may share its request (:mod:`kvorum.client.wire.join_rules`).
     The reply is then None if it had no effect, and has to be sent again singly.
     """
 

@@ -13,7 +13,7 @@ from kvorum.client import AsyncClient
 from kvorum.client.aio import pool as aio_pool
 from kvorum.client.errors import Unavailable
 from kvorum.client.sync import pool as sync_pool
-from kvorum.client.wire import trips
+from kvorum.client.wire import join_rules
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, settled
 from tests.support.wait import soon
@@ -76,7 +76,7 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
     monkeypatch.setattr(sync_pool.ConnectionPool, "_connect", connect_in_thread)
     for module in (aio_pool, sync_pool):
         monkeypatch.setattr(module, "CONNECTING_MAX", 2)
-    monkeypatch.setattr(trips, "REQUEST_BYTES_MAX", 0)  # Each call needs a connection.
+    monkeypatch.setattr(join_rules, "REQUEST_BYTES_MAX", 0)  # Each call needs a connection.
     return gate
 
 

@@ -1,10 +1,10 @@
 """The pauses at an endpoint that does not serve joined calls."""
 
-from kvorum.client.wire.trips import PAUSE_S_MAX, PAUSE_S_MIN, JoinPauses
+from kvorum.client.wire.join_rules import PAUSE_S_MAX, PAUSE_S_MIN, JoinPauses
 from tests.unit.client.course import BROKEN, DONE, NO_LEADER
 
 
-def test_pauses_double_up_to_a_limit_and_end_with_a_useful_trip() -> None:
+def test_pauses_double_up_to_a_limit_and_end_with_a_served_request() -> None:
     pauses, now_s = JoinPauses(), 0.0
     for number in range(15):
         pauses.record("a", [DONE, None, BROKEN, NO_LEADER], now_s)

@@ -1,16 +1,16 @@
-"""The rules by which concurrent calls share a request, which is called a trip. No I/O.
+"""The rules by which concurrent calls share one request, the joined request. No I/O.
 
-A call joins a trip only with its first attempt, and only if it is small and about one key. The trip
-carries the call's own HTTP request and response (:mod:`kvorum.schemas.joined`), so the call keeps
-its request ID, conditions, changeset, trace and error. Whatever a node does not serve in a trip is
-sent again singly. So are all retries, which is why this module needs no retry rules.
+A call is joined only in its first attempt, and only if it is small and about one key. The joined
+request carries the call's own HTTP request and response (:mod:`kvorum.schemas.joined`), so the call
+keeps its request ID, conditions, changeset, trace and error. A call that the node declines is sent
+again singly. So are all retries, which is why this module needs no retry rules.
 
-Calls that must first probe their endpoint share one probe in the same way, and then join a trip.
+Calls that must first probe their endpoint share one probe in the same way, and are then joined.
 
-Writes, linearizable reads and stale reads travel apart. The client sends a call singly if its
-response exceeds 16 KiB or if the node has no leader. Where joining fails, as with a node of 0.15.0,
-it pauses for up to a minute. The metrics count each call under its own route, and the shared
-request under ``/joined``.
+Writes, linearizable reads and stale reads are never joined with each other. The client sends a call
+singly if its response exceeds 16 KiB or if the node has no leader. Where joining fails, as behind a
+proxy that blocks the route, it pauses for up to a minute. The metrics count each call under its own
+route, and the joined request under ``/joined``.
 """
 
 from collections.abc import Hashable, Sequence
@@ -31,10 +31,10 @@ _decode = msgspec.msgpack.Decoder(list[bytes | None]).decode
 
 
 def kind_of(step: Send, default_headers: Query) -> Hashable:
-    """Return what the calls of one trip have in common.
+    """Return what the calls of one joined request have in common.
 
-    Writes, linearizable reads and stale reads travel apart, because each kind can succeed while the
-    one before it waits. All calls of a trip have the same timeout, so the trip's is also theirs.
+    Writes, linearizable reads and stale reads are kept apart, because each kind can succeed while
+    the one before it waits. The calls also share their timeout, which becomes that of the request.
     """
     call = step.call
     if call is PROBE:
@@ -43,30 +43,30 @@ def kind_of(step: Send, default_headers: Query) -> Hashable:
 
 
 def request_for(step: Send) -> bytes | None:
-    """Return an attempt as a part of a trip, which has the credentials. None if it is too large."""
+    """Encode an attempt without credentials, for a joined request. None if it is too large."""
     if len(step.call.content or b"") > REQUEST_BYTES_MAX:
         return None
     request = build_request(step, ())
     return request if len(request) <= REQUEST_BYTES_MAX else None
 
 
-def trip_step(first: Send, requests: Sequence[bytes]) -> Send:
+def joined_step(first: Send, requests: Sequence[bytes]) -> Send:
     """Return the attempt that carries ``requests``, of which the first belongs to ``first``."""
     if first.call is PROBE:
         return first
     content = _encode(requests)
     call = Call(
-        "trip", "POST", JOINED_ROUTE, lambda _: None, content=content, content_type=JOINED_TYPE
+        "joined", "POST", JOINED_ROUTE, lambda _: None, content=content, content_type=JOINED_TYPE
     )
     return replace(first, call=call)
 
 
 def replies_in(reply: Response | NoResponse, count: int, first: Send) -> list[Reply]:
-    """Split the reply to a trip into those to its calls. None means to send a call singly."""
+    """Split the reply to a joined request by call. None means to send that call singly."""
     if isinstance(reply, NoResponse) or first.call is PROBE:
         return [reply] * count
     is_write = first.call.is_write
-    if reply.status != 200:  # Such as a 404 from a node or a proxy that does not know the route.
+    if reply.status != 200:  # Such as a 404 from a proxy that does not know the route.
         may_be_applied = is_write and classify(reply, is_write=True) is RetryDecision.UNSURE
         return [reply if may_be_applied else None] * count
     try:
@@ -91,9 +91,9 @@ def _parse(raw: bytes, endpoint: str) -> Response:
 
 
 class JoinPauses:
-    """The endpoints at which trips have been useless, so that calls go there singly for a while.
+    """The endpoints at which joining has failed, so that calls go there singly for a while.
 
-    That happens with an older node, with a proxy that routes only keys, and with large values.
+    That happens with a proxy that routes only keys, and with large values.
     Threads can share it without a lock.
     """
 
@@ -105,11 +105,11 @@ class JoinPauses:
         return pause is not None and now_s < pause[1]
 
     def record(self, endpoint: str, replies: Sequence[Reply], now_s: float) -> None:
-        """End the pauses at an endpoint if most calls of a trip were served, or double them."""
+        """End the pauses at an endpoint if most joined calls were served, or double them."""
         served = sum(isinstance(reply, Response) and reply.status < 500 for reply in replies)
         if 2 * served > len(replies):
             self._pauses.pop(endpoint, None)
-        elif not self.is_paused(endpoint, now_s):  # Concurrent trips usually fail together.
+        elif not self.is_paused(endpoint, now_s):  # Concurrent requests usually fail together.
             last_s, _ = self._pauses.get(endpoint, (0.0, 0.0))
             pause_s = min(max(2 * last_s, PAUSE_S_MIN), PAUSE_S_MAX)
             self._pauses[endpoint] = pause_s, now_s + pause_s
