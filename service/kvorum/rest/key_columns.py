@@ -1,13 +1,8 @@
-"""A page of keys as MessagePack, with one array per field instead of one object per key.
-
-The Python client asks for this form of ``GET /keys``. The node builds no object per key, and
-neither side parses a value or converts it to base64, so a large listing costs a fraction of JSON.
-"""
+"""Encoding a page of keys as :mod:`columns <kvorum.schemas.key_columns>`."""
 
 from typing import Final
 
 import msgspec
-from msgspec import Struct
 
 from kvorum.net.asgi import JSON_TYPE, EncodedResponse
 from kvorum.node.api import KeyRead
@@ -15,34 +10,20 @@ from kvorum.rest.headers import prefers_media_type
 from kvorum.rest.keys import key_text
 from kvorum.rest.ranges import next_cursor
 from kvorum.rest.types import Listing, ListQuery
+from kvorum.schemas.key_columns import COLUMNS_TYPE, KeyColumns
 
-COLUMNS_TYPE: Final = b"application/vnd.kvorum.keys+msgpack"
 SHORT_PAGE_KEYS: Final = 5000
 """The largest page on the fast path, which takes about a millisecond to encode."""
 
+_MEDIA_TYPE: Final = COLUMNS_TYPE.encode()
 _JSON_TYPE: Final = JSON_TYPE.decode()
 _VARY: Final = ((b"vary", b"accept"),)
 _encode: Final = msgspec.msgpack.Encoder().encode
 
 
-class _Columns(Struct, gc=False, rename="camel", omit_defaults=True):
-    """The body. Each array has one element per key, and is omitted if no key needs it."""
-
-    revision: int
-    keys: list[str]
-    create_revisions: list[int]
-    mod_revisions: list[int]
-    versions: list[int]
-    cursor: str = ""
-    values: list[bytes] | None = None
-    leases: list[str] | None = None
-    content_types: list[str] | None = None
-    key_bytes: list[bytes | None] | None = None
-
-
 def wants_columns(accept: bytes, query: ListQuery) -> bool:
     """Return whether a request prefers columns, and asks for nothing that they lack."""
-    return not query.preview and query.offset is None and prefers_media_type(accept, COLUMNS_TYPE)
+    return not query.preview and query.offset is None and prefers_media_type(accept, _MEDIA_TYPE)
 
 
 def columns_response(read: KeyRead, query: ListQuery, listing: Listing) -> EncodedResponse:
@@ -50,7 +31,7 @@ def columns_response(read: KeyRead, query: ListQuery, listing: Listing) -> Encod
     page = read.page
     records = [record for _, record in page.items]
     keys, key_bytes = _key_columns([key for key, _ in page.items])
-    columns = _Columns(
+    columns = KeyColumns(
         page.revision,
         keys,
         [record.create_revision for record in records],
@@ -65,7 +46,7 @@ def columns_response(read: KeyRead, query: ListQuery, listing: Listing) -> Encod
         columns.values = [record.value for record in records]
         if any(content_types := [record.content_type for record in records]):
             columns.content_types = [each or _JSON_TYPE for each in content_types]
-    return EncodedResponse(200, _encode(columns), COLUMNS_TYPE, _VARY)
+    return EncodedResponse(200, _encode(columns), _MEDIA_TYPE, _VARY)
 
 
 def _key_columns(keys: list[bytes]) -> tuple[list[str], list[bytes | None] | None]:

@@ -6,7 +6,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+import httpx
 from msgspec import Struct
+
+from tests.support.client.scripted import key_page
 
 
 class FakeNode(Struct):
@@ -28,8 +31,7 @@ class FakeNode(Struct):
         if path == "/snapshot":
             self._send_backup(request)
         elif path == "/keys" and self.has_leader:
-            output = {"revision": self.present, "items": [], "more": False}
-            _send_json(request, 200, {"isLeader": True, "leaderId": "n", **output})
+            _send(request, key_page([], revision=self.present))
         elif request.command == "POST":
             length = int(request.headers["content-length"])
             self.records.append(json.loads(request.rfile.read(length))["value"])
@@ -51,12 +53,15 @@ class FakeNode(Struct):
 
 
 def _send_json(request: BaseHTTPRequestHandler, status: int, body: object) -> None:
-    content = json.dumps(body).encode()
-    request.send_response(status)
-    request.send_header("content-type", "application/json")
-    request.send_header("content-length", str(len(content)))
+    _send(request, httpx.Response(status, json=body))
+
+
+def _send(request: BaseHTTPRequestHandler, response: httpx.Response) -> None:
+    request.send_response(response.status_code)
+    for name, value in response.headers.items():
+        request.send_header(name, value)
     request.end_headers()
-    request.wfile.write(content)
+    request.wfile.write(response.content)
 
 
 @contextmanager

@@ -5,13 +5,23 @@ import inspect
 import json
 import sys
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import asynccontextmanager
 from typing import Any
 
 import httpx
+import msgspec
 
 from kvorum.client import AsyncClient, Client
+from kvorum.schemas.key_columns import COLUMNS_TYPE, KeyColumns
 
 type AnyClient = Any
 """A Client or an AsyncClient: what they return goes through :func:`settled`."""
@@ -84,6 +94,21 @@ async def is_set(event: threading.Event | asyncio.Event, within_s: float = 20.0)
 
 def ok(**fields: Any) -> httpx.Response:
     return httpx.Response(200, json={"isLeader": False, "leaderId": "", **fields})
+
+
+def key_page(items: Sequence[Mapping[str, Any]], revision: int, cursor: str = "") -> httpx.Response:
+    """Return a page of ``GET /keys`` as the client gets it. ``items`` have their JSON form."""
+    columns = KeyColumns(
+        revision,
+        keys=[item["key"] for item in items],
+        create_revisions=[item.get("createRevision", 0) for item in items],
+        mod_revisions=[item.get("modRevision", 0) for item in items],
+        versions=[item.get("version", 0) for item in items],
+        cursor=cursor,
+        values=[msgspec.json.encode(item["value"]) if "value" in item else b"" for item in items],
+    )
+    content = msgspec.msgpack.encode(columns)
+    return httpx.Response(200, content=content, headers={"content-type": COLUMNS_TYPE})
 
 
 def written(revision: int = 1) -> httpx.Response:

@@ -24,7 +24,7 @@ from kvorum.bulk.settings_types.validating import validate_each
 from kvorum.client import TypeMismatch
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
-from tests.support.client.scripted import EVENT_STREAM, Handler, make_client, ok
+from tests.support.client.scripted import EVENT_STREAM, Handler, key_page, make_client
 
 
 def imported(text: str, form: str = "env", *, flatten: bool = False) -> list[KeyValue]:
@@ -54,7 +54,7 @@ def node_with(items: list[KeyValue]) -> Handler:
             for item in items
             if item.key.startswith(request.url.params["prefix"])
         ]
-        return ok(revision=1, items=found)
+        return key_page(found, revision=1)
 
     return respond
 

@@ -11,7 +11,7 @@ from kvorum.cli.changes import importing
 from kvorum.cli.stdio import Exit
 from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine
-from tests.support.client.scripted import ok, problem_response
+from tests.support.client.scripted import key_page, ok, problem_response
 
 
 def test_a_replacement_that_fails_midway_reports_what_was_written(
@@ -21,7 +21,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     first.headers["kvorum-changeset"] = "2"
     responses = iter(
         (
-            ok(items=[], more=False, revision=1),
+            key_page([], revision=1),
             problem_response(404, "key-not-found", "the prefix has no base"),
             ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
             ok(items=[]),  # the quotas of prefixes

@@ -25,6 +25,7 @@ from kvorum.client.wire import calls
 from tests.support.client.scripted import (
     Log,
     entered,
+    key_page,
     listed,
     make_client,
     ok,
@@ -249,9 +250,9 @@ async def test_a_range_is_read_page_by_page_at_one_revision(kind: str) -> None:
         query = dict(request.url.params)
         if "cursor" not in query:
             items = [kv("a", 1), kv("b", 2)]
-            return ok(items=items, more=True, cursor="next", revision=9)
+            return key_page(items, revision=9, cursor="next")
         assert query["cursor"] == "next"
-        return ok(items=[kv("c", 3)], more=False, revision=9)
+        return key_page([kv("c", 3)], revision=9)
 
     log = Log(node)
     async with entered(make_client(kind, log)) as client:
@@ -276,7 +277,7 @@ async def test_pages_of_small_keys_grow_up_to_a_size_in_bytes(
     kind: str, value_bytes: int, page_size: int | None, later: int
 ) -> None:
     items = [kv("k", "x" * value_bytes)] * 50
-    log = Log(lambda _: ok(items=items, more=len(log.requests) < 2, cursor="next", revision=9))
+    log = Log(lambda _: key_page(items, 9, cursor="next" if len(log.requests) < 2 else ""))
     async with entered(make_client(kind, log)) as client:
         await listed(client.range(page_size=page_size))
     sizes = [int(request.url.params["limit"]) for request in log.requests]
@@ -284,7 +285,7 @@ async def test_pages_of_small_keys_grow_up_to_a_size_in_bytes(
 
 
 async def test_a_limit_ends_a_range(kind: str) -> None:
-    log = Log(lambda _: ok(items=[kv("a", 1), kv("b", 2)], more=True, cursor="next", revision=9))
+    log = Log(lambda _: key_page([kv("a", 1), kv("b", 2)], revision=9, cursor="next"))
     async with entered(make_client(kind, log)) as client:
         assert len(await listed(client.range(limit=2))) == 2
         assert len(log.requests) == 1
@@ -294,9 +295,7 @@ async def test_a_limit_ends_a_range(kind: str) -> None:
 
 async def test_keys_alone_have_no_value(kind: str) -> None:
     item = {"key": "a", "createRevision": 1, "modRevision": 2, "version": 2}
-    async with entered(
-        make_client(kind, lambda _: ok(items=[item], more=False, revision=2))
-    ) as client:
+    async with entered(make_client(kind, lambda _: key_page([item], revision=2))) as client:
         (found,) = await listed(client.range(keys_only=True))
         assert (found.key, found.mod_revision) == ("a", 2)
         with pytest.raises(ValueError, match="keys_only"):

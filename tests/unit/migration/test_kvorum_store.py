@@ -6,7 +6,7 @@ import pytest
 from kvorum.client.errors import NotSignedIn
 from kvorum.migration.etcd_store import Entry, Mark, WriteRejected
 from kvorum.migration.kvorum_store import KvorumStore
-from tests.support.client.scripted import make_client, problem_response
+from tests.support.client.scripted import key_page, make_client, problem_response
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,7 @@ async def test_reading_the_revision_needs_only_permission_for_the_prefix() -> No
     def node(request: httpx.Request) -> httpx.Response:
         if not request.url.params.get("start", "").startswith("app/"):
             return problem_response(403, "permission-denied")
-        return httpx.Response(200, json={"items": [], "more": False, "revision": 7})
+        return key_page([], revision=7)
 
     async with make_client("async", node) as client:
         assert await KvorumStore(client, "app/").revision() == 7

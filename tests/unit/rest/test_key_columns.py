@@ -8,7 +8,7 @@ from litestar.types import ASGIApp
 
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.model import KeyValue, Page
-from kvorum.client.request import Response
+from kvorum.client.request import Response, WireKeyValue
 from kvorum.client.wire.calls import Range
 from kvorum.client.wire.key_pages import read_page
 from kvorum.mvcc.commands import LeaseGrant, Put, PutOp, Txn
@@ -16,6 +16,13 @@ from tests.support.rest.asgi import call
 from tests.support.rest.fake_service import FakeService
 
 COLUMNS = "application/vnd.kvorum.keys+msgpack"
+
+
+class JsonPage(msgspec.Struct):
+    revision: int
+    items: list[WireKeyValue]
+    more: bool
+    cursor: str = ""
 
 
 @pytest.fixture(autouse=True)
@@ -33,8 +40,14 @@ def keys_of_every_kind(service: FakeService) -> None:
     service.append(Put("first", b"b", b"1"), Put("second", b"b", b"2"))
 
 
+def read_json_page(response: Response) -> Page[KeyValue]:
+    page = msgspec.json.decode(response.body, type=JsonPage)
+    items = tuple(item.item() for item in page.items)
+    return Page(items, page.cursor if page.more else "", page.revision, 0)
+
+
 async def pages(app: ASGIApp, keys: Range, limit: int, media_type: str) -> list[Page[KeyValue]]:
-    """Read a range as the client does. For JSON, omit its headers, which an older node ignores."""
+    """Read a range as the client does. For JSON, omit its headers."""
     found: list[Page[KeyValue]] = []
     while not found or found[-1].cursor:
         page = keys.page(found[-1].cursor if found else "", limit)
@@ -42,7 +55,8 @@ async def pages(app: ASGIApp, keys: Range, limit: int, media_type: str) -> list[
         headers = [(name.encode(), value.encode()) for name, value in sent]
         reply = await call(app, "GET", page.target.encode(), headers=headers)
         assert reply.headers[b"content-type"].decode() == media_type
-        read = page.read(Response(reply.status, {"content-type": media_type}, reply.body, "node"))
+        read_reply = page.read if media_type == COLUMNS else read_json_page
+        read = read_reply(Response(reply.status, {"content-type": media_type}, reply.body, "node"))
         found.append(msgspec.structs.replace(read, size_bytes=0))
     return found
 
@@ -114,3 +128,8 @@ def test_the_client_rejects_damaged_columns(body: bytes) -> None:
     assert len(read_page(Response(200, headers, _packed(), "node")).items) == 2
     with pytest.raises(UnexpectedAnswer, match="node sent a page of keys that cannot be decoded"):
         read_page(Response(200, headers, body, "node"))
+
+
+def test_a_page_in_another_form_names_the_header_that_was_lost() -> None:
+    with pytest.raises(UnexpectedAnswer, match="must pass the Accept header"):
+        read_page(Response(200, {"content-type": "application/json"}, b"{}", "node"))

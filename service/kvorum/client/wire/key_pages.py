@@ -1,62 +1,36 @@
-"""Decoding a page of ``GET /keys``. No I/O.
-
-The client asks for MessagePack with one array per field, from which it builds the keys without
-running Python code for each. A node of 0.15.0 ignores that, and responds with JSON.
-"""
+"""Decoding a page of keys from :mod:`columns <kvorum.schemas.key_columns>`. No I/O."""
 
 from itertools import repeat
 
 import msgspec
-from msgspec import Struct
 
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.model import JSON_TYPE, KeyValue, Page
-from kvorum.client.request import Query, Response, WireKeyValue, decoded
+from kvorum.client.request import Query, Response
+from kvorum.schemas.key_columns import COLUMNS_TYPE, KeyColumns
 
-_COLUMNS_TYPE = "application/vnd.kvorum.keys+msgpack"
-PAGE_HEADERS: Query = (("accept", f"{_COLUMNS_TYPE}, {JSON_TYPE};q=0.5"),)
+PAGE_HEADERS: Query = (("accept", COLUMNS_TYPE),)
 
-
-class _JsonPage(Struct, rename="camel"):
-    revision: int
-    items: tuple[WireKeyValue, ...]
-    more: bool = False
-    cursor: str = ""
-
-
-class _Columns(Struct, rename="camel"):
-    revision: int
-    keys: list[str]
-    create_revisions: list[int]
-    mod_revisions: list[int]
-    versions: list[int]
-    cursor: str = ""
-    values: list[bytes] | None = None
-    leases: list[str] | None = None
-    content_types: list[str] | None = None
-    key_bytes: list[bytes | None] | None = None
-
-
-_decode_columns = msgspec.msgpack.Decoder(_Columns).decode
+_decode_columns = msgspec.msgpack.Decoder(KeyColumns).decode
 
 
 def read_page(response: Response) -> Page[KeyValue]:
-    """Decode a page in either form, or raise ``UnexpectedAnswer``."""
-    size_bytes = len(response.body)
-    if not response.headers.get("content-type", "").startswith(_COLUMNS_TYPE):
-        page = decoded(response, _JsonPage)
-        items = tuple(map(WireKeyValue.item, page.items))
-        return Page(items, page.cursor if page.more else "", page.revision, size_bytes)
+    """Decode a page, or raise ``UnexpectedAnswer``."""
+    if not response.headers.get("content-type", "").startswith(COLUMNS_TYPE):
+        raise UnexpectedAnswer(
+            f"{response.endpoint} did not send a page of keys as {COLUMNS_TYPE}. A proxy must pass "
+            "the Accept header on, and the node must run a supported release"
+        )
     try:
         columns = _decode_columns(response.body)
-        return Page(_items(columns), columns.cursor, columns.revision, size_bytes)
+        return Page(_items(columns), columns.cursor, columns.revision, len(response.body))
     except (msgspec.DecodeError, ValueError) as error:
         raise UnexpectedAnswer(
             f"{response.endpoint} sent a page of keys that cannot be decoded: {error}"
         ) from error
 
 
-def _items(columns: _Columns) -> tuple[KeyValue, ...]:
+def _items(columns: KeyColumns) -> tuple[KeyValue, ...]:
     """Build the keys. Raise ``ValueError`` if the arrays differ in length."""
     count = len(columns.keys)
     return tuple(

@@ -9,7 +9,7 @@ from kvorum.cli import session
 from kvorum.cli.stdio import Exit
 from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine, Ran
-from tests.support.client.scripted import ok, problem_response
+from tests.support.client.scripted import key_page, ok, problem_response
 
 ATTEMPT_S = 10.0
 
@@ -28,11 +28,11 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
             return ok(count=2, revision=7, items=[])
         if not asked.get("cursor"):
             back_s = clock() + outage_s
-            return ok(items=[{"key": "a", "value": 1}], revision=7, more=True, cursor="next")
+            return key_page([{"key": "a", "value": 1}], revision=7, cursor="next")
         if clock() < back_s:
             skipped_s += ATTEMPT_S
             return problem_response(503, "unavailable", "there is no leader")
-        return ok(items=[{"key": "b", "value": 2}], revision=7)
+        return key_page([{"key": "b", "value": 2}], revision=7)
 
     def client(endpoints: str, **given: object) -> ToolClient:
         made = ToolClient(endpoints=endpoints, transport=httpx.MockTransport(respond), **given)  # type: ignore[arg-type]

@@ -17,7 +17,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.errors import OutcomeUnknown
 from kvorum.rest.errors import _translate
 from tests.support.cli.command_line import CommandLine
-from tests.support.client.scripted import Handler, ok, problem_response, written
+from tests.support.client.scripted import Handler, key_page, ok, problem_response, written
 
 NOBODY = problem_response(503, "unavailable", "there is no leader")
 UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")
@@ -33,9 +33,11 @@ def run_of(
 
     def node(request: httpx.Request) -> httpx.Response:
         if request.method == "GET" and request.url.path == "/keys":
+            if "countOnly" in request.url.params:
+                return ok(items=[], count=30_000, revision=5)
             key = request.url.params.get("start")
             found = {"key": key, "createRevision": 1, "modRevision": 1, "version": 1}
-            return ok(items=[found] if key in stored else [], more=False, count=30_000, revision=5)
+            return key_page([found] if key in stored else [], revision=5)
         return handler(request)
 
     monkeypatch.setattr(

@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.support.client.scripted import EVENT_STREAM, entered, frame, make_client, ok
+from tests.support.client.scripted import EVENT_STREAM, entered, frame, key_page, make_client
 from tests.support.wait import soon
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
@@ -60,7 +60,7 @@ class Application:
         def respond(request: httpx.Request) -> httpx.Response:
             if request.url.path == "/watch":
                 return httpx.Response(200, headers=EVENT_STREAM, stream=burst)
-            return ok(revision=1, items=[{"key": "app/rate", "value": 0}])
+            return key_page([{"key": "app/rate", "value": 0}], revision=1)
 
         async with entered(make_client(kind, respond)) as client:
             mirror = client.mirror("app/", type=Settings, on_error=self.errors.append)

@@ -30,6 +30,7 @@ from tests.support.client.scripted import (
     entered,
     first_of,
     frame,
+    key_page,
     make_client,
     ok,
     problem_response,
@@ -192,7 +193,7 @@ async def test_a_watch_can_start_at_a_past_revision(kind: str) -> None:
 
 def test_a_watch_can_start_at_the_revision_of_a_range_without_a_none_check() -> None:
     """The usual way to list and then watch must also pass the type checker."""
-    log = in_turn(ok(items=[], more=False, revision=4), streamed(opened(4), change(5)))
+    log = in_turn(key_page([], revision=4), streamed(opened(4), change(5)))
     with Client("http://a:1", transport=httpx.MockTransport(log)) as client:
         items = client.range(prefix="app/")
         assert list(items) == []
