@@ -103,6 +103,8 @@ def _scalar(node: Node, shape: Shape) -> Any:
     if "scalar" not in shape.validators:
         shape.validators["scalar"] = reduce(or_, map(_without_members, _defined(shape)))
     annotation = shape.validators["scalar"]
+    if shape.is_strict:
+        return _call(node, lambda: strict_decoder(annotation).decode(as_json(node)))
     if shape.context.is_one_key and not shape.is_text:
         with suppress(ValueError, TypeError):  # It needs another reading.
             return strict_decoder(annotation).decode(as_json(node))

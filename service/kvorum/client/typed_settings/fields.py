@@ -236,7 +236,7 @@ class Fields:
         )
 
     def _nested(self, kind: Any) -> Any:
-        """Return the values for a validation, which reuses the tables that were made for it."""
+        """Nest the keys by their paths. Converted entries are reused if they belong to ``kind``."""
         if self._tables is not None and self._tables.kind is kind:
             return self._tables.nest(self._values)
         return nest(self.prefix, self._values, is_exact=kind is not None)

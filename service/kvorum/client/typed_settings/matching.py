@@ -145,7 +145,7 @@ class Matched:
         return Node(parsed, place)
 
     def _parsed(self, text: str, shape: Shape) -> object:
-        if shape.is_untyped or (shape.context.is_one_key and shape.takes_text):
+        if shape.is_untyped or shape.is_strict or (shape.context.is_one_key and shape.takes_text):
             return text
         if text == self._config.get("env_parse_none_str"):
             return None

@@ -7,6 +7,7 @@ so it lets each annotation choose beforehand.
 Importing this module requires pydantic.
 """
 
+import json
 from collections.abc import Callable, Iterator
 from decimal import Decimal
 from functools import partial
@@ -61,7 +62,20 @@ def build_model(node: Node, shape: Shape, validate: _Validator | None = None) ->
             return adapter.validate_json(as_json(node), **by_name())
         except Exception as error:  # noqa: BLE001 - it is reported below, if it remains
             raise_interruption(error)
+    if shape.context.is_one_key and _has_strict_part(node, shape):
+        return _with_readings(node, shape, partial(_validate_as_json, adapter))
     return _with_readings(node, shape, _validator(adapter, shape))
+
+
+def _has_strict_part(node: Node, shape: Shape) -> bool:
+    return shape.has_strict_variant or any(
+        _has_strict_part(member, inner) for _, member, inner in members_of(node, shape)
+    )
+
+
+def _validate_as_json(adapter: TypeAdapter[Any], readings: Any) -> Any:
+    """Validate with each field's own strictness. Only in JSON can a strict date be text."""
+    return adapter.validate_json(json.dumps(readings, default=str), **by_name())
 
 
 def _with_readings(node: Node, shape: Shape, validate: _Validator) -> Any:

@@ -32,7 +32,11 @@ def decoder_for(kind: Any) -> Decoder[Any] | None:
 
 
 def _is_plain(kind: Any) -> bool:
-    """Return whether a type has only standard types, and classes that need no more than those."""
+    """Return whether msgspec can decode every part of a type without help.
+
+    The parts must be standard scalars and collections, or classes whose fields are such types.
+    A pydantic model, an attrs converter or an unbound type variable needs the full conversion.
+    """
     pending, seen = [kind], []
     while pending:
         annotation = pending.pop()

@@ -6,6 +6,7 @@ a pipe adds a line break to ``false``. So:
 - A number or a boolean is read as itself, and then as written. A ``Decimal`` gets all digits.
 - Text is read as itself, and then without its line break. Unless pydantic does it, text is first
   parsed for a field that takes a number or a boolean, and no string.
+- In the value of one key, a strict type of pydantic gets only what is stored.
 """
 
 from collections.abc import Callable, Iterator
@@ -38,7 +39,7 @@ class Invalid(Exception):
 def readings_of(value: Any, shape: Shape) -> list[Any]:
     """Return the readings of a scalar."""
     if type(value) is str:
-        return _of_text(value, shape)
+        return [value] if shape.is_strict else _of_text(value, shape)
     if type(value) in (Number, int, bool):
         return _of_number(value, shape)
     return [value]
@@ -47,6 +48,10 @@ def readings_of(value: Any, shape: Shape) -> list[Any]:
 def _of_number(stored: Number | int, shape: Shape) -> list[Any]:
     text = text_of(stored)
     number = stored.value if isinstance(stored, Number) else stored
+    has_own_type = float in shape.origins or type(number) in shape.origins or type(number) is bool
+    exact = Decimal(text) if Decimal in shape.origins and not has_own_type else number
+    if shape.is_strict:
+        return [exact]
     if shape.is_untyped:
         return [number, text]
     if shape.is_text and (shape.coerces_numbers or not shape.is_model):
@@ -55,8 +60,7 @@ def _of_number(stored: Number | int, shape: Shape) -> list[Any]:
         return [text]  # Its validators are written for the environment, which has only text.
     if isinstance(number, float) and isinf(number) and Decimal not in shape.origins:
         return [text]  # It is out of range, and must not become infinite.
-    has_own_type = float in shape.origins or type(number) in shape.origins or type(number) is bool
-    return [Decimal(text) if Decimal in shape.origins and not has_own_type else number, text]
+    return [exact, text]
 
 
 def _of_text(text: str, shape: Shape) -> list[Any]:

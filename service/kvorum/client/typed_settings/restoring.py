@@ -15,7 +15,10 @@ from kvorum.client.typed_settings.type_hints import hints_of, is_data_class
 
 @lru_cache(maxsize=256)
 def can_restore(kind: Any) -> bool:
-    """Return whether this is a dataclass or an attrs class that needs nothing but its state."""
+    """Return whether an instance can be built by setting its attributes, without ``__init__``.
+
+    That holds for a dataclass or an attrs class, unless it has an ``InitVar``, which is not stored.
+    """
     return is_data_class(kind) and not any(
         hint is dataclasses.InitVar or isinstance(hint, dataclasses.InitVar)
         for hint in hints_of(kind).values()

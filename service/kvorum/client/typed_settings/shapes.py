@@ -111,8 +111,7 @@ class Shape:
     @cached_property
     def markers(self) -> list[Any]:
         """The ``Annotated`` metadata of all variants, also that within a pydantic ``Field``."""
-        outer = [marker for variant in self.variants for marker in variant.metadata]
-        return outer + [inner for marker in outer for inner in getattr(marker, "metadata", ())]
+        return [marker for variant in self.variants for marker in _markers_of(variant)]
 
     @cached_property
     def coerces_numbers(self) -> bool:
@@ -120,6 +119,31 @@ class Shape:
         if any(getattr(marker, "coerce_numbers_to_str", False) for marker in self.markers):
             return True
         return bool((self.context.config or {}).get("coerce_numbers_to_str"))
+
+    @cached_property
+    def is_strict(self) -> bool:
+        """Whether it is a strict type of pydantic that must get the value as it is stored.
+
+        A mirror converts for a strict type too, because an env file has only text.
+        """
+        return (
+            self.context.is_one_key
+            and self.has_strict_variant
+            and all(map(self._is_strict, self._present))
+        )
+
+    @cached_property
+    def has_strict_variant(self) -> bool:
+        return any(map(self._is_strict, self._present))
+
+    def _is_strict(self, variant: Variant) -> bool:
+        """Return whether pydantic is strict. A field's own choice overrides that of its model."""
+        choices = [
+            (self.context.config or {}).get("strict"),
+            config_of(variant.origin).get("strict"),
+            *(getattr(marker, "strict", None) for marker in _markers_of(variant)),
+        ]
+        return next((choice for choice in reversed(choices) if isinstance(choice, bool)), False)
 
     @cached_property
     def anything(self) -> Shape:
@@ -155,6 +179,12 @@ class Shape:
                 found += (variant.arguments[:1] if fixed is None else fixed[index:][:1]) or [Any]
             self._items[index] = Shape(found, self.context) if found else self.anything
         return self._items[index]
+
+
+def _markers_of(variant: Variant) -> Iterator[Any]:
+    for marker in variant.metadata:
+        yield marker
+        yield from getattr(marker, "metadata", ())
 
 
 class Form:

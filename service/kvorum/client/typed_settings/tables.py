@@ -226,7 +226,7 @@ class _Table(Deferred):
         try:
             entries = current_reading(node, shape) if shape.is_model else build(node, shape)
         except Invalid:
-            return False  # The whole table is then built, which reports it.
+            return False  # The caller then converts all entries, and reports the error from there.
         self._entries |= entries
         self._containers |= {name for name, entry in entries.items() if type(entry) in (dict, list)}
         return True
