@@ -100,13 +100,13 @@ class Connection(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     ) -> Self:
         """Read from the environment what no option has set. Raises InvalidRequest.
 
-        If the cluster is optional, an empty variable sets ``why_unusable`` instead. CI systems
+        If the cluster is optional, an unusable variable sets ``why_unusable`` instead. CI systems
         give empty secrets to a pull request from a fork.
         """
         environment = Environment(environ)
         why_unusable = ""
         try:
-            environment.reject_empty(
+            environment.reject_mistakes(
                 has_endpoints=bool(given.endpoint),
                 has_cluster_uid=bool(given.cluster_uid),
                 has_caller=bool(given.as_user or given.token_file),

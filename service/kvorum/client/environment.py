@@ -2,12 +2,12 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, TypedDict
 
 from kvorum.client.errors import InvalidRequest
+from kvorum.client.interruptions import raise_interruption, suppress_failures
 from kvorum.client.model import Duration
 from kvorum.client.wire.http import FileName, RenewToken, TracerProvider
 from kvorum.client.wire.retry import parse_endpoints
@@ -63,12 +63,13 @@ class Environment:
             return None
         return self.password_owner
 
-    def reject_empty(
+    def reject_mistakes(
         self, *, has_endpoints: bool, has_cluster_uid: bool, has_caller: bool, has_certificate: bool
     ) -> None:
         """Reject an empty variable that selects the cluster or the user, unless an option does.
 
-        Ignoring it would send requests to another cluster, or as another user.
+        Ignoring it would send requests to another cluster, or as another user. So would ignoring
+        KVORUM_ENDPOINTS, which is how the users of etcd spell the variable.
         """
         is_overridden = {
             "KVORUM_ENDPOINT": has_endpoints,
@@ -80,6 +81,12 @@ class Environment:
         for name, has_option in is_overridden.items():
             if name in self._environ and not (has_option or self._environ[name].strip()):
                 raise InvalidRequest(f"{name} is empty; give it a value, or unset it")
+        is_named = has_endpoints or "KVORUM_ENDPOINT" in self._environ
+        if "KVORUM_ENDPOINTS" in self._environ and not is_named:
+            raise InvalidRequest(
+                "KVORUM_ENDPOINTS is set, but kvorum reads KVORUM_ENDPOINT, without the S. Rename "
+                "the variable; it takes several URLs too"
+            )
 
     def endpoints(self) -> tuple[str, ...]:
         """Return the URLs of the nodes. Raise ``InvalidRequest`` if one is invalid."""
@@ -93,7 +100,7 @@ class Environment:
     def options(self, given: ClientOptions) -> ClientOptions:
         """Return a client's arguments: ``given``, completed from the environment."""
         has_caller = bool(given.keys() & {"user", "token", "socket_file"})
-        self.reject_empty(
+        self.reject_mistakes(
             has_endpoints="endpoints" in given,
             has_cluster_uid="cluster_uid" in given,
             has_caller=has_caller,
@@ -154,6 +161,7 @@ def _read_text(file: str | Path, shown: str = "") -> str:
         with Path(file).open("rb") as stream:
             return decoded(read_at_most(stream, SECRET_FILE_BYTES_MAX))
     except (OSError, UnicodeDecodeError) as error:
+        raise_interruption(error)
         reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
         raise InvalidRequest(f"{shown or file} cannot be read: {reason}") from error
 
@@ -167,7 +175,7 @@ def _first_line(text: str, file: str | Path) -> str:
 
 def reread_token(file: str) -> str:
     """Reread a token file. Return "" if it is unreadable or a pipe, which can be read only once."""
-    with suppress(InvalidRequest, OSError):
+    with suppress_failures(InvalidRequest, OSError):
         if Path(file).is_file():
             return read_token(file)
     return ""

@@ -1,10 +1,16 @@
 """Exceptions that come from the application, and pass through the client. No I/O.
 
-The client catches any exception of a validator or a job, and reports it as their failure. But a
-signal handler can raise one in the middle of that code, and that one must reach the caller. Its
-class does not show where it came from, so this module reads its traceback. A signal handler is a
-function that is installed as one, or that was called as Python calls a handler: with a signal
-number, followed by the calling frame.
+The sync client treats an ``OSError`` as a network failure, and retries. But a signal handler or a
+gevent timer can raise one too, in the middle of a blocking call, and that one must reach the
+caller. So must one that interrupts a validator or a job. Code that catches an exception of anything
+that blocks therefore calls :func:`raise_interruption` first.
+
+An exception's class does not show where it came from, so this module reads its traceback:
+
+- A signal handler is a function that is installed as one, or that was called as Python calls a
+  handler: with a signal number, followed by the calling frame.
+- gevent raises the timeouts of its sockets and of the application's timers in the same place. Those
+  with exactly the text of a socket's are network failures.
 """
 
 import signal
@@ -15,6 +21,14 @@ from inspect import getargvalues
 from itertools import pairwise
 from traceback import walk_tb
 from types import CodeType, FrameType
+from typing import Any
+
+_SOCKET_TIMEOUTS = (
+    "timed out",
+    "The handshake operation timed out",
+    "The read operation timed out",
+    "The write operation timed out",
+)
 
 
 class Aborted(Exception):
@@ -37,9 +51,36 @@ def clean_exit_returns() -> Iterator[None]:
 
 
 def raise_interruption(error: BaseException) -> None:
-    """Raise ``error`` if it came from a signal handler."""
-    if is_from_signal_handler(error):
-        raise error
+    """Raise the exception of a signal handler or gevent timer, if ``error`` is or wraps one."""
+    cause: BaseException | None = error
+    while cause is not None:
+        if is_from_signal_handler(cause) or _is_from_gevent_timer(cause):
+            raise cause
+        cause = _wrapped_by(cause)
+
+
+@contextmanager
+def suppress_failures(*kinds: type[Exception]) -> Iterator[None]:
+    """Suppress exceptions of these classes, except those of a signal handler or gevent timer."""
+    try:
+        yield
+    except kinds as error:
+        raise_interruption(error)
+
+
+def returned_value(end: StopIteration) -> Any:
+    """Return the result of the generator that has ended, or raise ``end`` if it interrupts."""
+    if end.__traceback__ and end.__traceback__.tb_next:  # A generator's own has only one frame.
+        raise_interruption(end)
+    return end.value
+
+
+def _wrapped_by(error: BaseException) -> BaseException | None:
+    """Return the exception that httpx or httpcore has replaced with ``error``, if any."""
+    if not type(error).__module__.startswith(("httpx", "httpcore")):
+        return None
+    wrapped = error.args[0] if error.args else None  # httpcore's pool clears the cause.
+    return wrapped if isinstance(wrapped, BaseException) else error.__cause__
 
 
 def is_from_signal_handler(error: BaseException) -> bool:
@@ -58,6 +99,12 @@ def is_thrown_by_gevent(error: BaseException) -> bool:
     frames = _frames(error)
     module = frames[-1].f_globals.get("__name__", "") if frames else ""
     return module.startswith(("gevent.", "eventlet."))
+
+
+def _is_from_gevent_timer(error: BaseException) -> bool:
+    """Recognize ``gevent.Timeout(seconds, TimeoutError)``."""
+    is_timeout = isinstance(error, TimeoutError) and error.errno is None
+    return is_timeout and str(error) not in _SOCKET_TIMEOUTS and is_thrown_by_gevent(error)
 
 
 def _frames(error: BaseException) -> list[FrameType]:

@@ -152,3 +152,10 @@ def test_keys_with_a_star_are_selected_as_a_range(capsys: pytest.CaptureFixture[
     advice = rejection("del --prefix certs/*.example/", capsys).rpartition(" use ")[2]
     arguments = parse(["del", *shlex.split(advice)], {})
     assert (arguments.start, arguments.end) == ("certs/*.example/", "certs/*.example0")
+
+
+def test_the_variable_as_etcd_spells_it_is_not_ignored(capsys: pytest.CaptureFixture[str]) -> None:
+    assert "reads KVORUM_ENDPOINT," in rejection("put a 1", capsys, KVORUM_ENDPOINTS="a:1")
+    for words, more in ((["--endpoint", "b:1"], {}), ([], {"KVORUM_ENDPOINT": "b:1"})):
+        arguments = parse(["get", "a", *words], {"KVORUM_ENDPOINTS": "a:1", **more})
+        assert arguments.connection.endpoints == ("http://b:1",)

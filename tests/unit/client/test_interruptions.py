@@ -1,4 +1,4 @@
-"""Recognizing the exceptions of signal handlers."""
+"""Telling an application's ``OSError`` from a network failure."""
 
 import inspect
 import signal
@@ -8,10 +8,12 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import gevent
+import gevent.socket
 import pytest
 
 from kvorum.client import Client
-from kvorum.client.interruptions import is_from_signal_handler
+from kvorum.client.interruptions import is_from_signal_handler, raise_interruption
 from kvorum.client.sync import pool
 from tests.support.client.scripted import make_client, problem_response
 
@@ -64,6 +66,31 @@ def test_a_function_that_inspects_its_caller_is_not_a_signal_handler() -> None:
     with pytest.raises(TimeoutError) as raised:
         log_and_fail()
     assert not is_from_signal_handler(raised.value)
+
+
+@pytest.fixture
+def silent_gevent_socket() -> Iterator[socket.socket]:
+    ours, theirs = gevent.socket.socketpair()
+    with ours, theirs:
+        yield ours
+    gevent.get_hub().destroy(destroy_loop=True)
+
+
+def test_the_timeout_of_a_gevent_socket_is_a_network_failure(
+    silent_gevent_socket: socket.socket,
+) -> None:
+    silent_gevent_socket.settimeout(0.001)
+    with pytest.raises(TimeoutError) as raised:
+        silent_gevent_socket.recv(1)
+    raise_interruption(raised.value)
+
+
+@pytest.mark.parametrize("text", ["", "the request timed out"])
+def test_a_gevent_timer_reaches_the_caller(silent_gevent_socket: socket.socket, text: str) -> None:
+    with pytest.raises(TimeoutError) as raised, gevent.Timeout(0.001, TimeoutError(text)):
+        silent_gevent_socket.recv(1)
+    with pytest.raises(TimeoutError):
+        raise_interruption(raised.value)
 
 
 def test_a_signal_during_a_token_renewal_reaches_the_caller() -> None:

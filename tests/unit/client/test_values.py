@@ -318,6 +318,7 @@ def test_arguments_take_precedence_over_variables(tmp_path: Path) -> None:
     [
         ({"KVORUM_ENDPOINT": "host"}, "KVORUM_ENDPOINT: 'host' has no port"),
         ({"KVORUM_ENDPOINT": ""}, "KVORUM_ENDPOINT is empty"),
+        ({"KVORUM_ENDPOINTS": "a:1"}, "reads KVORUM_ENDPOINT, without the S"),
         ({"KVORUM_CLUSTER_UID": " "}, "KVORUM_CLUSTER_UID is empty"),
         ({"KVORUM_TOKEN_FILE": ""}, "KVORUM_TOKEN_FILE is empty"),
         ({"KVORUM_USER": "ann"}, "set KVORUM_PASSWORD_FILE"),

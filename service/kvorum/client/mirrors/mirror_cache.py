@@ -10,6 +10,7 @@ from typing import Protocol
 import msgspec
 from msgspec import Struct, field
 
+from kvorum.client.interruptions import raise_interruption, suppress_failures
 from kvorum.client.model import KeyValue
 from kvorum.client.request import encode, from_json
 from kvorum.client.wire.cluster_tag import SourceCluster
@@ -64,6 +65,7 @@ class CacheFile:
         except FileNotFoundError:
             return None
         except (OSError, ValueError, msgspec.DecodeError) as error:
+            raise_interruption(error)
             reason = str(error)
         else:
             if saved.prefix != self._prefix:
@@ -83,6 +85,7 @@ class CacheFile:
             if not (self._reader.is_for_tests and self._may_be_another_clusters(origin)):
                 self._replace(encode(cached))
         except OSError as error:
+            raise_interruption(error)
             if not self._is_failing:
                 _log.warning("cannot write the cache file %s: %s", self.path, error)
             self._is_failing = True
@@ -91,12 +94,12 @@ class CacheFile:
 
     def discard(self) -> None:
         """Delete the file, unless it may be another cluster's."""
-        with suppress(OSError):  # load() reports a file that is not accessible.
+        with suppress_failures(OSError):  # load() reports a file that is not accessible.
             if not self._may_be_another_clusters(self._reader.origin()):
                 self.path.unlink()
 
     def _may_be_another_clusters(self, own: SourceCluster) -> bool:
-        with suppress(FileNotFoundError, ValueError, msgspec.DecodeError):
+        with suppress_failures(FileNotFoundError, ValueError, msgspec.DecodeError):
             origin = from_json(self.path.read_bytes(), SavedKeys).origin
             return origin is None or not origin.matches(own)
         return False

@@ -279,7 +279,8 @@ class Cleanups:
 def _spawn_or_run(work: Work[None]) -> None:
     try:
         spawn(partial(copy_context().run, work), "kvorum-cleanup")
-    except RuntimeError:  # The interpreter is exiting, or the process is at its thread limit.
+    except RuntimeError as error:  # The interpreter is exiting, or it is at its thread limit.
+        raise_interruption(error)
         work()
 
 

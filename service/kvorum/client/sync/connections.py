@@ -27,6 +27,7 @@ from kvorum.client.coordination.leasing import (
 )
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.fork_locks import import_lock
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
 from kvorum.client.sync.background import Cleanups, Work, resolve
@@ -223,7 +224,8 @@ class Connections(ClientState):
                 results = pool.map(ask, endpoints)
             finally:
                 pool.shutdown(wait=False)  # An interrupted caller does not wait for the queries.
-        except RuntimeError:  # In an atexit handler, neither a pool nor its threads can start.
+        except RuntimeError as error:  # In an atexit handler, no pool or thread can start.
+            raise_interruption(error)
             results = map(ask, endpoints)
         return tuple(results)
 

@@ -17,6 +17,7 @@ from kvorum.client.errors import (
     Refused,
     Taken,
 )
+from kvorum.client.interruptions import raise_interruption, returned_value
 from kvorum.client.model import Change, Duration
 from kvorum.client.request import Call, Response
 from kvorum.client.sync.connections import Closable, Connections
@@ -152,13 +153,14 @@ class Executor(Connections):
                 try:
                     result = self._run_step(step, watch)
                 except ClientError as error:
+                    raise_interruption(error)
                     step = flow.throw(error)
                     if not isinstance(error, LeaseNotFound | Taken):  # These replace the lease.
                         self.outage_log.failed(f"{purpose} failed", error)
                 else:
                     step = flow.send(result)
         except StopIteration as end:
-            value: T = end.value
+            value: T = returned_value(end)
             return value
         finally:
             watch.close()
@@ -190,9 +192,10 @@ class Executor(Connections):
             try:
                 while isinstance(step := steps.send(reply), Send):
                     reply = self._exchange(step, [])
-            except StopIteration:
-                continue
-            except ClientError, RuntimeError:  # RuntimeError comes from a concurrent close.
+            except StopIteration as end:
+                raise_interruption(end)
+            except (ClientError, RuntimeError) as error:  # The latter is from a concurrent close.
+                raise_interruption(error)
                 return
 
     def _drive[T](
@@ -223,12 +226,13 @@ class Executor(Connections):
                     except RuntimeError as error:
                         if not is_over():
                             raise
+                        raise_interruption(error)  # A signal handler may have closed the client.
                         reply = NoResponse(str(error), was_sent=True)
                     last_warning = self._warn(step, reply, last_warning)
                 elif self.pause(step.seconds, stop):
                     steps.throw(ClientClosed("the client was closed before the call was retried"))
         except StopIteration as end:
-            value: T = end.value
+            value: T = returned_value(end)
             return value
 
     def _exchange(self, step: Send, streams: list[OpenStream]) -> Reply:

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 import httpx
 
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Query, Response
 from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.sync.pool import shut_down
@@ -48,6 +49,7 @@ class HttpxAdapter:
             finally:
                 response.close()
         except httpx.RequestError as error:
+            raise_interruption(error)
             return httpx_failure(error)
         if body is None:
             return timeout_failure(step, has_started=True)
@@ -82,6 +84,7 @@ class _HttpxStream(OpenStream):
         try:
             return next(self._parts, b"")
         except (httpx.RequestError, httpx.StreamError) as error:
+            raise_interruption(error)
             raise StreamInterrupted(str(error)) from error
 
     @property

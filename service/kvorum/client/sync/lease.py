@@ -20,6 +20,7 @@ from kvorum.client.coordination.leasing import (
     new_lease_id,
 )
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
+from kvorum.client.interruptions import suppress_failures
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.background import Background, Work, contained
@@ -50,7 +51,7 @@ class LateRevocation:
         self._background = Background()
         timeout_s = min(timeout_s, executor.limits.timeout_s)
         executor.adopt(self)
-        with suppress(RuntimeError):  # No thread can start while the interpreter exits.
+        with suppress_failures(RuntimeError):  # No thread can start while the interpreter exits.
             self._background.start(partial(self._run, undo, timeout_s), "kvorum-revoke")
 
     def _run(self, undo: Sequence[Call[int]], timeout_s: float) -> None:
@@ -120,7 +121,7 @@ class EntryChecks:
         due = [entry for entry in tuple(self._entries.values()) if entry.since_s <= limit_s]
         if due and (self._reading is None or self._reading.stopped.is_set()):
             reading = self._reading = Background()
-            with suppress(RuntimeError):  # No thread can start now, so the next call tries again.
+            with suppress_failures(RuntimeError):  # Without a thread, the next call tries again.
                 reading.start(partial(self._run_once, due, reading), "kvorum-lock-check")
 
     def check_every(self, interval_s: float, is_wanted: Callable[[], object]) -> None:

@@ -13,6 +13,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from kvorum.client.errors import UnexpectedAnswer
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.sync.open_stream import OpenStream
 from kvorum.client.wire import http
@@ -118,6 +119,7 @@ class ConnectionPool:
         try:
             connection = self._acquire(host_pool, step, deadline)
         except OSError as error:
+            raise_interruption(error)
             return self._connect_failure(step, error)
         reader = ResponseReader(is_stream=step.call.is_stream)
         stream = None
@@ -131,10 +133,12 @@ class ConnectionPool:
             if reader.is_streaming:
                 stream = _Stream(step, connection, reader, self._busy)
                 streams.append(stream)
-        except TimeoutError:
+        except TimeoutError as error:
+            raise_interruption(error)
             self._close_idle()
             return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
+            raise_interruption(error)
             return http.read_failure(error)
         finally:
             if stream is None:
@@ -200,7 +204,8 @@ class ConnectionPool:
             with self._open(origin, address[0], address[4], connect_s, deadline_s) as connection:
                 probe, request = http.probe_for(step, _time_left_s(step.read_timeout_s, deadline_s))
                 _roundtrip(connection, request, reader, Deadline(probe, monotonic()))
-        except OSError, UnexpectedAnswer:
+        except (OSError, UnexpectedAnswer) as error:
+            raise_interruption(error)
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
@@ -261,6 +266,7 @@ class ConnectionPool:
             try:
                 connection = connect_to(family, address, connect_s)
             except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
+                raise_interruption(error)
                 failure = failure if self._is_tls_error(failure) else error
             else:
                 self._families[origin.host] = family
@@ -348,6 +354,7 @@ class _Stream(OpenStream):
                 else:
                     self._reader.end()
         except OSError as error:
+            raise_interruption(error)
             raise StreamInterrupted(http.read_failure(error).reason) from error
         finally:
             self._is_reading = False
@@ -405,6 +412,7 @@ def _roundtrip(
     except TimeoutError:
         raise
     except OSError as error:
+        raise_interruption(error)
         send_error = error
     try:
         while not (reader.is_complete or reader.is_streaming):
@@ -417,6 +425,7 @@ def _roundtrip(
             else:
                 reader.end()
     except ConnectionError as error:
+        raise_interruption(error)
         raise send_error or error from error
     if send_error is not None:
         reader.is_reusable = False

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from kvorum.client.errors import InvalidRequest
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.wire.http import FileName
 
 _log = logging.getLogger("kvorum.client")
@@ -61,6 +62,7 @@ class FileContext(ssl.SSLContext):
             try:
                 context.load_verify_locations(named)  # The default load ignores errors.
             except OSError as error:
+                raise_interruption(error)
                 raise InvalidRequest(f"SSL_CERT_FILE {named} cannot be read: {error}") from error
         return context
 
@@ -85,7 +87,8 @@ def _can_load_ssl_cert_file(context: ssl.SSLContext) -> bool:
     """Return whether ``SSL_CERT_FILE`` contains CAs. They may all be in ``SSL_CERT_DIR``."""
     try:
         context.load_verify_locations(os.environ.get("SSL_CERT_FILE") or "")
-    except OSError:
+    except OSError as error:
+        raise_interruption(error)
         return False
     return True
 
@@ -96,7 +99,8 @@ def _version(name: FileName) -> tuple[int, int, int] | None:
         return None
     try:
         found = Path(name).stat()
-    except OSError:
+    except OSError as error:
+        raise_interruption(error)
         return None
     return found.st_ino, found.st_size, found.st_mtime_ns
 
@@ -116,6 +120,7 @@ def _load_context(ca_file: FileName, cert_file: FileName, key_file: FileName) ->
     except ssl.SSLError as error:
         raise InvalidRequest(f"{ca_file} contains no PEM certificates: {error}") from error
     except OSError as error:
+        raise_interruption(error)
         raise InvalidRequest(f"{ca_file} cannot be read: {error.strerror}") from error
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # It would reject common certificates.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
@@ -123,6 +128,7 @@ def _load_context(ca_file: FileName, cert_file: FileName, key_file: FileName) ->
         try:
             context.load_cert_chain(cert_file, key_file or None)
         except OSError as error:
+            raise_interruption(error)
             pair = f"{cert_file} and its key {key_file or 'in the same file'}"
             raise InvalidRequest(f"{pair} cannot be used: {error}") from error
     elif key_file:

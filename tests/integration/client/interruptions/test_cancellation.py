@@ -78,16 +78,12 @@ class Run:
         return bool(self._silence_s) or (self._is_sync_close and len(self.interrupted_s) > 1)
 
 
-class TimeLimitExceeded(Exception):
-    """What an application raises from its handler of SIGALRM."""
-
-
 def ctrl_c(kind: str) -> type[BaseException]:
     return asyncio.CancelledError if kind == "async" else KeyboardInterrupt
 
 
 def timeout(kind: str) -> type[BaseException]:
-    return asyncio.CancelledError if kind == "async" else TimeLimitExceeded
+    return asyncio.CancelledError if kind == "async" else TimeoutError
 
 
 def single_interruptions():
