@@ -2,7 +2,7 @@
 
 from kvorum.mvcc.requests import fingerprints
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.kv import revert_rules, reverts
+from kvorum.node.kv import revert_plans, revert_rules, reverts
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
@@ -42,7 +42,12 @@ CHANGESET_VERDICTS = (
         _mutant(
             "revert-restarts-a-ttl",
             "a key comes back with more time than it would have left",
-            Edit(reverts.Reverts, "_ended_ttls", "row.deadline_ms", "machine.time_ms + row.ttl_ms"),
+            Edit(
+                revert_plans.RevertPlanner,
+                "ended_ttls",
+                "row.deadline_ms",
+                "machine.time_ms + row.ttl_ms",
+            ),
             "reverts",
         ),
         "is revived",

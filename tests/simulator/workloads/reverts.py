@@ -19,8 +19,9 @@ from kvorum.mvcc.commands import Access, DeleteOp, PutOp, WriteOp
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import KeyRange, Label, Outcome
 from kvorum.node.access import Permissions
+from kvorum.node.kv.revert_plans import RevertPage
 from kvorum.node.kv.revert_rules import RevertAction, RevertPosition
-from kvorum.node.kv.reverts import RevertPage, Reverts
+from kvorum.node.kv.reverts import Reverts
 from kvorum.node.service import KvService
 from kvorum.node.types import ATTEMPT
 from tests.simulator.history import WrongAnswer
