@@ -45,7 +45,7 @@ TOPICS = {
         "compact",
     ),
     "History": ("history", "revert", "rollback", "retention"),
-    "Leases and locks": ("lease", "lock", "locks", "elect"),
+    "Leases and locks": ("lease", "lock", "locks", "elect", "register"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
     "Cluster": ("status", "top", "check", "selftest", "member", "transfer"),

@@ -1,8 +1,9 @@
-"""A command's descendants, and the guard that kills them if `kvorum lock` is killed.
+"""A command's descendants, and the guard that kills them if `kvorum` is killed.
 
 The guard is this file, run as a script, so it imports only the standard library. It reads a pipe
-from `kvorum lock`, which the system closes however that process ends. It then finds the command by
-its PID, and on Linux also the command's orphans, by a variable that they have inherited.
+from `kvorum`, which the system closes however that process ends. It then finds the command by its
+PID, and on Linux also the command's orphans, by a variable that they have inherited. It names the
+processes that it may not signal, such as those under sudo.
 """
 
 import os
@@ -12,6 +13,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 lazy import subprocess
+
+_TASKKILL_NOT_FOUND = 128
+_NAMED_MAX = 20
 
 
 def descendants(roots: Iterable[int]) -> set[int]:
@@ -30,11 +34,14 @@ def descendants(roots: Iterable[int]) -> set[int]:
     return set(found)
 
 
-def kill_on_windows(process: int) -> None:
-    """Kill a process and its descendants."""
-    with suppress(OSError):  # taskkill is missing.
-        command = ("taskkill", "/F", "/T", "/PID", str(process))
-        subprocess.run(command, capture_output=True, check=False)  # noqa: S603  # a fixed command
+def kill_on_windows(process: int) -> bool:
+    """Kill a process and its descendants. Return False if any of them may still run."""
+    command = ("taskkill", "/F", "/T", "/PID", str(process))
+    try:
+        ended = subprocess.run(command, capture_output=True, check=False)  # noqa: S603  # a fixed command
+    except OSError:  # taskkill is missing.
+        return False
+    return ended.returncode in (0, _TASKKILL_NOT_FOUND)
 
 
 @contextmanager
@@ -73,33 +80,63 @@ def _with_variable(variable: bytes) -> Iterator[int]:
                 yield int(environ.parent.name)
 
 
-def _kill_all(commands: set[int], variable: bytes) -> None:
-    """Stop the processes before killing any, so that none can start a child that is then missed."""
-    stopped: set[int] = set()
+def _kill_all(commands: set[int], variable: bytes) -> set[int]:
+    """Kill the commands and their descendants, and return those that may not be signalled.
+
+    All are stopped before any is killed, so that none can start a child that is then missed. The
+    search ends when it stops no further process, because the others can start children for ever.
+    """
+    seen: set[int] = set()
     while True:
-        roots = {*commands, *stopped, *_with_variable(variable)}
-        if not (found := (roots | descendants(roots)) - stopped):
-            break
-        _send(found, signal.SIGSTOP)
-        stopped |= found
-    _send(stopped, signal.SIGKILL)
+        roots = {*commands, *seen, *_with_variable(variable)}
+        found = (roots | descendants(roots)) - seen
+        seen |= found
+        if found == _send(found, signal.SIGSTOP):
+            return _send(seen, signal.SIGKILL)
 
 
-def _send(processes: set[int], number: int) -> None:
+def _send(processes: set[int], number: int) -> set[int]:
+    """Send a signal to each process, and return those for which that is not permitted."""
+    denied = set()
     for process in processes:
-        with suppress(ProcessLookupError, PermissionError):  # It has exited, or runs under sudo.
+        try:
             os.kill(process, number)
+        except ProcessLookupError:
+            continue  # It has exited.
+        except PermissionError:
+            denied.add(process)
+    return denied
+
+
+def _described(process: int) -> str:
+    """Return a process's PID and name. Its arguments could contain a secret."""
+    try:
+        name = Path(f"/proc/{process}/comm").read_text(errors="replace").strip()
+    except OSError:
+        return str(process)
+    return f"{process} ({name})" if name.isprintable() else str(process)
+
+
+def _report(survivors: set[int]) -> str:
+    if not survivors:
+        return "kvorum: killed the command, because kvorum has ended before it"
+    names = [_described(process) for process in sorted(survivors)[:_NAMED_MAX]]
+    if len(survivors) > _NAMED_MAX:
+        names.append(f"and {len(survivors) - _NAMED_MAX} more")
+    return (
+        "kvorum: ended before its command, and may not kill these processes, which still run: "
+        f"{', '.join(names)}. Stop them as their user or as root."
+    )
 
 
 def _guard(variable: str) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # A Windows console sends it to every process.
     commands = set(map(int, sys.stdin.buffer.read().split()))
     if sys.platform == "win32":
-        for command in commands:
-            kill_on_windows(command)
+        survivors = {command for command in commands if not kill_on_windows(command)}
     else:
-        _kill_all(commands, os.fsencode(variable))
-    sys.stderr.write("kvorum: killed the command, because `kvorum lock` has ended before it\n")
+        survivors = _kill_all(commands, os.fsencode(variable))
+    sys.stderr.write(f"{_report(survivors)}\n")
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ _SHORT_COMMANDS = frozenset(
         *("login", "logout", "whoami", "user", "role", "token"),
     }
 )
-_LASTING_COMMANDS = frozenset({"lock", "elect", "lease", "watch"})
+_LASTING_COMMANDS = frozenset({"lock", "register", "elect", "lease", "watch"})
 """These can run for days, during which kvorum may be upgraded, and must not mix two releases."""
 _SETTLED_S = 1.0
 """The time after which a lasting command loads the modules that it has not needed yet."""

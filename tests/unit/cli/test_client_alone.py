@@ -68,6 +68,7 @@ ITS_COMMANDS = (
     "rollback a --to 1",
     "revert 1",
     "lock a -- ls",
+    "register a 1 -- true",
     "elect a -- ls",
     "lease list",
     "locks list",

@@ -1,8 +1,6 @@
 """The `kvorum lease`, `kvorum lock` and `kvorum elect` commands."""
 
 import math
-import os
-import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
@@ -11,6 +9,7 @@ from typing import NoReturn
 from msgspec import Raw
 
 from kvorum.cli import signals
+from kvorum.cli.child_process import Child, running
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import own_ranges
 from kvorum.cli.keys.owned_leases import revoke_all
@@ -33,7 +32,6 @@ from kvorum.cli.parsers.leases import (
     RevokeArguments,
     ShowArguments,
 )
-from kvorum.cli.process_tree import guarded
 from kvorum.cli.session import send, with_client
 from kvorum.cli.signals import InterruptibleEvent
 from kvorum.cli.stdio import Console, Exit
@@ -348,8 +346,7 @@ class LockRun:
         self._arguments = arguments
         self._console = console
         self._lost = InterruptibleEvent()
-        self._is_stopping = False
-        self._child: subprocess.Popen[bytes] | None = None
+        self._child: Child | None = None
 
     def run(self) -> int:
         """Run the command, or wait if there is none, and return the exit code."""
@@ -370,38 +367,17 @@ class LockRun:
         result.print(self._arguments.output, self._console)
 
     def _run_command(self) -> int:
-        variable = f"KVORUM_LOCK_LEASE={self.lock.lease_id}"
-        with signals.waiting() as wait, guarded(variable) as watch:
-            child = self._child = self._start()
-            watch(child)
-            if self._lost.is_set and self._arguments.lost == "kill":
-                self._stop(child)
-            code = wait(child, self._forward)
-            if self._is_stopping:
-                signals.terminate_descendants()  # before the next holder gets the lock
-            return code
-
-    def _start(self) -> subprocess.Popen[bytes]:
-        command, lock = self._arguments.command_line, self.lock
-        env = {
-            "KVORUM_LOCK_NAME": lock.name,
-            "KVORUM_LOCK_TOKEN": str(lock.token),
-            "KVORUM_LOCK_LEASE": lock.lease_id,
+        variables = {
+            "KVORUM_LOCK_NAME": self.lock.name,
+            "KVORUM_LOCK_TOKEN": str(self.lock.token),
+            "KVORUM_LOCK_LEASE": self.lock.lease_id,
         }
-        signals.adopt()
-        try:
-            # Python marks its own descriptors close-on-exec, so only inherited ones are passed on.
-            return subprocess.Popen(command, env=os.environ | env, close_fds=False)  # noqa: S603  # the user's own command
-        except OSError as error:
-            code = 127 if isinstance(error, FileNotFoundError) else 126  # the codes that shells use
-            raise CommandFailed(code, f"{command[0]}: {error.strerror}") from error
-
-    def _forward(self, number: int) -> None:
-        assert self._child is not None, "signals are forwarded only after the child has started"
-        self._is_stopping |= number in (*signals.ENDING, *signals.FROM_TERMINAL)
-        streams = self._console.stdin, self._console.stdout, self._console.stderr
-        if not any(signals.reaches_children(number, stream) for stream in streams):
-            signals.send(self._child, number)
+        command = self._arguments.command_line
+        with running(command, variables, "KVORUM_LOCK_LEASE", self._console) as child:
+            self._child = child
+            if self._lost.is_set and self._arguments.lost == "kill":
+                child.stop()
+            return child.wait(child.forward)
 
     def lose(self) -> None:
         """Handle the loss of the lock, which was released or whose lease may have expired."""
@@ -409,11 +385,7 @@ class LockRun:
         if self._arguments.lost == "warn" and self._arguments.command_line:
             self._console.warn(f"kvorum: {self._loss()}")
         elif self._child is not None:
-            self._stop(self._child)
-
-    def _stop(self, child: subprocess.Popen[bytes]) -> None:
-        self._is_stopping = True
-        signals.stop(child)
+            self._child.stop()
 
     def _loss(self) -> ToolError:
         return ToolError(f"lost the lock {printable(self.lock.name)}: {reason_of(self.lock.lost)}")

@@ -199,7 +199,7 @@ class CommandParser(_QuickParser):
         found = self._parse_all(ours, namespace, advice="; put the COMMAND after --")
         found.command_line = list(args[at + 1 :])
         if at == len(args) - 1:
-            self.error("no COMMAND follows --; add one, or omit --")
+            self.error("no COMMAND follows --; is a shell variable unset?")
         return found, []
 
     def _parse_all(self, args: Sequence[str] | None, namespace: Any, advice: str = "") -> Namespace:

@@ -1,4 +1,4 @@
-"""Arguments and help of the commands for leases, locks and elections."""
+"""Arguments and help of the commands for leases, locks, elections and registrations."""
 
 from kvorum.cli.declarations import (
     Argument,
@@ -80,6 +80,7 @@ gets SIGTERM, followed by SIGKILL after 10 s, and the exit code is 1. With --los
 running after a warning.
 
 If `kvorum` itself is killed, COMMAND gets SIGKILL at once. On Linux, so do its descendants.
+Processes that it may not signal, as under sudo, keep running, and a message names them.
 
 examples:
   kvorum lock backup -- pg_dump -f dump.sql mydb
@@ -127,12 +128,34 @@ examples:
   kvorum elect scheduler --observe -o json
 """
 
+REGISTER = """\
+Run COMMAND, keep KEY registered while it runs, and exit with its exit code. COMMAND must stay in
+the foreground. It also starts and keeps running during an outage, and KEY is written again if its
+lease is lost. Give each instance its own KEY.
+
+With --check, KEY exists only while a shell command succeeds. The check runs every second, and
+fails if it takes longer than the TTL or 30 s. Two failures in a row remove KEY.
+
+On SIGTERM, SIGINT or SIGQUIT, KEY is removed first, and COMMAND gets the signal after --drain, so
+that clients stop using it before it stops. A second signal ends that wait. SIGHUP, SIGUSR1 and
+SIGUSR2 are forwarded at once. If `kvorum` itself is killed, COMMAND gets SIGKILL.
+
+examples:
+  kvorum register web/servers/a 10.0.0.7:3000 -- node server.js
+  kvorum register web/servers/a 10.0.0.7:3000 --check 'curl -fs localhost:3000' -- node server.js
+"""
+
 _TTL = optional(
     "--ttl TIME",
     "lease TTL: how long others wait if this process dies (default: 10s)",
     type=duration_s,
     default=10.0,
 )
+
+
+def _drain_s(text: str) -> float:
+    return 0.0 if text in ("0", "0s") else duration_s(text)
+
 
 COMMANDS = Commands()
 _lease = COMMANDS.group("lease", "manage leases, which delete their keys when they expire", LEASE)
@@ -222,3 +245,31 @@ class ElectArguments(TextArguments):
         "--observe", "print the current leader and every change until Ctrl-C", one_of="show"
     )
     leader = flag("--leader", "print the current leader", one_of="show")
+
+
+@COMMANDS.add(
+    "register",
+    "run a command, and keep a key registered while it is healthy",
+    REGISTER,
+    ".keys.register:run_register",
+    usage="kvorum register [options] KEY VALUE -- COMMAND …",
+    takes_command_line=True,
+)
+class RegisterArguments(TextArguments):
+    key = required("KEY")
+    value = required("VALUE", "JSON, or else a string, such as the command's address")
+    _text = Inherited(TextArguments)
+    ttl = optional(
+        "--ttl TIME",
+        "lease TTL: how long KEY stays if this process dies (default: 10s)",
+        type=duration_s,
+        default=10.0,
+    )
+    check = optional("--check CMD", "shell command that succeeds while COMMAND is healthy")
+    drain = optional(
+        "--drain TIME",
+        "time between removing KEY and stopping COMMAND, or 0 (default: 5s)",
+        type=_drain_s,
+        default=5.0,
+    )
+    command_line: Argument[list[str]]

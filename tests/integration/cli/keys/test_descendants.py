@@ -1,21 +1,24 @@
-"""The descendants of a locked command are terminated before the lock is released."""
+"""The descendants of a command are reaped, and end with it."""
 
 import subprocess
 import sys
 
 import pytest
 
+from tests.support.processes.pids import is_running
+from tests.support.wait import eventually
+
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has subreapers")
 
 _ENDING = """
 import os, signal, subprocess, sys
-from kvorum.cli import signals
+from kvorum.cli import child_process
 
-signals.adopt()
+child_process.adopt()
 {setting}
 child = subprocess.Popen([sys.executable, "-S", "-c", {command!r}], stdout=subprocess.PIPE)
 child.stdout.readline()
-signals.terminate_descendants()
+child_process.terminate_descendants()
 try:
     print("left:", os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT))
 except ChildProcessError:
@@ -60,3 +63,59 @@ def test_no_child_process_is_left_behind(setting: str, command: str) -> None:
         [sys.executable, "-c", program], capture_output=True, text=True, timeout=60, check=False
     )
     assert (ended.stdout, ended.stderr) == ("nobody is left\n", "")
+
+
+_GUARD = """
+import os, runpy
+from kvorum.cli import process_tree
+
+def kill(process, number, kill=os.kill):
+    if process == {protected}:
+        raise PermissionError(1, "Operation not permitted")
+    kill(process, number)
+
+os.kill = kill
+runpy.run_path(process_tree.__file__, run_name="__main__")
+"""
+
+
+def test_the_guard_names_a_process_that_it_may_not_kill() -> None:
+    script = "sleep 300 & echo $!; read line"
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen(["sh", "-c", script], **pipes) as command:
+        child = int(command.stdout.readline())
+        guard = subprocess.run(
+            [sys.executable, "-c", _GUARD.format(protected=command.pid), "UNUSED=variable"],
+            input=f"{command.pid}\n",
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=True,
+        )
+        assert command.poll() is None
+        eventually("the other process is killed", lambda: not is_running(child))
+    assert f"which still run: {command.pid} (sh). " in guard.stderr
+    assert "killed the command" not in guard.stderr
+
+
+_REAPING = """
+import os, subprocess, threading
+from kvorum.cli import child_process
+
+def check():
+    process = subprocess.Popen(["false"])
+    os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+    turns.wait()
+    turns.wait()
+    print(process.wait())
+
+turns = threading.Barrier(2)
+threading.Thread(target=check).start()
+turns.wait()
+child_process.reap()
+turns.wait()
+"""
+
+
+def test_reaping_leaves_a_failed_check_its_exit_code() -> None:
+    assert subprocess.check_output([sys.executable, "-c", _REAPING], timeout=60) == b"1\n"

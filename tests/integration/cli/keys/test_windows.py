@@ -53,11 +53,12 @@ def test_files_and_locks_work(node: NodeProcess, own: str, tmp_path: Path) -> No
         f"import {tmp_path}/keys.jsonl",
         f"get {own}color",
         "lock windows -- sh -c 'exit 7'",
+        f"register {own}a 1 --check true -- sh -c 'exit 8'",
         f"lock windows --ttl 5s -- sh -c '{revoke}; exec sleep 600'",
         KVORUM_ENDPOINT=node.url,
     )
     assert "\ngreen\n" in printed
-    assert printed.endswith("[0, 0, 0, 0, 0, 0, 7, 1]\n")
+    assert printed.endswith("[0, 0, 0, 0, 0, 0, 7, 8, 1]\n")
 
 
 def test_a_login_is_saved_in_the_users_profile(tmp_path: Path) -> None:
