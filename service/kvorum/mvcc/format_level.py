@@ -36,17 +36,23 @@ level  what it adds
        the deadlines of ended TTLs (:mod:`kvorum.mvcc.history.ended_leases`),
        the owners of leases (:class:`kvorum.mvcc.types.Lease`),
        a table of the cluster's records (:mod:`kvorum.mvcc.cluster.record_table`),
-       backups at the cluster's level (:func:`kvorum.mvcc.snapshot.backup_of`),
+       the histories of folders (:mod:`kvorum.mvcc.history.folder_histories`),
+       backups at this level (:func:`kvorum.mvcc.snapshot.backup_of`), with retained histories,
+       messages that count toward the histories (:mod:`kvorum.mvcc.history.attribution`),
        the reserve of a full store (:mod:`kvorum.mvcc.space.reserve`),
        quotas of prefixes (:mod:`kvorum.mvcc.space.declarations`),
        the limit that rejected a write (:class:`kvorum.mvcc.types.Exceeded`)
+13     quotas that also limit a prefix's locks (:mod:`kvorum.mvcc.space.declarations`),
+       small values that can change at any limit (:mod:`kvorum.mvcc.space.admission`),
+       folders without keys that give up their history's place to a new one
+       (:mod:`kvorum.mvcc.history.folder_histories`); its backups have level 12
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 12
+NEWEST_LEVEL: Final = 13
 """The highest level that this release supports."""
 COMMON_LEVEL: Final = 12
 """The highest level of the previous minor release, which is the oldest that can be a peer."""
@@ -67,6 +73,7 @@ RETENTION_LEVEL: Final = 10
 CHANGESETS_LEVEL: Final = 11
 FINGERPRINTS_LEVEL: Final = 11
 TEAMS_LEVEL: Final = 12
+FAIR_SHARING_LEVEL: Final = 13
 
 
 def encode_level(level: int) -> bytes:

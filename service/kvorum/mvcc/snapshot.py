@@ -53,11 +53,11 @@ def hash_of(state: State) -> int:
 def backup_of(state: State) -> State:
     """Reduce a state to what a backup contains. The given state does not change.
 
-    Below format level 12, a backup has the lowest level that its users allow, so that older
-    releases can read it.
+    So that older releases can read it, a backup has format level 12 at most. That of a cluster
+    below level 12 has the lowest level that its users allow.
     """
     contents = {table: table.for_backup(state) for table in TABLES}
-    level = state.level if state.level >= TEAMS_LEVEL else state[USERS].least_level
+    level = TEAMS_LEVEL if state.level >= TEAMS_LEVEL else state[USERS].least_level
     return replace(state, contents=contents, level=level, is_backup=True)
 
 

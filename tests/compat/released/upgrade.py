@@ -58,19 +58,12 @@ async def released_snapshot(released: Released, *words: str) -> tuple[int | None
     return command.returncode, reported.decode()
 
 
-async def check_backup(arena: Arena, node: int, released: Released, level: int) -> None:
-    """Check that the released CLI can save a snapshot from a current node and restore it.
-
-    If the cluster's ``level`` is beyond the release, it must fail instead, and leave no file.
-    """
+async def check_backup(arena: Arena, node: int, released: Released) -> None:
+    """Check that the released CLI can save a snapshot from a current node and restore it."""
     place = Path(tempfile.mkdtemp(dir=arena.processes.directory))
     backup, data = str(place / "backup"), str(place / "data")
     at = "http://{}:{}".format(*arena.processes.places.clients[node])
     code, reported = await released_snapshot(released, "save", backup, "--endpoint", at)
-    if level > released.level:
-        assert (code, f"format level {level}" in reported) == (1, True), reported
-        assert not await asyncio.to_thread(os.listdir, place)
-        return
     assert code == 0, f"save by the released command: {reported}"
     code, reported = await released_snapshot(released, "restore", backup, "--data-dir", data)
     assert code == 0, f"restore by the released command: {reported}"
@@ -120,11 +113,11 @@ def one_by_one(released: Released) -> Step:
             await hand_over(arena, first)
             for program in (SERVICE, released.path, SERVICE):
                 await change_program(arena, second, program)
-            await check_backup(arena, first, released, released.level)
+            await check_backup(arena, first, released)
             await await_level(arena.processes, released.level)
             await change_program(arena, last, SERVICE)
             await await_level(arena.processes, NEWEST_LEVEL)
-            await check_backup(arena, first, released, NEWEST_LEVEL)
+            await check_backup(arena, first, released)
 
     return step
 

@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.keys.store import SHARDS
 from kvorum.mvcc.keys.store_blocks import EventBlock, RecordBlock
 from kvorum.mvcc.snapshot import decode_block
@@ -93,7 +93,7 @@ def test_a_snapshot_without_history_equals_the_rebased_state() -> None:
     blocks = list(state.blocks())
     state.close()
     copy = restored(blocks)
-    assert copy.level == machine.level
+    assert copy.level == TEAMS_LEVEL, "release 0.16.0 can read it"
     assert list(copy._store) == list(machine._store)
     assert (copy.revision, copy.compacted_revision) == (machine.revision, machine.revision)
     assert (len(list(copy._outcomes)), copy.history_bytes) == (0, 0)
