@@ -38,7 +38,8 @@ adds 200 to 250 series with [etcd's names](migration.md#dashboards-and-alerts), 
 each etcd method in use. Each declared prefix adds up to eight, and folders and owners up to 104.
 
 A series with the label `prefix` is shown only to a user who may read that prefix, or who has the
-role `kvorum:monitor`.
+role `kvorum:monitor`. Labels escape backslashes, unprintable characters and bytes
+that are not UTF-8.
 
 A rate misses the events that create a series, so the counters behind alerts and failure panels
 start at 0. For requests, these are {REQUEST_SERIES} series, and {ETCD_REQUEST_SERIES} more with

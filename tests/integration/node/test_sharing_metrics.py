@@ -60,6 +60,29 @@ async def test_the_twenty_largest_folders_are_shown_to_their_readers() -> None:
 
 
 @in_virtual_time
+async def test_folders_that_look_alike_have_their_own_series() -> None:
+    labels = {
+        b"\x85/": r"\x85/",
+        rb"\x85/": r"\\x85/",
+        "\x85/".encode(): r"\u0085/",
+        rb"\u0085/": r"\\u0085/",
+        b"\n/": r"\n/",
+        rb"\n/": r"\\n/",
+        "é/".encode(): "é/",
+    }
+    async with cluster_of(1) as cluster:
+        node = await leader_of(cluster)
+        for folder in labels:
+            await node.service.put(node.service.new_request_id(), folder + b"key", b"1")
+
+        assert series(node, "folder_keys") == dict.fromkeys(labels.values(), 1)
+        for folder, label in labels.items():
+            metrics = VisibleMetrics(node.registry, prefix_range(folder).__eq__).collect()
+            (shown,) = (each.samples for each in metrics if each.name == "kvorum_folder_keys")
+            assert [sample.labels for sample in shown] == [{"prefix": label}], "to its readers"
+
+
+@in_virtual_time
 async def test_declared_prefixes_are_shown_with_their_quotas() -> None:
     async with cluster_of(1) as cluster:
         node = await leader_of(cluster)

@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.kv.history_reads import prefix_text
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.telemetry.metrics.sharing import FOLDERS_MAX, PrefixSample, SharingSample
 
@@ -14,12 +13,12 @@ from kvorum.telemetry.metrics.sharing import FOLDERS_MAX, PrefixSample, SharingS
 def sharing_sample(machine: StateMachine, watches: Iterable[Watch]) -> SharingSample:
     return SharingSample(
         folders=[
-            PrefixSample(prefix_text(folder), size_bytes, keys)
+            PrefixSample(folder, size_bytes, keys)
             for folder, size_bytes, keys in machine.largest_folders(FOLDERS_MAX)
         ],
         declared=[
             PrefixSample(
-                prefix_text(prefix),
+                prefix,
                 declared.size_bytes,
                 machine.count(prefix_range(prefix)),
                 declared.limits.quota_bytes or None,

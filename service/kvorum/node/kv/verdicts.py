@@ -117,7 +117,7 @@ def count_rejections(machine: StateMachine) -> list[tuple[tuple[str, str], int]]
     )
     for name, record in islice(named, _SAMPLED_VERDICTS_MAX):
         if (stored := _decoded(record)) is not None:
-            labels = printable(name.prefix), printable(name.application)
+            labels = name.prefix, name.application
             counts[labels] = counts.get(labels, 0) + bool(stored.problems)
     return sorted(counts.items(), key=lambda item: -item[1])[:REJECTIONS_MAX]
 

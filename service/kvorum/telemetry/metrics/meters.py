@@ -205,7 +205,29 @@ class _PrefixMetric(Metric):
 
 
 def _keys_of(prefix: str) -> KeyRange:
-    return EVERYTHING if prefix == NO_FOLDER else prefix_range(prefix.encode())
+    if prefix == NO_FOLDER:
+        return EVERYTHING
+    return prefix_range(prefix.encode(errors="surrogateescape"))
+
+
+def _label_text(name: str) -> str:
+    r"""Escape a label value so that different names never get the same text.
+
+    A backslash is doubled. A byte that is not UTF-8, which arrives as a surrogate, becomes
+    ``\x85``, and an unprintable character with the same number becomes ``\u0085``.
+    """
+    if name.isprintable() and "\\" not in name:
+        return name
+    return "".join(map(_escaped, name))
+
+
+def _escaped(char: str) -> str:
+    if char == "\\":
+        return 2 * char
+    if "\udc80" <= char <= "\udcff":
+        return f"\\x{ord(char) - 0xDC00:x}"
+    text = printable(char)
+    return text if char.isascii() else text.replace("\\x", "\\u00")
 
 
 def _metric(family: Family, series: Series) -> Metric:
@@ -217,7 +239,7 @@ def _metric(family: Family, series: Series) -> Metric:
 
 def _with_samples(family: Family, series: Series) -> Metric:
     names = [label.name for label in family.labels]
-    series = (([*map(printable, labels)], value) for labels, value in series)
+    series = (([*map(_label_text, labels)], value) for labels, value in series)
     if family.kind == "histogram":
         histogram = HistogramMetricFamily(family.name, family.text, labels=names)
         for labels, distribution in series:

@@ -14,9 +14,9 @@ _USERS_MAX: Final = 32
 
 
 class PrefixSample(Struct, frozen=True):
-    """The keys of a folder or a declared prefix. The keys without a folder have the prefix ""."""
+    """The keys of a folder or a declared prefix. The keys without a folder have an empty prefix."""
 
-    prefix: str
+    prefix: bytes
     size_bytes: int
     keys: int
     quota_bytes: int | None = None
@@ -88,8 +88,11 @@ class SharingMetrics(SampledTopic[SharingSample]):
 def _by_prefix(
     samples: Sequence[PrefixSample], value_of: Callable[[PrefixSample], int | None]
 ) -> Series:
-    values = ((sample.prefix or NO_FOLDER, value_of(sample)) for sample in samples)
-    return [((prefix,), value) for prefix, value in values if value is not None]
+    return [
+        ((sample.prefix.decode(errors="surrogateescape") or NO_FOLDER,), value)
+        for sample in samples
+        if (value := value_of(sample)) is not None
+    ]
 
 
 def _by_user(counts: Mapping[str, int]) -> Series:
