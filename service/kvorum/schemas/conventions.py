@@ -40,6 +40,21 @@ def is_applied_role(role: str, user: str) -> bool:
     return name == user and owner.partition("/")[0] == "applied"
 
 
+def added_role(file: str, user: str) -> str:
+    """Return the role that an applications file adds to a user that it does not own."""
+    return applied_role(file, f"+{user}")
+
+
+def is_added_role(role: str, user: str) -> bool:
+    """Return whether any applications file has added this role to a user that it does not own."""
+    return is_applied_role(role, f"+{user}")
+
+
+def file_of_role(role: str) -> str:
+    """Return the name of the applications file that has created a role, or "" if it has none."""
+    return role.partition(":")[0].partition("/")[2]
+
+
 def is_older_than_peers(release: str) -> bool:
     """Return whether a version that a node reports is older than ``OLDEST_PEER``."""
     return _OLDER.match(release) is not None

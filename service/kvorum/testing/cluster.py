@@ -13,6 +13,8 @@ from shutil import rmtree
 from tempfile import TemporaryDirectory
 from typing import Self
 
+import msgspec
+
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, LeaseNotFound
 from kvorum.testing.node_command import launcher
@@ -216,6 +218,17 @@ class LocalCluster:
         self._initial = self._configuration()
 
     def _apply(self, file: Path) -> None:
+        """Apply a file, after adding the users that it lists as ``existing``."""
+        done = self._run_apply(file)
+        if missing := _failure_in(done.stderr).missing_users:
+            for user in missing:
+                self._client.users.add(user)
+            done = self._run_apply(file)
+        if done.returncode != 0:
+            reason = _failure_in(done.stderr).error
+            raise RuntimeError(f"`kvorum auth apply` failed for the test nodes: {reason}")
+
+    def _run_apply(self, file: Path) -> subprocess.CompletedProcess[bytes]:
         cli = self._launcher.cli
         environ = {
             name: cli.environ[name] for name in cli.environ if not name.startswith("KVORUM_")
@@ -223,17 +236,14 @@ class LocalCluster:
         environ["KVORUM_ENDPOINT"] = ",".join(self.endpoints)
         environ["KVORUM_USER"] = "root"
         environ["KVORUM_PASSWORD_FILE"] = str(Path(self._common["AUTH_SETUP_DIR"], "root"))
-        done = subprocess.run(  # noqa: S603 - kvorum's own command
-            [*cli.command, "auth", "apply", str(file)],
+        return subprocess.run(  # noqa: S603 - kvorum's own command
+            [*cli.command, "auth", "apply", str(file), "-o", "json"],
             cwd=cli.directory,
             env=environ,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             check=False,
         )
-        if done.returncode != 0:
-            reason = done.stderr.decode(errors="replace").strip()
-            raise RuntimeError(f"`kvorum auth apply` failed for the test nodes: {reason}")
 
     def _log_file(self, url: str) -> Path:
         return Path(f"{self._settings[url]['DATA_DIR']}.log")
@@ -257,6 +267,19 @@ class LocalCluster:
         except ClientError:  # Usually because a test has enabled authentication.
             return None
         return auth, retained, quotas, members
+
+
+class _Failure(msgspec.Struct, rename="camel"):
+    error: str
+    missing_users: tuple[str, ...] = ()
+
+
+def _failure_in(stderr: bytes) -> _Failure:
+    """Parse a command's JSON error. Any other text, such as a traceback, is kept as it is."""
+    try:
+        return msgspec.json.decode(stderr, type=_Failure)
+    except msgspec.DecodeError:
+        return _Failure(stderr.decode(errors="replace").strip())
 
 
 def reserve_address(stack: ExitStack) -> str:

@@ -127,7 +127,9 @@ def test_reset_returns_to_the_applications_file(
     monkeypatch.setenv("KVORUM_TOKEN_FILE", "missing")
     monkeypatch.chdir(tmp_path)
     Path("shop.yaml").write_text(
-        "applications: {shop: {readWrite: [shop/], retention: {shop/: {bytes: 1MiB}}}}"
+        "applications:\n"
+        "  shop: {readWrite: [shop/], retention: {shop/: {bytes: 1MiB}}}\n"
+        "  ann: {existing: true, read: [shop/]}\n"
     )
     with LocalCluster(applications="shop.yaml") as cluster:
         token = cluster.token("shop")
@@ -142,6 +144,8 @@ def test_reset_returns_to_the_applications_file(
             shop.put("shop/key", 1)
             with pytest.raises(PermissionDenied):
                 shop.put("other/key", 1)
+        with Client(cluster.endpoints, token=cluster.token("ann")) as ann:
+            assert ann.value("shop/key") == 1
 
 
 def test_a_cluster_without_an_applications_file_has_no_tokens(node: LocalCluster) -> None:

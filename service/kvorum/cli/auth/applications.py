@@ -45,8 +45,12 @@ class RetentionLimits(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """An entry of the file. ``read_write`` and ``read`` are key prefixes."""
+    """An entry of the file. ``read_write`` and ``read`` are key prefixes.
 
+    With ``existing``, the file adds a role to a user that it does not own.
+    """
+
+    existing: bool = False
     service_account: str = ""
     subject: str = ""
     password_file: str = ""
@@ -146,6 +150,11 @@ def _problems(
     if name == "root":
         yield "root is the administrator; choose another name"
     account, role = application.service_account, application.oidc_role
+    if application.existing and (role or application.password_file):
+        yield (
+            "an existing user keeps its credentials; remove serviceAccount, subject and "
+            "passwordFile"
+        )
     if account and application.subject:
         yield "give serviceAccount or subject, not both"
     if account and not _SERVICE_ACCOUNT.fullmatch(account):

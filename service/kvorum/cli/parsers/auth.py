@@ -55,6 +55,7 @@ Requires the role root. See docs/reference/permissions.md for all fields.
   applications:
     shop: {serviceAccount: shop/web, readWrite: [shop/], read: [shared/], locks: true}
     billing: {passwordFile: billing.password, readWrite: [billing/]}
+    ann: {existing: true, read: [shop/]}  # only adds a role to another file's user
 
 examples:
   kvorum auth apply applications.yaml --dry-run

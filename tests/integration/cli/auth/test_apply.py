@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.auth.applications import Application
-from kvorum.cli.auth.apply import Planner
+from kvorum.cli.auth.user_plan import Planner
 from kvorum.client import Client, NotSignedIn, PermissionDenied
 from kvorum.schemas.verdicts import record_folder
 from kvorum.util.reporting import ToolError
@@ -192,8 +192,9 @@ def test_a_user_moves_to_another_file_with_its_tokens(
     users = cluster.root.users
     cluster.apply({"shop": SHOP})
     users.tokens.create("production", user="shop")
-    hint = cluster.apply({"shop": SHOP}, name="web", code=1).err
-    assert "kvorum role add applied/web:shop; kvorum user grant shop applied/web:shop" in hint
+    assert (
+        "belongs to a file without a name" in cluster.apply({"shop": SHOP}, name="web", code=1).err
+    )
     users.roles.add("applied/web:shop")
     users.grant("shop", "applied/web:shop")
     if is_old_file_first:
@@ -202,6 +203,121 @@ def test_a_user_moves_to_another_file_with_its_tokens(
     assert users.show("shop").roles == ("applied/web:shop", ROLE)
     assert len(users.tokens.list("shop")) == 1
     cluster.apply({}, name="web")
+
+
+ON_CALL: dict[str, object] = {"shop": {"existing": True, "readWrite": ["search/"]}}
+
+
+@pytest.fixture
+def two_files(cluster: OidcNode) -> Iterator[OidcNode]:
+    """Let the file ``web`` own the user ``shop``, with a token, and ``oncall`` add a role."""
+    cluster.apply({"shop": SHOP}, name="web")
+    cluster.root.users.tokens.create("main", user="shop")
+    cluster.apply(ON_CALL, name="oncall", removes=False)
+    yield cluster
+    for name in ("web", "oncall"):
+        cluster.apply({}, name=name)
+
+
+def test_a_second_file_is_told_who_has_the_user(two_files: OidcNode) -> None:
+    before = two_files.state()
+    for name in ("oncall", "third"):
+        error = two_files.apply({"shop": {"read": ["a/"]}}, name=name, code=1).err
+        assert "belongs to the file named web" in error
+        assert "`existing: true`" in error
+    assert two_files.state() == before
+
+
+@pytest.mark.parametrize("removes", [False, True])
+def test_both_files_keep_the_user_as_it_is(two_files: OidcNode, removes: bool) -> None:
+    for name, file in (("web", {"shop": SHOP}), ("oncall", ON_CALL)) * 2:
+        assert two_files.apply(file, "-o", "raw", name=name, removes=removes).lines == []
+    with Client(two_files.node.url, token=KEY.token(), timeout_s=60) as shop:
+        shop.put("shop/a", 1)
+        shop.put("search/a", 1)
+
+
+@pytest.mark.parametrize("removes", [False, True])
+def test_an_unlisted_existing_user_loses_only_that_role(two_files: OidcNode, removes: bool) -> None:
+    users = two_files.root.users
+    done = two_files.apply({}, "-o", "raw", name="oncall", removes=removes)
+    assert done.lines == ["- role applied/oncall:+shop"]
+    assert users.show("shop").roles == ("applied/web:shop", ROLE)
+    assert len(users.tokens.list("shop")) == 1
+
+
+def test_the_added_role_survives_changes_of_the_password(two_files: OidcNode) -> None:
+    users = two_files.root.users
+    (two_files.node.directory / "password").write_text(PASSWORD)
+    two_files.apply({"shop": {"passwordFile": "password"}}, name="web")
+    assert two_files.apply(ON_CALL, "-o", "raw", name="oncall").lines == []
+    assert users.show("shop").has_password
+    two_files.apply({"shop": {}}, name="web")
+    assert users.show("shop").roles == ("applied/oncall:+shop", "applied/web:shop")
+
+
+@pytest.mark.parametrize(
+    ("name", "file", "role"),
+    [("web", ON_CALL, "applied/oncall:+shop"), ("oncall", {"shop": {}}, "applied/oncall:shop")],
+    ids=["added again", "created by the second file"],
+)
+def test_only_its_owner_removes_the_user(
+    two_files: OidcNode, name: str, file: dict[str, object], role: str
+) -> None:
+    users, shown = two_files.root.users, "shop (also listed in the file named oncall)"
+    assert shown in two_files.apply({}, name="web", removes=False, code=2).err
+    assert f"- user {shown}" in two_files.apply({}, name="web").lines
+    before = two_files.state()
+    assert "no such user" in two_files.apply(ON_CALL, name="oncall", code=1).err
+    assert two_files.state() == before
+
+    two_files.apply({"shop": {}}, name=name)
+    assert users.show("shop").roles == (f"applied/{name}:shop",)
+    two_files.apply(file, name="oncall")
+    assert [each.name for each in users.roles.list() if "oncall" in each.name] == [role]
+    assert role in users.show("shop").roles
+
+
+def test_the_owner_gives_a_user_up_and_the_second_file_takes_it(two_files: OidcNode) -> None:
+    users = two_files.root.users
+    given_up: dict[str, object] = {"shop": {"existing": True}}
+    assert "user shop has it" in two_files.apply(given_up | {"next": SHOP}, name="web", code=1).err
+    assert "no longer manages" in two_files.apply(given_up, name="web", removes=False).out
+    two_files.apply({}, name="web")
+    assert users.show("shop").roles == ("applied/oncall:+shop", ROLE)
+
+    users.roles.add("applied/oncall:shop")
+    users.grant("shop", "applied/oncall:shop")
+    two_files.apply({"shop": SHOP}, name="oncall")
+    assert users.show("shop").roles == ("applied/oncall:shop", ROLE)
+    assert len(users.tokens.list("shop")) == 1
+
+
+def test_a_team_replaces_its_leaked_token_without_root(cluster: OidcNode, tmp_path: Path) -> None:
+    """These are the commands of docs/how-to/connect-an-application.md."""
+
+    def using(secret: str) -> CommandLine:
+        file, run = tmp_path / secret[-8:], CommandLine(cluster.node.url)
+        file.write_text(secret)
+        run.environ["KVORUM_TOKEN_FILE"] = str(file)
+        return run
+
+    (cluster.node.directory / "password").write_text(PASSWORD)
+    cluster.apply({"shop": {"passwordFile": "password"}})
+    leaked = using(cluster.root.users.tokens.create("main", user="shop").text)
+    second_copy = using(leaked("token", "rotate", "main", "--overlap", "1d").out.strip())
+    fresh = using(leaked("token", "rotate", "main").out.strip())
+    for former in (leaked, second_copy):
+        former("whoami", code=1)
+    fresh("whoami")
+
+    by_password = CommandLine(cluster.node.url)
+    by_password.environ["KVORUM_PASSWORD_FILE"] = str(cluster.node.directory / "password")
+    for others in (("--for", "root"), ("--all",)):
+        assert "role root" in by_password("token", "revoke", *others, "--user", "shop", code=1).err
+    by_password("token", "revoke", "--for", "shop", "--user", "shop")
+    fresh("whoami", code=1)
+    using(by_password("token", "create", "main", "--user", "shop").out.strip())("whoami")
 
 
 @pytest.mark.parametrize("name", ["", "copied"])
@@ -267,10 +383,10 @@ def test_the_plan_counts_towards_the_limits(
 
 def test_the_plan_counts_the_size_of_all_roles(cluster: OidcNode) -> None:
     long = Application(read=tuple(f"{'x' * 3000}{number}/" for number in range(100)))
-    planner = Planner(cluster.root.users)
-    assert planner.plan({f"a{number}": long for number in range(50)}, {})
+    users = cluster.root.users
+    assert Planner(users, {f"a{number}": long for number in range(50)}).plan({})
     with pytest.raises(ToolError, match="bytes for all users, roles and tokens, but the limit"):
-        planner.plan({f"a{number}": long for number in range(56)}, {})
+        Planner(users, {f"a{number}": long for number in range(56)}).plan({})
 
 
 def test_a_prefix_that_is_too_long_changes_no_user(cluster: OidcNode) -> None:
@@ -297,10 +413,10 @@ def test_an_interrupted_apply_is_completed_by_the_next(cluster: OidcNode) -> Non
     wanted = {"b": Application(subject="x", read=("b/",)), "c": Application(subject="y")}
     for count in (1, 2, 3, 4, 5, 8):
         cluster.apply({"a": {"subject": "x"}, "b": {"subject": "y", "read": ["a/"]}})
-        steps = Planner(cluster.root.users).plan(wanted, {})
+        steps = Planner(cluster.root.users, wanted).plan({})
         for step in steps[:count]:
             step.run()
-        rest = Planner(cluster.root.users).plan(wanted, {})
+        rest = Planner(cluster.root.users, wanted).plan({})
         assert [step.text for step in rest] == [step.text for step in steps[count:]]
         for step in rest:
             step.run()
