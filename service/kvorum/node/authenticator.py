@@ -42,8 +42,9 @@ from kvorum.errors import (
     UserLimited,
 )
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
+from kvorum.mvcc.history.attribution import prefix_of
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.users.auth import LOGINS_MAX, User
+from kvorum.mvcc.users.auth import LOGINS_MAX, ROOT, User
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.access import UNRESTRICTED, Permissions
@@ -57,7 +58,6 @@ from kvorum.node.auth.login import (
 )
 from kvorum.node.auth.permissions import (
     CREDENTIALS_REQUIRED,
-    AdminSocketPermissions,
     AnonymousPermissions,
     UserPermissions,
 )
@@ -293,7 +293,7 @@ class Authenticator:
         self._hub = kv.hub
         self._machine = machine
         self._merged = MergedRoles()
-        self._admin_socket = self._new_service(AdminSocketPermissions(machine, self._merged))
+        self._admin_socket = self._new_service(Permissions(prefix_of(0), ROOT, "owner"))
         self._clock = clock
         self._is_audited = kv.audit is not None
         self._auditor = AuthAuditor(kv.audit)

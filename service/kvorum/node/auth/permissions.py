@@ -42,6 +42,7 @@ from kvorum.mvcc.commands import (
     RemoveQuota,
     RemoveRetention,
     RetentionCommand,
+    RevokeAllTokens,
     RevokeTokens,
     RotateToken,
     SetAlarm,
@@ -59,7 +60,7 @@ from kvorum.node.access import Need, Permissions, limits_action, needs_of
 from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
-from kvorum.schemas.conventions import DEPLOY_BASES, OIDC, is_applied_role
+from kvorum.schemas.conventions import DEPLOY_BASES, OIDC, is_added_role, is_applied_role
 from kvorum.util.shell import option, positionals, shell_line
 from kvorum.util.text import ends_in_separator
 
@@ -226,10 +227,12 @@ class UserPermissions(Permissions):
                 raise Forbidden("this command is internal to the cluster")
 
     def check_attachments(self, command: KeyCommand) -> None:
-        """Authorize the keys that a command newly attaches to leases."""
-        attachments = new_attachments_of(command, self._machine)
+        """Authorize the keys that a command newly attaches to leases. Root may attach any."""
+        attachments = _new_attachments_of(command, self._machine)
         if attachments:
             self._check_leases({lease for lease, _ in attachments})
+            if self._is_unrestricted:
+                return
             if denial := _blocked_owner(attachments, self.user, self._machine, self._merged):
                 self._deny(*denial)
 
@@ -306,7 +309,7 @@ class UserPermissions(Permissions):
                 is_own = user == self.user
                 if is_own and not self.identity.generation and not self._is_unrestricted:
                     self._deny_always(_PASSWORD_REQUIRED, Action(change=change))
-            case AddToken(user=user):
+            case AddToken(user=user) | RevokeAllTokens(user):
                 is_own = user == self.user
             case RotateToken(token):
                 is_own = self._owns(token)
@@ -395,7 +398,10 @@ class UserPermissions(Permissions):
         name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
         needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
         grant = _grant_command(role, "both" if is_both else verb, needed)
-        if any(is_applied_role(held, self.user) for held in roles):  # An apply would undo a grant.
+        # An apply would undo a grant.
+        if any(
+            is_applied_role(held, self.user) or is_added_role(held, self.user) for held in roles
+        ):
             grant = "auth apply FILE, after adding these keys or locks to the application"
         self._deny(message, Action(verb, keys=keys), grant=grant)
 
@@ -582,7 +588,7 @@ def _grants_of(user: User, table: UsersTable, merged: MergedRoles) -> Grants:
     return merged.grants(tuple(permissions))
 
 
-def new_attachments_of(command: KeyCommand, machine: StateMachine) -> list[tuple[str, bytes]]:
+def _new_attachments_of(command: KeyCommand, machine: StateMachine) -> list[tuple[str, bytes]]:
     """Return each lease and key that the command attaches, unless the key has that lease already.
 
     Attaching a key requires write access to the lease's other keys, since it can keep them alive.
@@ -618,24 +624,6 @@ def _blocked_owner(
             )
             return message, Action("write", keys=single_key(key))
     return None
-
-
-class AdminSocketPermissions(Permissions):
-    """The permissions of root on the admin socket, which needs no user."""
-
-    __slots__ = ("_machine", "_merged")
-
-    def __init__(self, machine: StateMachine, merged: MergedRoles) -> None:
-        super().__init__(prefix_of(0), ROOT, "owner")
-        self._machine = machine
-        self._merged = merged
-
-    def check_command(self, command: Command) -> None:
-        machine = self._machine
-        if isinstance(command, KeyCommand) and machine.users.mode is _ON:
-            attachments = new_attachments_of(command, machine)
-            if denial := _blocked_owner(attachments, ROOT, machine, self._merged):
-                raise PermissionDenied(denial[0])
 
 
 def _lease_of(record: Record | None) -> str:

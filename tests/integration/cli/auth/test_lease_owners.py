@@ -67,16 +67,22 @@ def test_owners_are_shown_after_a_restart_and_their_leases_revoked(teams: Teams)
 
 def test_no_other_user_can_block_the_renewals_of_a_lease(teams: Teams) -> None:
     teams.shop.leases.grant(600, lease_id="l")
-    for other in (teams.billing, teams.root):
-        with pytest.raises(PermissionDenied, match="belongs to user 'shop'"):
-            other.put("billing/a", 1, lease="l")
-        with pytest.raises(PermissionDenied, match="belongs to user 'shop'"):
-            other.txn(then=[put("shared/a", 1, lease="l"), put("billing/a", 1, lease="l")])
-    assert "belongs to user" in teams.admin("put", "billing/a", "1", "--lease", "l", code=1).err
+    with pytest.raises(PermissionDenied, match="belongs to user 'shop'"):
+        teams.billing.put("billing/a", 1, lease="l")
+    with pytest.raises(PermissionDenied, match="belongs to user 'shop'"):
+        teams.billing.txn(then=[put("shared/a", 1, lease="l"), put("billing/a", 1, lease="l")])
     teams.billing.put("shared/a", 1, lease="l")
     teams.root.put("shop/a", 1, lease="l")
     teams.shop.leases.keep_alive("l")
     assert teams.shop.leases.revoke("l") == 2
+
+
+def test_root_attaches_any_key_to_the_lease_of_another_user(teams: Teams) -> None:
+    teams.shop.leases.grant(600, lease_id="l")
+    teams.root.put("billing/a", 1, lease="l")
+    teams.root.txn(then=[put("billing/b", 1, lease="l")])
+    teams.admin("put", "billing/c", "1", "--lease", "l")
+    assert teams.root.leases.revoke("l") == 3
 
 
 def test_only_its_owner_or_root_revokes_a_lease_without_keys(teams: Teams) -> None:
