@@ -1,1 +1,1 @@
-"""`import --type`: whether an application's type accepts the imported settings."""
+"""Whether an application's type or a JSON Schema accepts the settings below a prefix."""

@@ -22,8 +22,8 @@ from kvorum.client.typed_settings.exact_json import Number, text_of
 from kvorum.client.typed_settings.matching import Node
 from kvorum.client.typed_settings.shapes import Form, Shape
 
-_BOOLEANS = dict.fromkeys(("1", "t", "true", "y", "yes", "on"), True)
-_BOOLEANS |= dict.fromkeys(("0", "f", "false", "n", "no", "off"), False)
+BOOLEANS = dict.fromkeys(("1", "t", "true", "y", "yes", "on"), True)
+BOOLEANS |= dict.fromkeys(("0", "f", "false", "n", "no", "off"), False)
 
 
 class Invalid(Exception):
@@ -76,8 +76,8 @@ def _of_text(text: str, shape: Shape) -> list[Any]:
         if number in shape.origins:
             with suppress(ValueError):
                 return [number(line), *texts]
-    if bool in shape.origins and line.lower() in _BOOLEANS:
-        return [_BOOLEANS[line.lower()], *texts]
+    if bool in shape.origins and line.lower() in BOOLEANS:
+        return [BOOLEANS[line.lower()], *texts]
     return texts
 
 
