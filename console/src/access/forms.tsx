@@ -8,7 +8,7 @@ import { json, newId, type Options } from "../api.ts";
 import { Dialog, FormDialog } from "../dialog.tsx";
 import { secondsOf, visible } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
-import { encodedName } from "../locks/claims.ts";
+import { lockPrefixes } from "../locks/claims.ts";
 import { isAdmin, me, type Permission } from "../session.ts";
 import { failure, PATTERN_PROBLEM, prefixProblem } from "../texts.ts";
 
@@ -202,7 +202,7 @@ export const grant = ({ name }: Role): Form => ({
     const keys = text("keys");
     if (keys.includes("*")) throw new Error(PATTERN_PROBLEM);
     if (text("scope") !== "key" && prefixProblem(keys)) throw new Error(prefixProblem(keys));
-    const locks = text("scope") === "locks" ? ["_locks/", "_elections/"].map((kind) => kind + encodedName(keys)) : [];
+    const locks = text("scope") === "locks" ? lockPrefixes(keys) : [];
     const field = text("scope") === "key" ? "key" : "prefix";
     return [keys, ...locks].map((one) => ["POST", pathOf("roles", name, "permissions"), { access: text("access"), [field]: one }]);
   },

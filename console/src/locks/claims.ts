@@ -27,8 +27,11 @@ export interface Claimed {
 }
 
 /** Encode the name of a lock or election as nodes do in its keys. */
-export const encodedName = (name: string): string =>
+const encodedName = (name: string): string =>
   encodeURIComponent(name).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`);
+
+/** Return the key prefixes of the locks and of the elections whose names have this start. */
+export const lockPrefixes = (start: string): string[] => ["_locks/", "_elections/"].map((folder) => folder + encodedName(start));
 
 /** Return the key of a holder or waiter. */
 export const claimKey = ({ kind, name }: Claimed, { lease }: Claim): string =>

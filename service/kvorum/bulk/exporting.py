@@ -17,7 +17,8 @@ from kvorum.bulk.recovery.merging import Transition
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
 from kvorum.schemas.lease_ids import is_lock_entry
-from kvorum.schemas.own_keys import INTERNAL_PREFIXES, LOCK_PREFIXES, OWN_PREFIXES, is_internal
+from kvorum.schemas.lock_keys import LOCK_PREFIXES
+from kvorum.schemas.own_keys import INTERNAL_PREFIXES, OWN_PREFIXES, is_internal
 from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written

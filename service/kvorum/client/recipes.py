@@ -39,11 +39,12 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
 )
 from kvorum.client.model import MISSING, Duration, KeyValue
-from kvorum.client.request import Call, json_text, to_seconds
+from kvorum.client.request import Call, json_text, to_seconds, to_text
 from kvorum.client.unknown_fields import Floats, with_unchanged_parts
 from kvorum.client.values import decode, difference
 from kvorum.client.wire import calls
 from kvorum.client.wire.outage_log import OutageLog
+from kvorum.schemas.lock_keys import once_key
 
 _log = logging.getLogger("kvorum.client")
 
@@ -251,10 +252,7 @@ class AlreadyDecided(Exception):
 
 
 class Once:
-    """One call of ``once``, as an update of the key ``_locks/NAME:once``.
-
-    The key is covered by the permission for locks of that name. It is not part of a lock, because
-    ":" is always escaped in their keys.
+    """One call of ``once``, as an update of a key that the permission for its name's locks covers.
 
     ``unsettled`` belongs to the client, and has the caller IDs of calls that failed and may have
     taken their tick. The next call for that tick inherits them, and so recognises the write.
@@ -262,7 +260,7 @@ class Once:
 
     def __init__(self, name: str, tick: Tick, unsettled: dict[object, list[str]]) -> None:
         calls.claim_path(calls.QueueKind.LOCK, name)  # Rejects an invalid name.
-        self.key = f"{calls.queue_key(calls.QueueKind.LOCK, name)}:once"
+        self.key = once_key(to_text(name, "name"))
         self._name = name
         self._tick = _stored_tick(tick)
         self._unsettled = unsettled

@@ -18,7 +18,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.migration.etcd_store import ALL, FailoverClient, StoreFailed, Unreachable
 from kvorum.mvcc.types import prefix_range
 from kvorum.net.http2.calls import CallFailed
-from kvorum.schemas.own_keys import LOCK_PREFIXES
+from kvorum.schemas.lock_keys import LOCK_PREFIXES
 from kvorum.util.text import counted
 
 type Access = Literal["read", "write", "both"]

@@ -30,7 +30,8 @@ from kvorum.migration.etcd_store import (
     Unreachable,
     WriteRejected,
 )
-from kvorum.schemas.own_keys import LOCK_PREFIXES, is_internal
+from kvorum.schemas.lock_keys import LOCK_PREFIXES
+from kvorum.schemas.own_keys import is_internal
 from kvorum.util.reporting import Progress
 
 # --- Planning writes -------------------------------------------------------------------------

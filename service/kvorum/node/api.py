@@ -18,7 +18,6 @@ from kvorum.node.authenticator import SERVICES_MAX, Authenticator
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.consensus.timeline import Path
 from kvorum.node.kv.history_search import keeps_value
-from kvorum.node.kv.holders import QueueName
 from kvorum.node.kv.locks import (
     Item,
     LeaderWatch,

@@ -99,11 +99,11 @@ class KvService(ReadWriteService):
 
     @property
     def locks(self) -> LockService:
-        return LockService(b"_locks/", self, self._lock_queues)
+        return LockService("lock", self, self._lock_queues)
 
     @property
     def elections(self) -> LockService:
-        return LockService(b"_elections/", self, self._lock_queues)
+        return LockService("election", self, self._lock_queues)
 
     @property
     def holders(self) -> Holders:

@@ -10,6 +10,7 @@ from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.api import Get, Operation, Path
 from kvorum.rest.types import TxnRequest
 from kvorum.rest.urls import Query, select
+from kvorum.schemas.lock_keys import QueueName
 
 STREAMS: Final = frozenset({"/watch", "/elections/{name}/observe", "/snapshot", "/changes"})
 """The routes that are accounted chunk by chunk."""
@@ -53,7 +54,9 @@ def keys_in_url(route: str, raw_path: bytes, query: bytes) -> KeyRange | None:
     if route.endswith("/{key}"):
         return single_key(unquote_to_bytes(name))
     if "/{name}" in route and resource in (b"locks", b"elections"):
-        return prefix_range(b"_%s/%s/" % (resource, unquote_to_bytes(name.partition(b"/")[0])))
+        text = unquote_to_bytes(name.partition(b"/")[0]).decode(errors="replace")
+        queue = QueueName("lock" if resource == b"locks" else "election", text)
+        return prefix_range(queue.prefix.encode())
     if route in ("/keys", "/watch") or route.startswith("/history"):
         with suppress(InvalidRequest):
             key, prefix, start, end = map(Query(query).take, _SELECTORS)

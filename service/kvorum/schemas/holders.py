@@ -1,15 +1,14 @@
 """The holders of a lock, a semaphore or an election, as the REST API lists them."""
 
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final
 
 from msgspec import Struct
 
+from kvorum.schemas.lock_keys import Kind
 from kvorum.schemas.member_status import doc
 
 WAITERS_MAX: Final = 20
 PREVIEW_CHARACTERS: Final = 200
-
-Kind = Literal["lock", "semaphore", "election"]
 
 
 class Acquisition(Struct, frozen=True):

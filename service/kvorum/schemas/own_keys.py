@@ -1,17 +1,38 @@
-"""The keys that kvorum manages itself, which exports and summaries of the history leave out."""
+"""The one table of the folders that kvorum writes itself.
+
+Two lists in :mod:`kvorum.mvcc` name some of them again, because those are part of a format.
+"""
+
+from typing import Final, Literal
 
 from kvorum.schemas.conventions import DEPLOY_BASES
+from kvorum.schemas.lock_keys import ELECTIONS, LOCK_PREFIXES, LOCKS
 from kvorum.schemas.verdicts import RECORDS, is_record
 
-LOCK_PREFIXES = ("_locks/", "_elections/")
-"""Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-INTERNAL_PREFIXES = ("_backups/", DEPLOY_BASES, "_moves/", RECORDS)
-"""Prefixes of backup, deploy, migration and mirror records, which suit only their own cluster."""
-OWN_PREFIXES = (*INTERNAL_PREFIXES, *LOCK_PREFIXES)
+OWN_FOLDERS: Final[frozendict[str, Literal["records", "locks", "probes"]]] = frozendict(
+    {
+        "_backups/": "records",
+        "_check/": "probes",
+        DEPLOY_BASES: "records",
+        ELECTIONS: "locks",
+        LOCKS: "locks",
+        RECORDS: "records",
+        "_moves/": "records",
+        "_selftest/": "probes",
+    }
+)
+"""What each folder holds. None of them can retain its history.
+
+Records suit only their own cluster. Locks would be held forever if they were imported without their
+leases. Probes are the short-lived keys of a command that tests the cluster.
+"""
+INTERNAL_PREFIXES: Final = tuple(name for name, use in OWN_FOLDERS.items() if use == "records")
+OWN_PREFIXES: Final = tuple(name for name, use in OWN_FOLDERS.items() if use != "probes")
+"""The folders that exports and summaries of the history leave out."""
 
 
 def is_internal(key: str) -> bool:
-    """Return whether a key is one of those records. A user may have keys below ``RECORDS`` too."""
+    """Return whether a key is one of the records. A user may have keys below ``RECORDS`` too."""
     return is_record(key) if key.startswith(RECORDS) else key.startswith(INTERNAL_PREFIXES)
 
 

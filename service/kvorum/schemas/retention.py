@@ -21,18 +21,6 @@ AGE_S_MAX: Final = 100 * 365 * 86_400
 SHORT_HISTORY_S: Final = 86_400
 """A history is short if its budget keeps it from reaching back this far, or to its age limit."""
 
-OWN_PREFIXES: Final = (
-    "_backups/",
-    "_check/",
-    "_deploy_bases/",
-    "_elections/",
-    "_locks/",
-    "_mirrors/",
-    "_moves/",
-    "_selftest/",
-)
-"""The prefixes that kvorum itself writes. A declaration must not overlap them."""
-
 
 class RetentionItem(Struct, frozen=True, rename="camel", kw_only=True):
     """A prefix that retains its history, with its limits and the start of that history."""

@@ -22,7 +22,7 @@ from kvorum.bulk.formats.json_files import Content, content_of
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions, format_of
 from kvorum.bulk.formats.writers import lines_of
 from kvorum.client.model import KeyValue
-from kvorum.schemas.own_keys import LOCK_PREFIXES
+from kvorum.schemas.lock_keys import LOCK_PREFIXES
 from kvorum.util.reporting import ToolError
 
 

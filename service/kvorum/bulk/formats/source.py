@@ -32,7 +32,8 @@ from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.schemas.own_keys import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
+from kvorum.schemas.lock_keys import LOCK_PREFIXES
+from kvorum.schemas.own_keys import INTERNAL_PREFIXES, is_internal
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT
 from kvorum.util.sizes import size_text

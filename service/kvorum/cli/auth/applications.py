@@ -5,7 +5,6 @@ from argparse import ArgumentTypeError
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 import msgspec
 from msgspec import Struct
@@ -16,6 +15,7 @@ from kvorum.cli.parsers.retention import age_s, budget_bytes
 from kvorum.cli.shell_commands import pattern_problem, prefix_problem
 from kvorum.client.model import Access
 from kvorum.schemas.conventions import OIDC, ROLES_MAX, SUBJECT_CHARACTERS_MAX
+from kvorum.schemas.lock_keys import LOCK_PREFIXES, lock_prefixes
 from kvorum.schemas.verdicts import RECORDS, record_folder
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import decoded
@@ -24,7 +24,6 @@ from kvorum.util.text import printable
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _SERVICE_ACCOUNT = re.compile(r"[a-z0-9-]+/[a-z0-9.-]+")
 _FILE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,47}")  # It is part of role names.
-_LOCKS = ("_locks/", "_elections/")
 
 FILE_BYTES_MAX = 1 << 20
 
@@ -95,16 +94,11 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
         """
         for given in dict.fromkeys((*self.read_write, *self.read)):
             prefix = "" if given == ALL_KEYS else given
-            if prefix.startswith((RECORDS, *_LOCKS)):
+            if prefix.startswith((RECORDS, *LOCK_PREFIXES)):
                 continue
             is_owner = prefix in self.read_write and prefix.startswith(f"{name}/")
             own = record_folder(prefix, name)
             yield own.rpartition("@")[0] if is_owner else own
-
-
-def lock_prefixes(prefix: str) -> list[str]:
-    """Return the key prefixes of the locks and elections whose names start with ``prefix``."""
-    return [kind + quote(prefix, safe="") for kind in _LOCKS]
 
 
 class _File(Struct, forbid_unknown_fields=True):

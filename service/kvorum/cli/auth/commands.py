@@ -8,7 +8,6 @@ from typing import TypedDict
 
 from msgspec.structs import replace
 
-from kvorum.cli.auth.applications import lock_prefixes
 from kvorum.cli.auth.passwords import PasswordReader
 from kvorum.cli.credentials import Connection, Logins, password_file_of
 from kvorum.cli.errors import CommandFailed
@@ -37,6 +36,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
+from kvorum.schemas.lock_keys import lock_prefixes
 from kvorum.util.reporting import InvalidOption, ToolError
 
 # --- Text output -----------------------------------------------------------------------------

@@ -8,8 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import cache
 from types import GenericAlias
-from typing import Any, NoReturn, TypedDict
-from urllib.parse import quote
+from typing import Any, NoReturn, TypedDict, cast
 
 from msgspec import NODEFAULT, UNSET, Raw, Struct, UnsetType, defstruct
 from msgspec.structs import replace
@@ -62,6 +61,7 @@ from kvorum.client.request import (
 )
 from kvorum.client.txn import Comparison, Get, Operation, Write, many_of, wire_operation
 from kvorum.client.wire.key_pages import PAGE_HEADERS, read_page
+from kvorum.schemas.lock_keys import Kind, QueueName
 
 
 def reader[T](shape: type[T]) -> Callable[[Response], T]:
@@ -560,14 +560,8 @@ def claim_path(kind: QueueKind, name: str) -> str:
 
 
 def queue_key(kind: QueueKind, name: str) -> str:
-    """Return the common start of the keys that belong to a name. Waiters are below it, after "/".
-
-    Permissions on these keys are what allows a user to use the name. A semaphore shares the
-    permission of locks, but is not listed as one, because ":" is always escaped in a lock's name.
-    """
-    if kind is QueueKind.SEMAPHORE:
-        return f"{queue_key(QueueKind.LOCK, name)}:semaphore"
-    return f"_{kind.value}/{quote(to_text(name, 'name'), safe='')}"
+    """Return the key below which the waiters of a name are, after a "/"."""
+    return QueueName(cast("Kind", kind.noun), to_text(name, "name")).prefix.removesuffix("/")
 
 
 def acquire(

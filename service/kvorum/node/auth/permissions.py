@@ -61,6 +61,7 @@ from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
 from kvorum.schemas.conventions import DEPLOY_BASES, OIDC, is_added_role, is_applied_role
+from kvorum.schemas.lock_keys import LOCK_PREFIXES, queue_of
 from kvorum.util.shell import option, positionals, shell_line
 from kvorum.util.text import ends_in_separator
 
@@ -394,9 +395,10 @@ class UserPermissions(Permissions):
         role = min(roles) if len(roles) == 1 else "ROLE"
         # A grant replaces the role's permission on the same keys, so it must include that one.
         is_both = self._grants.to(_WRITE if access is _READ else _READ).covers(keys)
-        is_both |= keys.start.startswith((b"_locks/", b"_elections/"))  # waiters need both
-        name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
-        needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
+        is_both |= keys.start.decode(errors="replace").startswith(LOCK_PREFIXES)  # for waiters
+        needed, queue = keys, queue_of(keys.start)
+        if queue is not None and queue.kind == "semaphore":  # Each waiter's key is random.
+            needed = prefix_range(queue.prefix.encode())
         grant = _grant_command(role, "both" if is_both else verb, needed)
         # An apply would undo a grant.
         if any(

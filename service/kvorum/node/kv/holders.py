@@ -5,15 +5,13 @@ true a while ago. So each queue is read whole, because key order does not show i
 release names the fencing token of the acquisition that it means.
 
 :mod:`kvorum.node.kv.locks` describes the queues. A semaphore is a queue that the Python client
-keeps under ``_locks/<quoted name>:semaphore/``. Each of its entries records the limit.
+keeps (:mod:`kvorum.schemas.lock_keys`). Each of its entries records the limit.
 """
 
 import asyncio
-import re
 from asyncio import Future
 from collections.abc import AsyncIterator, Callable
 from typing import NamedTuple
-from urllib.parse import quote, unquote
 
 import msgspec
 from msgspec import Raw, Struct
@@ -23,24 +21,12 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Label, Outcome, prefix_range
 from kvorum.node.kv.locks import WaitQueue, WaitQueues
 from kvorum.node.kv.writes import ReadWriteService
-from kvorum.schemas.holders import PREVIEW_CHARACTERS, WAITERS_MAX, Acquisition, HeldQueue, Kind
+from kvorum.schemas.holders import PREVIEW_CHARACTERS, WAITERS_MAX, Acquisition, HeldQueue
+from kvorum.schemas.lock_keys import QueueName, lock_prefixes, queue_of
 
 PAGE_ENTRIES = 2000
 """A page ends with the queue that brings its holders and listed waiters to this number."""
 _STEPS_PER_YIELD = 64
-_ENTRY_KEY = re.compile(rb"(_locks|_elections)/([\w.~%-]+)(:semaphore)?/")
-
-
-class QueueName(NamedTuple):
-    kind: Kind
-    name: str
-
-    @property
-    def prefix(self) -> bytes:
-        """The start of the keys of its entries. The lease ID follows it."""
-        family = "_elections" if self.kind == "election" else "_locks"
-        suffix = ":semaphore" if self.kind == "semaphore" else ""
-        return f"{family}/{quote(self.name, safe='')}{suffix}/".encode()
 
 
 class HoldersPage(NamedTuple):
@@ -84,7 +70,7 @@ class Holders:
         items: list[HeldQueue] = []
         entries, end = 0, b""
         async for name in self._names(prefix, cursor.encode()):
-            keys = prefix_range(name.prefix)
+            keys = prefix_range(name.prefix.encode())
             if not self._may_read(keys) or not (
                 queue := await self._queues.read(self._store, keys)
             ):
@@ -100,22 +86,22 @@ class Holders:
         self, request_id: str, name: QueueName, lease: str, token: int, label: Label | None
     ) -> Future[Outcome]:
         """Delete the entry of ``lease`` if it has ``token``. Otherwise the status is OTHERWISE."""
-        key = name.prefix + lease.encode()
+        key = (name.prefix + lease).encode()
         is_same = Compare(key, Field.CREATE_REVISION, Relation.EQUAL, token)
         return self._store.write(request_id, (is_same,), (DeleteOp(key),), label=label)
 
     async def _names(self, prefix: str, start: bytes) -> AsyncIterator[QueueName]:
         """Yield the queues that have keys from ``start`` on, reading one key of each."""
         steps = 0
-        for family in ("_elections/", "_locks/"):
-            keys = prefix_range((family + quote(prefix, safe="")).encode())
+        for key_prefix in sorted(lock_prefixes(prefix)):
+            keys = prefix_range(key_prefix.encode())
             start = max(start, keys.start)
             while start in keys:
                 rest = self._machine.store.range(KeyRange(start, keys.end), limit=1, bytes_max=1)
                 if not rest.items:
                     break
                 key, _ = rest.items[0]
-                name = _name_in(key)
+                name = queue_of(key)
                 start = key + b"\0" if name is None else _after(name)
                 if name is not None:
                     yield name
@@ -126,18 +112,7 @@ class Holders:
 
 def _after(name: QueueName) -> bytes:
     """Return the first key after those of a queue."""
-    return name.prefix.removesuffix(b"/") + b"0"
-
-
-def _name_in(key: bytes) -> QueueName | None:
-    """Return the queue among whose keys ``key`` lies, or None if no name has such keys."""
-    match = _ENTRY_KEY.match(key)
-    if match is None:
-        return None
-    family, quoted, suffix = match.groups()
-    kind: Kind = "election" if family == b"_elections" else "semaphore" if suffix else "lock"
-    name = QueueName(kind, unquote(quoted.decode()))
-    return name if name.prefix == match[0] else None
+    return name.prefix.encode().removesuffix(b"/") + b"0"
 
 
 async def _describe(name: QueueName, queue: WaitQueue) -> HeldQueue:

@@ -1,9 +1,9 @@
 """Distributed locks and leader elections, built from ordinary keys and leases.
 
-A lock waiter or election candidate is an *entry* in a queue: the key ``<prefix><quoted
-name>/<lease>``, attached to that lease. The entry with the lowest create revision holds the lock or
-leads, and each other entry watches only its predecessor. When a lease expires its keys are deleted,
-so the state machine needs no knowledge of locks.
+A lock waiter or election candidate is an *entry* in a queue: a key that is attached to a lease and
+named after it (:mod:`kvorum.schemas.lock_keys`). The entry with the lowest create revision holds
+the lock or leads, and each other entry watches only its predecessor. When a lease expires its keys
+are deleted, so the state machine needs no knowledge of queues.
 
 A holder that is partitioned from the cluster may not know that it lost the lock. Use the fencing
 token (:class:`QueueEntry`) to protect other resources.
@@ -26,7 +26,6 @@ from functools import partial
 from hashlib import sha256
 from math import inf
 from typing import Any, NamedTuple
-from urllib.parse import quote_from_bytes, unquote
 
 from msgspec import Struct
 
@@ -61,6 +60,7 @@ from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import ReadWriteService, check_lease_id
 from kvorum.node.options import QUEUE_LENGTH_MAX
 from kvorum.schemas.conventions import lease_id_for
+from kvorum.schemas.lock_keys import Kind, QueueName, folder_of_kind, queue_of
 
 _log = logging.getLogger("kvorum.node")
 
@@ -647,13 +647,13 @@ _GONE_AT_ONCE = (
 
 
 class LockService:
-    """The locks or the elections under one key prefix, for one caller.
+    """The locks or the elections, for one caller.
 
     A name can be any text. Methods also raise the errors of ordinary reads and writes.
     """
 
-    def __init__(self, prefix: bytes, store: ReadWriteService, queues: WaitQueues) -> None:
-        self._prefix = prefix
+    def __init__(self, kind: Kind, store: ReadWriteService, queues: WaitQueues) -> None:
+        self._kind = kind
         self._store = store
         self._queues = queues
 
@@ -847,8 +847,8 @@ class LockService:
         They are sorted by their URL-quoted form.
         """
         found: list[str] = []
-        everything = prefix_range(self._prefix)
-        start, revision = self._end_of_prefix(after) if after else self._prefix, 0
+        everything = prefix_range(folder_of_kind(self._kind).encode())
+        start, revision = self._end_of_prefix(after) if after else everything.start, 0
         reads = 0
         while len(found) < limit:
             reads += 1
@@ -866,11 +866,10 @@ class LockService:
                 start = read.page.last + b"\0"  # the page ended early because of many later changes
                 continue
             key = read.page.items[0][0]
-            quoted, slash, _ = key[len(self._prefix) :].rpartition(b"/")
-            name = unquote(quoted.decode("ascii", "replace"))
-            if name and slash and self.key_prefix(name) == self._prefix + quoted + slash:
-                found.append(name)
-                start = self._end_of_prefix(name)
+            queue = queue_of(key)
+            if queue and self.key_prefix(queue.name) == key[: key.rfind(b"/") + 1]:
+                found.append(queue.name)
+                start = self._end_of_prefix(queue.name)
             else:
                 start = key + b"\0"  # skip a key that is not an entry
         return tuple(found)
@@ -928,7 +927,7 @@ class LockService:
 
     def key_prefix(self, name: str) -> bytes:
         """Return the key prefix of the waiters of lock ``name``. The lease ID follows it."""
-        return self._prefix + quote_from_bytes(name.encode(), safe="").encode() + b"/"
+        return QueueName(self._kind, name).prefix.encode()
 
     def _end_of_prefix(self, name: str) -> bytes:
         return self.key_prefix(name)[:-1] + b"0"

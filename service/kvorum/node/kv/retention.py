@@ -26,11 +26,11 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.history_reads import describe_table, prefix_text
 from kvorum.node.kv.writes import ReadWriteService
 from kvorum.schemas.conventions import DECLARATIONS_MAX
+from kvorum.schemas.own_keys import OWN_FOLDERS
 from kvorum.schemas.retention import (
     AGE_S_MAX,
     BUDGET_BYTES_MAX,
     BUDGET_BYTES_MIN,
-    OWN_PREFIXES,
     Discards,
     RetentionItem,
 )
@@ -176,7 +176,7 @@ def _check_declaration(command: SetRetention) -> None:
     prefix = prefix_text(command.prefix)
     if not prefix:
         raise InvalidRequest("the prefix is empty; the whole store cannot retain its history")
-    for own in OWN_PREFIXES:
+    for own in OWN_FOLDERS:
         if prefix.startswith(own) or own.startswith(prefix):
             raise InvalidRequest(
                 f"the prefix {prefix!r} overlaps {own!r}, which kvorum uses itself; choose another"

@@ -7,7 +7,6 @@ from litestar import Controller, delete, get
 from kvorum.errors import Conflict, InvalidRequest
 from kvorum.mvcc.types import Status
 from kvorum.net.asgi import EncodedResponse, encode_json
-from kvorum.node.api import QueueName
 from kvorum.rest import schemas
 from kvorum.rest.controllers.locks import NAME_BYTES_MAX, ClaimLease
 from kvorum.rest.errors import CONFLICT, TOO_LARGE, command_error, replay_headers
@@ -16,7 +15,8 @@ from kvorum.rest.keys import valid_lease
 from kvorum.rest.openapi import READ_ERRORS, changeset_route, errors
 from kvorum.rest.schemas import PAGE_LIMIT, IdentifiedResponse, common_fields, doc
 from kvorum.rest.urls import check_length
-from kvorum.schemas.holders import HeldQueue, Kind
+from kvorum.schemas.holders import HeldQueue
+from kvorum.schemas.lock_keys import Kind, QueueName
 
 NamePrefix = Annotated[
     str | None, in_query("List only the names that start with this.", min_length=1)

@@ -130,7 +130,7 @@ def done[T](result: T) -> Future[T]:
 
 
 def claims_of(keys: Keys) -> LockService:
-    return LockService(PREFIX, keys, WaitQueues(keys.watch))
+    return LockService("lock", keys, WaitQueues(keys.watch))
 
 
 def claims_on(name: bytes, count: int) -> list[bytes]:
