@@ -19,8 +19,6 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final, Literal
 
-from msgspec.structs import replace
-
 from kvorum.app.http_limits import error_response, probes_only
 from kvorum.errors import (
     Conflict,
@@ -29,7 +27,6 @@ from kvorum.errors import (
     StartError,
 )
 from kvorum.mvcc.commands import GrantRole
-from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.users.auth import MONITOR, ROOT
 from kvorum.net.asgi import ASGIApp
 from kvorum.net.listen import is_local_only, listen
@@ -172,7 +169,7 @@ def _handshakes() -> Handshakes:
 # --- Initial users --------------------------------------------------------------------------------
 
 _PAUSE_S = 0.2
-_UPGRADE_POLL_S = 1.0
+_GRANT_RETRY_S = 1.0
 
 _log = logging.getLogger("kvorum.node")
 
@@ -180,19 +177,13 @@ _log = logging.getLogger("kvorum.node")
 async def provide_users(auth: Authenticator, directory: Path) -> None:
     """Set up the users of AUTH_SETUP_DIR, and give its user ``prometheus`` the role for metrics.
 
-    A user that is older than that role gets it as soon as the cluster's format level has it.
+    The cluster may have a user that is older than that role.
     """
     await set_up_users(auth, partial(read_users, directory))
     if not os.access(directory / PROMETHEUS, os.F_OK):
         return
-    while True:
-        if _has_monitor_role(auth) and await _grant_monitor_role(auth):
-            return
-        await asyncio.sleep(_UPGRADE_POLL_S)  # The format level has no event to wait for.
-
-
-def _has_monitor_role(auth: Authenticator) -> bool:
-    return auth.internal.store_info().format_level >= TEAMS_LEVEL
+    while not await _grant_monitor_role(auth):  # noqa: ASYNC110  # a retry, with no event to wait for
+        await asyncio.sleep(_GRANT_RETRY_S)
 
 
 async def _grant_monitor_role(auth: Authenticator) -> bool:
@@ -236,18 +227,12 @@ async def _missing_users(
 ) -> Sequence[NewUser]:
     existing = {user.name for user in await auth.internal.users.users()}
     try:
-        missing = [user for user in read() if user.name not in existing]
+        return [user for user in read() if user.name not in existing]
     except StartError as error:
         if ROOT not in existing:
             raise
         _log.info("adding no users: %s", error)
         return ()
-    if _has_monitor_role(auth):
-        return missing
-    return [
-        replace(user, roles=tuple(role for role in user.roles if role != MONITOR))
-        for user in missing
-    ]
 
 
 def _log_set_up(users: Sequence[NewUser]) -> None:

@@ -1,9 +1,6 @@
 """``/metrics`` names a prefix only to its readers, and to the role ``kvorum:monitor``."""
 
-import asyncio
 import re
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -22,7 +19,6 @@ from tests.integration.etcd.secured_node import SecuredNode
 from tests.support.etcd.asgi_client import Client
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.rest.asgi import call
-from tests.support.tasks import cancel_and_join
 from tests.support.virtual_time import in_virtual_time
 
 PREFIXES = {"shop/", "search/"}
@@ -98,40 +94,28 @@ def users_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-@asynccontextmanager
-async def providing(cluster: NodeCluster, directory: Path) -> AsyncIterator[None]:
-    """Provide the users on all running nodes during the block, as their processes would."""
-    nodes = cluster.running.values()
-    tasks = [asyncio.create_task(provide_users(node.member.auth, directory)) for node in nodes]
-    try:
-        yield
-    finally:
-        await cancel_and_join(*tasks)
-
-
 def roles_of_prometheus(node: RunningNode) -> tuple[str, ...] | None:
     user = node.machine.users.users.get("prometheus")
     return None if user is None else user.roles
 
 
 @in_virtual_time
-async def test_prometheus_gets_the_role_when_the_last_node_is_upgraded(
-    users_directory: Path,
-) -> None:
-    async with cluster_of(3, level_max=TEAMS_LEVEL - 1) as cluster:
-        *upgraded, last = cluster.ids
-        await cluster.leader()
-        cluster.crash(*upgraded)
-        await cluster.start(*upgraded, level_max=TEAMS_LEVEL)
-        node = cluster[upgraded[0]]
-        async with providing(cluster, users_directory):
-            await cluster.until(lambda: roles_of_prometheus(node) == ())
-            with pytest.raises(Conflict, match="kvorum:monitor requires format level 12"):
-                await node.service.users.change(GrantRole("prometheus", MONITOR))
+async def test_a_user_from_before_the_role_gets_it(users_directory: Path) -> None:
+    async with cluster_of(1) as cluster:
+        node = await with_histories(cluster)
+        await SecuredNode(node.member.auth).add_user("prometheus")
 
-            cluster.crash(last)
-            await cluster.start(last, level_max=TEAMS_LEVEL)
-            await cluster.until(lambda: roles_of_prometheus(node) == (MONITOR,))
+        await provide_users(node.member.auth, users_directory)
+
+        assert roles_of_prometheus(node) == (MONITOR,)
+
+
+@in_virtual_time
+async def test_the_role_is_not_granted_while_a_leader_holds_its_level_back() -> None:
+    async with cluster_of(1, level_max=TEAMS_LEVEL - 1) as cluster:
+        node = cluster[await cluster.leader()]
+        with pytest.raises(Conflict, match="kvorum:monitor requires format level 12"):
+            await node.service.users.change(GrantRole("prometheus", MONITOR))
 
 
 @in_virtual_time
