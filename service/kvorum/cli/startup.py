@@ -3,6 +3,9 @@
 For the everyday commands, the imports of kvorum and of the standard library are lazy. In the
 modules that these commands load, an import for the sake of its side effects therefore has none.
 
+Lazy imports save a third of the time of `kvorum get`. Skipping typing_extensions and garbage
+collections saves about 5 ms each. Add nothing that saves less.
+
 This module must import nothing that a command could do without.
 """
 
@@ -10,8 +13,6 @@ import gc
 import sys
 from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-lazy import argparse
-lazy from importlib import import_module
 lazy from threading import Timer
 
 from kvorum.util.lazy_imports import EVERYTHING, lazy_imports, load_pending
@@ -31,9 +32,6 @@ _SETTLED_S = 1.0
 _SETTLED_MODULES = tuple(
     f"kvorum.{name}" for name in ("bulk", "cli", "client", "errors", "schemas", "util")
 )
-
-_SENDING_S = 0.002
-"""The time that a command gets to send a request, before imports compete with it for the GIL."""
 
 _OBJECTS_PER_COLLECTION = 50_000
 _LAZY_PACKAGES = sys.stdlib_module_names | {"kvorum", "httptools", "msgspec"}
@@ -63,7 +61,7 @@ def tuned_for(words: Sequence[str]) -> Iterator[None]:
     command = command_of(words)
     is_restore = command == "snapshot" and "save" not in words
     if command in _SHORT_COMMANDS | _LASTING_COMMANDS and not is_restore:
-        with _collecting_rarely(), lazy_imports(_lazy_in), _untranslated():
+        with _collecting_rarely(), lazy_imports(_lazy_in):
             _import_msgspec()
             with _loading_later() if command in _LASTING_COMMANDS else nullcontext():
                 yield
@@ -84,17 +82,6 @@ def _collecting_rarely() -> Iterator[None]:
     finally:
         gc.freeze()
         gc.set_threshold(*thresholds)
-
-
-@contextmanager
-def _untranslated() -> Iterator[None]:
-    """Keep argparse from loading gettext to search for translations, of which there are none."""
-    names = vars(argparse)
-    translate, names["_"] = names["_"], str
-    try:
-        yield
-    finally:
-        names["_"] = translate
 
 
 def _lazy_in(module: str) -> Container[str] | None:
@@ -127,16 +114,3 @@ def _loading_later() -> Iterator[None]:
         yield
     finally:
         timer.cancel()
-
-
-def load_while_waiting(*modules: str) -> None:
-    """Import modules in the background, while the caller waits for a slow response."""
-
-    def load() -> None:
-        for module in missing:
-            import_module(module)
-
-    if missing := [module for module in modules if module not in sys.modules]:
-        timer = Timer(_SENDING_S, load)
-        timer.daemon = True
-        timer.start()

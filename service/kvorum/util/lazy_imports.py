@@ -11,8 +11,8 @@ filter, that leaves all other modules as they are, with their own ``lazy`` state
 import sys
 from collections.abc import Callable, Container, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from importlib import machinery  # Importing its names would load `warnings`.
-from types import LazyImportType, ModuleType
+from importlib import import_module, machinery  # Importing machinery's names would load `warnings`.
+from types import ModuleType
 
 type Policy = Callable[[str], Container[str] | None]
 """Takes the name of a module, and returns the modules that it is to import lazily."""
@@ -63,17 +63,11 @@ def lazy_imports(policy: Policy) -> Iterator[None]:
 
 
 def load_pending(prefixes: tuple[str, ...]) -> None:
-    """Carry out the lazy imports among the modules whose names have one of these prefixes."""
+    """Load the lazily imported modules whose names have one of these prefixes."""
     seen: set[str] = set()
-    while names := {name for name in sys.modules.copy() if name.startswith(prefixes)} - seen:
+    while names := {name for name in sys.lazy_modules.copy() if name.startswith(prefixes)} - seen:
         seen |= names
-        for module in filter(None, map(sys.modules.get, names)):
-            for value in vars(module).copy().values():
-                if isinstance(value, LazyImportType) and _target(value).startswith(prefixes):
-                    with suppress(ModuleNotFoundError):  # Its first use will report that.
-                        value.resolve()
-
-
-def _target(pending: LazyImportType) -> str:
-    """Return the name that a lazy import refers to, which only its repr shows."""
-    return repr(pending).partition("'")[2]
+        for name in sorted(names):
+            # The name may be an attribute. The first use of a missing module will report it.
+            with suppress(ModuleNotFoundError):
+                import_module(name)

@@ -20,7 +20,6 @@ from kvorum.cli.parsers.backups import SaveArguments
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors, with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.startup import load_while_waiting
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError, DeadlineExceeded
 from kvorum.client.sync.backup import Backup as SavedBackup
@@ -41,13 +40,6 @@ lazy from kvorum.restore.load import write_snapshot
 
 _PROBE_S = 2.0
 """The timeout of the liveness probe before a download. A shorter --timeout overrides it."""
-_NEEDED_TO_SAVE = (
-    "kvorum.storage.new_file",
-    "kvorum.storage.segment",
-    "kvorum.storage.snapshot_file",
-    "kvorum.mvcc.head",
-    "kvorum.util.sizes",
-)
 
 
 class SaveResult(Struct, frozen=True, rename="camel"):
@@ -153,7 +145,6 @@ def _download(
         try:
             with progress(console, "taking a snapshot", None):
                 backup = client.cluster.snapshot(timeout_s=timeout_s, stale=arguments.stale)
-                load_while_waiting(*_NEEDED_TO_SAVE)
                 backup.__enter__()  # `enter_context` would import `inspect`, which is slow.
                 stack.callback(backup.__exit__, None, None, None)
         except DeadlineExceeded as error:

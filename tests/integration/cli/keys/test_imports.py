@@ -42,7 +42,7 @@ asyncio.run(main())
 SLOW = {"grpc", "httpx", "litestar", "pydantic", "rich", "kvorum.node", "kvorum.client.mirrors"}
 SLOW_FOR_A_COMMAND = {
     *("asyncio", "hashlib", "inspect", "ipaddress", "pathlib", "platform", "random", "shutil"),
-    *("ssl", "subprocess", "traceback", "typing_extensions", "gettext"),
+    *("ssl", "subprocess", "traceback", "typing_extensions"),
 }
 
 
@@ -72,12 +72,12 @@ def own(modules: set[str]) -> list[str]:
         ("get imports/k", 55, 81, ""),
         ("put imports/k 1", 64, 83, ""),
         ("del imports/k", 64, 83, ""),
-        ("ls imports/", 58, 81, ""),
+        ("ls imports/", 59, 81, ""),
         ("txn", 66, 95, "inspect pathlib"),
         ("lease grant 5s", 58, 83, ""),
         ("lock imports -- true", 66, 103, "hashlib inspect subprocess"),
         ("status", 70, 96, "pathlib"),
-        ("export --prefix imports/ keys.jsonl", 80, 95, "inspect pathlib"),
+        ("export --prefix imports/ keys.jsonl", 82, 95, "inspect pathlib"),
         ("snapshot save backup", 85, 102, "pathlib"),
     ],
 )
@@ -122,4 +122,4 @@ def test_a_program_loads_only_the_features_that_it_uses(
     loaded = modules_of(program, node.url, directory=tmp_path)
     assert not loaded & SLOW
     assert not [name for name in own(loaded) if name.endswith((".claims", ".users"))]
-    assert len(own(loaded)) <= 52
+    assert len(own(loaded)) <= 54
