@@ -22,7 +22,7 @@ from kvorum.schemas.own_keys import INTERNAL_PREFIXES, OWN_PREFIXES, is_internal
 from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
-from kvorum.util.reporting import Progress, Reporter, ToolError
+from kvorum.util.reporting import InvalidOption, Progress, Reporter, ToolError
 from kvorum.util.text import printable
 
 INCOMPLETE_LINE = f"\n{INCOMPLETE}\n".encode()
@@ -64,7 +64,8 @@ class FileExport:
         """Pass the file's lines to ``write``, and return the revision of the keys."""
         with self.reporter.progress("exporting", listing.total) as on_progress:
             selected = self._not_empty(self._selected(listing.items, on_progress))
-            write(map(str.encode, lines_of(selected, self.form)))
+            lines = lines_of(selected, self.form, "" if self.strip else self.prefix)
+            write(map(str.encode, lines))
         return getattr(listing.items, "revision", 0) or listing.revision
 
     def run_changes(
@@ -138,10 +139,12 @@ def marking_failure(write: Callable[[bytes], object]) -> Iterator[None]:
     """End a stream with a line that an import rejects, if the block fails.
 
     The reader of a pipe cannot see the exit code, and `import --replace` would delete the keys that
-    are missing.
+    are missing. Invalid usage writes nothing, whether the parser or the command detects it.
     """
     try:
         yield
+    except InvalidOption:
+        raise
     except BaseException:
         with suppress(OSError):  # The first error is the one to report.
             write(INCOMPLETE_LINE)

@@ -19,6 +19,7 @@ from kvorum.bulk.formats.source import Source, SourceOptions
 from kvorum.bulk.formats.writers import lines_of
 from kvorum.client.model import KeyValue
 from kvorum.util.reporting import InvalidOption, ToolError
+from tests.support.yaml_scalars import ambiguous_keys, as_nested, as_yaml
 
 
 def source_of(text: str | bytes, form: str, **options) -> Source:
@@ -142,6 +143,13 @@ class TestProperties:
         assert values(javaproperties.dumps(pairs, timestamp=False), "properties") == pairs
 
 
+INI_LINES = [
+    indentation + line
+    for indentation in ("", " ", "\t\t")
+    for line in ("", "; c", "# c", "[s]", "[DEFAULT]", "a = 1", "b: 2", "c =", "d=e=f", "g", "h i")
+]
+
+
 class TestIni:
     def test_sections_are_folders_and_inherit_the_defaults(self) -> None:
         text = "top = 1\n[DEFAULT]\nTtl = 5%\n[db main]\nhosts =\n  a\n  b\n[log]\nTtl: %(x)s\n"
@@ -178,7 +186,73 @@ class TestIni:
     def test_a_comment_is_no_part_of_a_section(self) -> None:
         assert values("[a] ; as [b]\nx=1\n[c[0]]\ny=2\n", "ini") == {"a/x": "1", "c[0]/y": "2"}
 
-    @pytest.mark.parametrize("value", ["\nA = 1\nB = 2", "A=1\nB=2", "a\nb==1\nc>=2", "a\n[1, 2]"])
+    @pytest.mark.parametrize("is_extended", [False, True])
+    @pytest.mark.parametrize("above", ["path = /srv/a", "path: a:1", "path = a = b", "path=a=b"])
+    @pytest.mark.parametrize(
+        "line",
+        [
+            *("read only = yes", "port: 5432", "port : 1", "hosts[] = a", "env[PATH] = /bin"),
+            *("a/b = 1", '"a" = 1', "größe = 1", "empty =", "[1st]", "[db] port = 1", "[db] ; c"),
+        ],
+    )
+    def test_no_setting_is_joined_to_the_value_above(
+        self, above: str, line: str, is_extended: bool
+    ) -> None:
+        error = error_of(f"{above}\n\n; note\n  {line}\n", "ini", extended_ini=is_extended)
+        assert "line 4: an indented line would become part of the value of path." in error
+
+    @pytest.mark.parametrize(
+        ("text", "line", "expected"),
+        [
+            ("[w]\ncount = 4   ; one for each core", 2, {"w/count": "4"}),
+            ("a = ; none\nb = x;y ; z\nc = it's ; it's", 1, {"a": "", "b": "x;y", "c": "it's"}),
+            ("a =\n  1 ; one\n  2\nb = 'x ; y' ; z", 1, {"a": "\n1\n2", "b": "x ; y"}),
+            ('a = 1\nb = 2\na = "3"\na = 1', 3, {"a": ["1", "3", "1"], "b": "2"}),
+            ("hosts[] = a\nhosts[] = b\nports[] = 1", 2, {"hosts": ["a", "b"], "ports": ["1"]}),
+            (
+                "[m]\nskip-name-resolve\n  port = 1",
+                2,
+                {"m/skip-name-resolve": "true", "m/port": "1"},
+            ),
+            ("quick ; as in a=b", 1, {"quick": "true"}),
+            ("[a]\nx = 1\n[b]\n[a]\nx = 2", 4, {"a/x": ["1", "2"]}),
+        ],
+    )
+    def test_the_extended_syntax_needs_its_option(
+        self, text: str, line: int, expected: dict[str, object]
+    ) -> None:
+        error = error_of(text, "ini")
+        assert f"line {line}: " in error
+        assert "--extended-ini" in error
+        assert values(text, "ini", extended_ini=True) == expected
+
+    @pytest.mark.parametrize("text", ["a = blue #42", "a =;b", "a = 1\n  quick", "some words"])
+    def test_the_extended_syntax_guesses_nothing(self, text: str) -> None:
+        assert "--extended-ini" not in error_of(text, "ini", extended_ini=True)
+
+    def test_other_formats_have_no_extended_syntax(self) -> None:
+        with pytest.raises(InvalidOption, match="--extended-ini requires INI"):
+            source_of("a=1", "env", extended_ini=True)
+
+    @given(st.lists(st.sampled_from(INI_LINES), max_size=8).map("\n".join))
+    def test_an_accepted_file_has_the_values_of_configparser(self, text: str) -> None:
+        try:
+            found = values(f"[top]\n{text}", "ini")
+        except ToolError:
+            return
+        parser = configparser.RawConfigParser()
+        parser.read_string(f"[top]\n{text}")
+        assert found == {
+            f"{name}/{key}": parser[name][key] for name in parser for key in parser[name]
+        }
+
+    @pytest.mark.parametrize(
+        "value",
+        [
+            *("\nA = 1\nB = 2", "A=1\nB=2", "a\nb==1\nc>=2\nd >= 3", "a\n[1, 2]", "a:1\nb:2"),
+            *("a\nhttp://b\nC:\\c\nd::e", "a\npytest --cov=b", '{\n"a": 1\n}'),
+        ],
+    )
     def test_a_value_may_have_several_lines(self, value: str) -> None:
         assert values("x = " + value.replace("\n", "\n  "), "ini") == {"x": value}
 
@@ -193,6 +267,18 @@ class TestIni:
             (r'a = "x\"y"', "the value of a has \\\\ or"),
             (r'a = "\\files" ; share', "the value of a has \\\\ or"),
             ('paths = "C:/a";"C:/b"', "may start a comment in the value of paths."),
+            ("[db] port=5432", "line 1: text follows the [section]"),
+            ("\n[db] hosts = [a] ; b", "line 2: text follows the [section]"),
+            ('[remote "a"] url = b[1]', "line 1: text follows the [section]"),
+            ("[a] [b]", "line 1: text follows the [section]"),
+            ("fruit:time machine = yes", "line 1: the name could end at"),
+            ("idmap config * : backend = tdb", "line 1: the name could end at"),
+            ("[a]\n  b:c=1", "line 2: the name could end at"),
+            ('\na = """#b;c"""', "line 2: the value of a has triple quotes"),
+            ("a = `#b;c`", "line 1: the value of a has triple quotes or backticks"),
+            ('a = "b\nc = d"', "line 1: the value of a has a quote that"),
+            ("!includedir /etc/mysql/", "line 1: it includes other files"),
+            ("a = b \\\nc", "line 2: the \\ in the line above"),
             ("[a]\n[a]", "line 2: [a] appears twice"),
             ("[a]\n\nskip-networking", "line 3: expected [section] or name = value"),
             (
@@ -319,6 +405,8 @@ class TestEnvVariables:
             ("${USER:?unset}${EMPTY?unset}", "a$b"),
             ("${USER:+u=$USER}${EMPTY:+x}${EMPTY+y}${PATH+z}", "u=a$by"),
             ("${EMPTY:-x}${EMPTY-y}${PATH-z}${B:-${USER}}", "xza$b"),
+            ("${A:-${C:-${USER}}}", "a$b"),
+            ("${A:-<" * 10 + "x" + ">}" * 10, "<" * 10 + "x" + ">" * 10),
         ],
     )
     def test_expansion(self, typed: str, value: str) -> None:
@@ -335,7 +423,9 @@ class TestEnvVariables:
             ("$LATER", "before line 3 sets it"),
             ("${PATH:?unset}", "never reads the environment"),
             ("${USER:=x}", "another form"),
-            ("${A:-${B:-${USER}}}", "another form"),
+            ("${A:-{x}}", "is not closed, contains {, or"),
+            ("${USER", "is not closed"),
+            ("${A:-" * 11 + "x" + "}" * 11, "has over 10 levels"),
             ("$$2y$$05", "has $$"),
             (r"C:\${USER}", "backslash before a variable"),
         ],
@@ -366,9 +456,19 @@ class TestEnvVariables:
         assert found["B"] == "".join(part * 2 for part in parts)
 
 
-def as_yaml(stored: dict[str, bytes]) -> str:
-    items = [KeyValue(key, raw, 1, 1, 1) for key, raw in sorted(stored.items())]
-    return "".join(lines_of(items, "yaml"))
+@pytest.mark.parametrize(
+    ("key", "prefix", "advice"),
+    [
+        ("app/PORT", "app/", "--strip removes the prefix"),
+        ("db/PORT", "", "it is in a folder"),
+        ("app/db/PORT", "app/", "it is in a folder"),
+        ("log-level", "", "only letters, digits and _"),
+        ("app/log-level", "app/", "only letters, digits and _"),
+    ],
+)
+def test_an_env_export_advises_strip_only_if_it_helps(key: str, prefix: str, advice: str) -> None:
+    with pytest.raises(ToolError, match=advice):
+        next(lines_of([KeyValue(key, b"1", 1, 1, 1)], "env", prefix))
 
 
 class TestYamlExport:
@@ -378,6 +478,16 @@ class TestYamlExport:
         assert text == "a:\n  b:\n    c: 1.10\n  d: |\n    x\n    y\ne: {}\nf: '010'\ng: 'y'\n"
         assert raws(text, "yaml", flatten=True) == stored
 
+    def test_yaml_1_1_and_an_import_read_the_stored_names_and_values(self) -> None:
+        stored = ambiguous_keys()
+        text = as_yaml(stored)
+        assert raws(text, "yaml", flatten=True) == stored
+        assert yaml.load(text, yaml.CSafeLoader) == as_nested(stored)
+
+    @pytest.mark.parametrize("text", ["08540", "0123e45", "0X1F", "1_0", "-_1", "+.Inf", "yEs"])
+    def test_text_that_only_other_readers_convert_has_quotes(self, text: str) -> None:
+        assert as_yaml({text: json.dumps(text).encode()}) == f"'{text}': '{text}'\n"
+
     def test_each_key_that_would_change_is_named(self) -> None:
         stored = {
             "a/b": b"1",
@@ -385,6 +495,7 @@ class TestYamlExport:
             "e": b'{"f": 1}',
             "g": b'[{"h": 1, "h": 2}]',
             "i": b"1e9999",
+            "i2": b"1e999",
             "j": b"[" * 200 + b"]" * 200,
         }
         with pytest.raises(ToolError, match="cannot be written as yaml") as caught:

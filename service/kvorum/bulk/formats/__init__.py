@@ -2,7 +2,8 @@
 
 - ``source``: the input of an import, with its encoding, format and conversions.
 - ``entries``: what the readers return, and the keys that no file may carry.
-- ``json_files``, ``env_files``, ``yaml_files`` with ``yaml_tabs``, ``settings_files``: the readers.
+- ``json_files``, ``env_files``, ``ini_files``, ``settings_files``, and ``yaml_files`` with
+  ``yaml_tabs``: the readers.
 - ``writers`` with ``yaml_export``: the formats of exports.
 - ``spool``: a temporary file for values that may exceed the memory.
 

@@ -1,5 +1,6 @@
 """The entries of a file."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -12,6 +13,7 @@ from kvorum.util.text import printable
 
 SETTINGS_BYTES_MAX = 32 << 20
 """The limit of a file in another format than plain JSON or JSON Lines."""
+LINE_END = re.compile(r"\r\n?|\n")
 _LISTED_MAX = 20
 
 INCOMPLETE = "ERROR - the export failed, so this output is incomplete"

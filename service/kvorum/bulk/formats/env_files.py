@@ -14,14 +14,24 @@ from kvorum.util.sizes import size_text
 EXPANDED_CHARS_MAX = 16 << 20
 """The limit of the text that all variables of a file insert."""
 
+NESTING_MAX = 10
+"""The most variables that can be inside each other, as in ``${A:-${B:-default}}``."""
+
+
+def _braced_text(depth: int) -> str:
+    """Return the pattern of the text in ``${…}``, with this many levels of variables in all."""
+    inner = rf"\$\{{ {_braced_text(depth - 1)} \}} |" if depth > 1 else ""
+    return rf"(?: {inner} [^{{}}] )*+"
+
+
 _SECOND_ASSIGNMENT = re.compile(r"[ \t][A-Z_][A-Z0-9_]*=")
-_REFERENCE = r"""
+_REFERENCE = rf"""
     (?P<password_hash>
         \$ (?: [0-9][a-z]? | apr1 | argon2[id]+ | scrypt | pbkdf2[\w-]* | g?y (?=\$j) )
-        (?: \$ [\w./+=,-]+ ){2,}
+        (?: \$ [\w./+=,-]+ ){{2,}}
     )
-    | \$\{ (?P<braced> (?: \$\{[^{}]*\} | [^{}] )*+ ) \}
-    | (?P<unclosed> \$\{ )
+    | \$\{{ (?P<braced> {_braced_text(NESTING_MAX)} ) \}}
+    | (?P<unclosed> \$\{{ )
     | \$ (?P<bare> [A-Za-z_][A-Za-z0-9_]* )
     | (?P<doubled> \$ (?=\$) )
 """
@@ -128,7 +138,12 @@ class _Expansion:
             raise _rejected(assignment, f"{problem}. Use double quotes, with \\$ or \\\\$")
         if found["bare"]:
             return self._value_of(found["bare"], assignment)
-        braced = None if found["unclosed"] else _BRACED.fullmatch(found["braced"])
+        if found["unclosed"]:
+            problem = (
+                f"has a variable that is not closed, contains {{, or has over {NESTING_MAX} levels"
+            )
+            raise _rejected(assignment, f"{problem}. Write the value itself, in single quotes")
+        braced = _BRACED.fullmatch(found["braced"])
         if braced is None:
             forms = "$NAME, ${NAME}, ${NAME:-default}, ${NAME:+text} or ${NAME:?error}"
             raise _rejected(assignment, f"has a variable in another form than {forms}")

@@ -1,10 +1,8 @@
-"""Readers for TOML, INI and Java's properties."""
+"""Readers for TOML and Java's properties."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from decimal import Decimal
-from io import StringIO
-lazy import configparser
 lazy import tomllib
 
 lazy import javaproperties
@@ -12,31 +10,18 @@ lazy import javaproperties
 from kvorum.bulk.formats.entries import (
     INCOMPLETE,
     INCOMPLETE_ERROR,
+    LINE_END,
     Entry,
     SeveralDocuments,
     Unreadable,
     encode,
-    listed,
 )
-from kvorum.util.text import json_text, printable
+from kvorum.util.text import json_text
 
-INHERITED_KEYS_MAX = 100_000
-"""The most keys that the sections of an INI file get from ``[DEFAULT]``, in total."""
 CONTINUED_LINES_MAX = 2000
 """The most lines of one property. javaproperties takes quadratic time for them."""
 
-_LINE_END = re.compile(r"\r\n?|\n")
 _UNDECODED = re.compile("[\udc80-\udcff]")
-_POSSIBLE_COMMENT = re.compile(r"""[ \t][;#]|^;|^#\s|^("[^"]*"|'[^']*')[;#]""")
-"""PHP, Git and MySQL end a value here, but configparser and .NET do not."""
-_QUOTED = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]+[;#].*)?""")
-_ESCAPE_IN_QUOTES = re.compile(r'"[^"]*?\\[\\"]')
-"""PHP and Git decode these escapes, but .NET and Windows do not."""
-_SECTION = re.compile(r"\[(?P<header>.+?(?=\]\s*[;#])|.+)\]")
-"""A section's header. That of configparser would extend to a bracket in a comment."""
-_NAME_WITH_COLON = re.compile(r"[\w.-]+(:[\w.-]+)+[ \t]*=")
-_SETTING = re.compile(r"[\w.-]+[ \t]*=(?!=)|\[[^\W\d][^],]*\]$")
-"""The start of a line that sets a name or opens a section."""
 _SPRING_SEPARATORS = ("#---", "!---")
 _SPRING_CONDITION = "spring.config.activate."
 
@@ -57,82 +42,6 @@ def _toml_entry(key: str, value: object) -> Entry:
         return Entry(0, key, json_text(encode(value).decode()))
     except ValueError as error:
         raise Unreadable(0, f"{key} contains inf or nan, which JSON lacks") from error
-
-
-# --- INI -------------------------------------------------------------------------------------
-
-
-def read_ini(text: str) -> list[Entry]:
-    """Read INI, whose sections are folders and whose values are strings. Raises ``Unreadable``."""
-    for number, line in enumerate(_LINE_END.split(text), 1):
-        if _NAME_WITH_COLON.match(line):  # .NET ends the name at =, and configparser at the colon.
-            reason = "the name could end at : or at =. Use a [section] or /, or put a space after :"
-            raise Unreadable(number, reason)
-    parser = configparser.ConfigParser(interpolation=None, allow_unnamed_section=True)
-    parser.optionxform = str  # type: ignore[assignment, method-assign]  # Names keep their case.
-    parser.SECTCRE = _SECTION
-    try:
-        parser.read_file(StringIO(text, newline=None))
-    except configparser.DuplicateSectionError as error:
-        raise Unreadable(error.lineno or 0, f"[{error.section}] appears twice; join them") from None
-    except configparser.DuplicateOptionError as error:
-        reason = f"{error.option} is set twice; keep one, or join their values in one line"
-        raise Unreadable(error.lineno or 0, reason) from None
-    except configparser.ParsingError as error:  # It quotes the line.
-        raise Unreadable(error.errors[0][0], "expected [section] or name = value") from None
-    if len(parser.defaults()) * len(parser.sections()) > INHERITED_KEYS_MAX:
-        raise Unreadable(0, f"its sections inherit over {INHERITED_KEYS_MAX:,} keys from [DEFAULT]")
-    pairs = list(_ini_pairs(parser))
-    _check_no_comments(pairs)
-    return [Entry(0, key, encode(_ini_value(key, typed))) for key, typed in pairs]
-
-
-def _ini_pairs(parser: configparser.ConfigParser) -> Iterator[tuple[str, str]]:
-    for section, options in parser.items():
-        if isinstance(section, str):
-            yield from ((f"{section}/{name}", options[name]) for name in options)
-    if parser.has_section(configparser.UNNAMED_SECTION):
-        parser[parser.default_section].clear()  # The lines before the first section inherit none.
-        yield from parser.items(configparser.UNNAMED_SECTION)
-
-
-def _check_no_comments(pairs: Sequence[tuple[str, str]]) -> None:
-    """Reject the values without quotes that some programs would cut at a comment."""
-    keys = [
-        printable(key)
-        for key, typed in pairs
-        if _POSSIBLE_COMMENT.search(typed) and not _QUOTED.fullmatch(typed)
-    ]
-    if keys:
-        raise Unreadable(
-            0,
-            f"a ; or # may start a comment in the value of {listed(keys)}. Put the value in "
-            "quotes, or move the comment to its own line",
-        )
-
-
-def _ini_value(key: str, typed: str) -> str:
-    """Return a value without its enclosing quotes, and without a comment that follows them."""
-    if _ESCAPE_IN_QUOTES.match(typed):
-        raise Unreadable(
-            0,
-            f'the value of {key} has \\\\ or \\" in double quotes, which only some programs read '
-            "as an escape. Write the value itself, in single quotes",
-        )
-    _check_indentation(key, typed)
-    quoted = _QUOTED.fullmatch(typed)
-    return quoted[1][1:-1] if quoted else typed
-
-
-def _check_indentation(key: str, typed: str) -> None:
-    """Reject a value that includes the next setting, only because that is indented further."""
-    first, *continued = typed.split("\n")
-    if first and not _SETTING.match(first) and any(map(_SETTING.match, continued)):
-        raise Unreadable(
-            0,
-            f"an indented line would become part of the value of {key}. If it is a setting or a "
-            "section, remove its indentation; otherwise start the value below its name",
-        )
 
 
 # --- Properties ------------------------------------------------------------------------------
@@ -168,7 +77,7 @@ def _documents(text: str) -> list[list[Entry]]:
             if isinstance(element, javaproperties.KeyValue):
                 element.key.encode()  # Like the value, it can have half of a surrogate pair.
                 documents[-1].append(Entry(line, element.key, encode(element.value)))
-            line += len(_LINE_END.findall(element.source))
+            line += len(LINE_END.findall(element.source))
     except javaproperties.InvalidUEscapeError, UnicodeEncodeError:
         reason = "\\u does not start a valid character; in a path, double each backslash"
         raise Unreadable(line, reason) from None
@@ -192,7 +101,7 @@ def _chosen(documents: Sequence[list[Entry]], number: int | None) -> list[Entry]
 def _check_lines(text: str) -> None:
     """Reject what is no properties file, although the format accepts any line."""
     continued = 0
-    for number, line in enumerate(_LINE_END.split(text), 1):
+    for number, line in enumerate(LINE_END.split(text), 1):
         if line == INCOMPLETE:
             raise Unreadable(number, INCOMPLETE_ERROR)
         if "\0" in line:

@@ -26,8 +26,9 @@ from kvorum.bulk.formats.entries import (
     flattened,
 )
 from kvorum.bulk.formats.env_files import read_env
+from kvorum.bulk.formats.ini_files import read_ini
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
-from kvorum.bulk.formats.settings_files import read_ini, read_properties, read_toml
+from kvorum.bulk.formats.settings_files import read_properties, read_toml
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.formats.yaml_files import read_yaml
 from kvorum.client.model import JSON_TYPE
@@ -110,6 +111,7 @@ class SourceOptions:
     only: str = ""  # selects entries by the start of their keys, before ``prefix`` is prepended
     document: int | None = None
     expand: bool = False
+    extended_ini: bool = False
     flatten: bool = False
     raw: bool = False
 
@@ -145,6 +147,8 @@ class Source:
             )
         if options.expand and self.form != "env":
             raise InvalidOption(f"--expand requires an env file, but {name} is read as {self.form}")
+        if options.extended_ini and self.form != "ini":
+            raise InvalidOption(f"--extended-ini requires INI, but {name} is read as {self.form}")
         if self.prefix and not ends_in_separator(self.prefix):
             raise InvalidOption(
                 printable(
@@ -186,6 +190,8 @@ class Source:
             parts.append("flatten")
         if self._options.expand:
             parts.append("expand")
+        if self._options.extended_ini:
+            parts.append("extended")
         if self._options.raw:
             parts.append("raw")
         if self._options.document:
@@ -290,7 +296,7 @@ class Source:
                 case "properties":
                     return read_properties(text, self._options.document)
                 case _:
-                    return read_ini(text)
+                    return read_ini(text, is_extended=self._options.extended_ini)
         except SeveralDocuments as error:
             raise Unreadable(0, f"{error}. Choose one with --document N") from None
         except Unreadable as error:

@@ -26,13 +26,16 @@ _CHANGED_IN_SINGLE_QUOTES = re.compile(r"'|\\\\|\\\Z")
 _encode = msgspec.json.Encoder().encode
 
 
-def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
-    """Serialize keys to lines. Raise ToolError for a key that the format cannot represent."""
+def lines_of(items: Iterable[KeyValue], form: str, prefix: str = "") -> Iterator[str]:
+    """Serialize keys to lines. Raise ToolError for a key that the format cannot represent.
+
+    ``prefix`` is the part of each key that --strip would still remove.
+    """
     if form == "json":
         return _object(items)
     if form == "yaml":
         return _document(items)
-    return _assignments(items) if form == "env" else map(_entry, items)
+    return _assignments(items, prefix) if form == "env" else map(_entry, items)
 
 
 def delete_line(key: str) -> str:
@@ -93,12 +96,12 @@ def _document(items: Iterable[KeyValue]) -> Iterator[str]:
     yield yaml_text(items)
 
 
-def _assignments(items: Iterable[KeyValue]) -> Iterator[str]:
+def _assignments(items: Iterable[KeyValue], prefix: str) -> Iterator[str]:
     """Yield the lines of an env file, but none unless all keys can be written."""
     lines, problems = [], {}
     for item in items:
         try:
-            lines.append(_assignment(item))
+            lines.append(_assignment(item, prefix))
         except ValueError as error:
             problems[item.key] = str(error)
     if problems:
@@ -106,10 +109,10 @@ def _assignments(items: Iterable[KeyValue]) -> Iterator[str]:
     yield from lines
 
 
-def _assignment(item: KeyValue) -> str:
+def _assignment(item: KeyValue, prefix: str) -> str:
     """Return a line that a shell, python-dotenv and an import read alike, or raise ValueError."""
     if not _NAME.fullmatch(item.key):
-        raise ValueError("not a variable name; --strip removes the prefix")
+        raise ValueError(f"not a variable name; {_naming_advice(item.key, prefix)}")
     if _SHELL_NAME.fullmatch(item.key):
         raise ValueError("a variable of the shell")
     if not item.is_json:
@@ -117,6 +120,14 @@ def _assignment(item: KeyValue) -> str:
     text = item.raw.decode()
     value = msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
     return f"{item.key}={_quoted(value)}\n"
+
+
+def _naming_advice(key: str, prefix: str) -> str:
+    if _NAME.fullmatch(key.removeprefix(prefix)):
+        return "--strip removes the prefix"
+    if _NAME.fullmatch(key.rpartition("/")[2]):
+        return "it is in a folder, so give that as the --prefix to remove"
+    return "a name has only letters, digits and _, and starts with no digit"
 
 
 def _quoted(text: str) -> str:

@@ -1,10 +1,13 @@
 """The writer for YAML: a nested file that ``import --flatten`` reads back as the same keys.
 
-The file also means the same in YAML 1.1, which most other tools read. Only a number with an
-exponent but no point, such as ``1e3``, is a string there.
+The file means the same to YAML 1.1, to YAML 1.2 and to Go's readers, which Helm and kubectl use.
+They disagree on what text without quotes is, such as ``08``, ``0X1F``, ``1_0``, ``1:30`` or ``y``.
+So a string has quotes unless it starts as no other type does in any of them.
 """
 
 import json
+import math
+import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -19,8 +22,11 @@ from kvorum.util.sizes import size_text
 DEPTH_MAX = 100
 """The most levels of a key's folders, and of its value."""
 _UNWRAPPED_COLUMNS = 1 << 30
-_OTHER_BOOLEANS = ("y", "Y", "n", "N")
-"""PyYAML reads these as strings, but Go's libraries as booleans."""
+_WORD_OF_ANOTHER_TYPE = re.compile(r"y|n|yes|no|on|off|true|false|null|e[-+]?\d+", re.IGNORECASE)
+"""The text that starts with a letter, and is no string to some reader."""
+_PORTABLE_NUMBER = re.compile(r"[-0-9]+(?:\.[0-9]+(?:[eE][-+][0-9]+)?)?")
+"""In YAML 1.1, a number with an exponent needs a point, and a sign in the exponent."""
+_FLOAT_TAG = "tag:yaml.org,2002:float"
 
 
 class _Number(NamedTuple):
@@ -124,9 +130,7 @@ def _value_events(value: object, depth: int) -> Iterator[yaml.Event]:
         case str():
             yield _string(value)
         case _Number(text):
-            if plain_scalar(text) != text.encode():
-                raise ValueError("its exponent is too long")
-            yield _scalar(text)
+            yield _number(text)
         case list():
             yield yaml.SequenceStartEvent(None, None, implicit=True)
             for member in value:
@@ -142,16 +146,26 @@ def _value_events(value: object, depth: int) -> Iterator[yaml.Event]:
             yield _scalar(json.dumps(value))
 
 
+def _number(text: str) -> yaml.Event:
+    """Keep a number's digits. A tag marks one that YAML 1.1 would take for a string."""
+    if plain_scalar(text) != text.encode():
+        raise ValueError("its exponent is too long")
+    if math.isinf(float(text)):
+        raise ValueError("a number that is too large for other readers")
+    if _PORTABLE_NUMBER.fullmatch(text):
+        return _scalar(text)
+    return yaml.ScalarEvent(None, _FLOAT_TAG, (False, False), text)
+
+
 def _string(text: str) -> yaml.Event:
     """Choose a style in which the text is a string. The emitter adds quotes for YAML's syntax."""
     if not text.replace("\n", "").isprintable():
         return _scalar(text, '"')
     if "\n" in text:
         return _scalar(text, "|")
-    resolvers = yaml.SafeLoader.yaml_implicit_resolvers.get(text[:1], ())
-    is_other_in_1_1 = text in _OTHER_BOOLEANS or any(rule.match(text) for _, rule in resolvers)
-    is_other_in_1_2 = not plain_scalar(text).startswith(b'"')
-    return _scalar(text, "'" if is_other_in_1_1 or is_other_in_1_2 else None)
+    starts_as_text = text[:1].isalpha() or text.startswith("/")
+    is_plain = starts_as_text and not _WORD_OF_ANOTHER_TYPE.fullmatch(text)
+    return _scalar(text, None if is_plain else "'")
 
 
 def _scalar(text: str, style: str | None = None) -> yaml.Event:
