@@ -10,7 +10,7 @@ from kvorum.errors import Compacted
 from kvorum.mvcc.commands import ForgetKey, decode_batch
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.history.history_sources import HistorySource, PageLimits
-from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
@@ -69,13 +69,13 @@ class CheckedReplica:
             self._check_some_reads()
             outcomes = machine.resume()
         found = [
-            (t.declaration, t.start.revision, t.start.reason) for t in machine.retention.tables
+            (t.declaration, t.start.revision, t.start.reason) for t in machine.retention.histories
         ]
         expected = list(map(astuple, oracle.tables_at(entry.index)))
         require_equal(f"the list of tables after entry {entry.index}", found, expected)
         if machine.retention.digest != self._digest:
             self._digest = machine.retention.digest
-            for table in machine.retention.tables:
+            for table in machine.retention.histories:
                 _check_rows(oracle, table, machine.revision)
         self._check_folders(entry.index)
         self._check_some_reads()
@@ -87,9 +87,9 @@ class CheckedReplica:
     def _check_folders(self, index: int) -> None:
         folders = self.machine.folder_histories
         found = None
-        if folders.floor is not None:
-            tables = {f: (t.start.revision, t.size_bytes) for f, t in folders.tables.items()}
-            found = folders.floor.revision, tables
+        if folders.default_start is not None:
+            tables = {f: (t.start.revision, t.size_bytes) for f, t in folders.by_folder.items()}
+            found = folders.default_start.revision, tables
             total_bytes = sum(size_bytes for _, size_bytes in tables.values())
             require_equal("the size of the folders' histories", folders.size_bytes, total_bytes)
         require_equal(f"the folders after entry {index}", found, self._oracle.folders_at(index))
@@ -192,7 +192,7 @@ def check_versions(
     require_equal(f"the history of {key!r} after {oldest}", found, expected)
 
 
-def _check_rows(oracle: Oracle, table: RetentionTable, newest: int) -> None:
+def _check_rows(oracle: Oracle, table: PrefixHistory, newest: int) -> None:
     keys, start = prefix_range(table.declaration.prefix), table.start.revision
     if table.size_bytes > table.declaration.bytes_max:
         raise WrongAnswer(f"{table.declaration} holds {table.size_bytes} bytes")
@@ -211,7 +211,7 @@ def check_restored(oracle: Oracle, machine: StateMachine, revision: int, index: 
 
     If it has the state after a known log entry, they must also start where they did then.
     """
-    tables = machine.retention.tables
+    tables = machine.retention.histories
     if index is not None:
         found = [(table.declaration, table.start.revision) for table in tables]
         expected = [(table.declaration, table.start) for table in oracle.tables_at(index)]

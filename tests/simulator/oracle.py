@@ -147,7 +147,7 @@ class Oracle:
         self._tables.append((entry.index, self.store.retention.in_order()))
         if (folders := self.store.folders) is not None:
             tables = {name: (at, folders.size_bytes(name)) for name, at in folders.starts.items()}
-            self._folders[entry.index] = folders.floor, tables
+            self._folders[entry.index] = folders.default_start, tables
         self.users.expire_tokens(entry.index)
         self.made_by += [entry.index] * (self.revision + 1 - len(self.made_by))
         self._forget(stamp)

@@ -20,10 +20,10 @@ def folder_of(key: bytes) -> bytes:
 
 
 class PlainFolders:
-    """``starts`` has the folders with a history of their own, and ``floor`` is that of the rest."""
+    """``starts`` has the folders with a history of their own. The rest have ``default_start``."""
 
     def __init__(self, revisions: Sequence[Revision], compacted: int, count_max: int) -> None:
-        self.floor = compacted
+        self.default_start = compacted
         self.starts: dict[bytes, int] = {}
         self._revisions = revisions
         self._count_max = count_max
@@ -32,12 +32,12 @@ class PlainFolders:
         self._changes: dict[bytes, list[tuple[int, int]]] = {}  # revision and size, after the start
 
     def start_of(self, folder: bytes) -> int | None:
-        return None if folder in _WITHOUT_HISTORY else self.starts.get(folder, self.floor)
+        return None if folder in _WITHOUT_HISTORY else self.starts.get(folder, self.default_start)
 
     def see(self, until: int) -> None:
         """Note the writes up to a revision. Each gives its folder a history, if one is free."""
         for number in range(self._seen + 1, until + 1):
-            revision, floor = self._revisions[number - 1], self.floor
+            revision, default_start = self._revisions[number - 1], self.default_start
             sizes: dict[bytes, int] = {}
             for key, size in revision.sizes_bytes.items():
                 sizes[folder_of(key)] = sizes.get(folder_of(key), revision.message_bytes) + size
@@ -45,9 +45,9 @@ class PlainFolders:
                 if folder in _WITHOUT_HISTORY:
                     continue
                 if folder not in self.starts and len(self.starts) == self._count_max:
-                    self.floor = number
+                    self.default_start = number
                 else:
-                    self.starts.setdefault(folder, floor)
+                    self.starts.setdefault(folder, default_start)
                     self._changes.setdefault(folder, []).append((number, size))
         self._seen = until
 
@@ -65,7 +65,7 @@ class PlainFolders:
 
     def erase(self, until: int) -> None:
         self._compacted = max(self._compacted, until)
-        self.floor = max(self.floor, until)
+        self.default_start = max(self.default_start, until)
         for folder in list(self.starts):
             self._cut(folder, until)
 
@@ -109,4 +109,4 @@ class PlainFolders:
         self._changes[folder] = [change for change in self._changes[folder] if change[0] > start]
         if not self._changes[folder]:
             del self.starts[folder], self._changes[folder]
-            self.floor = max(self.floor, start)
+            self.default_start = max(self.default_start, start)

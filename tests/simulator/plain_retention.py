@@ -9,13 +9,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.commands import SetRetention
-from kvorum.mvcc.types import Declaration, StartReason, Status
+from kvorum.mvcc.types import RetentionDeclaration, StartReason, Status
 
 
 class PlainTable(Struct, frozen=True):
     """A declaration, and the revision after which its history is complete."""
 
-    declaration: Declaration
+    declaration: RetentionDeclaration
     start: int
     reason: StartReason = StartReason.DECLARED
 
@@ -52,7 +52,7 @@ class PlainRetention:
             overlaps = any(p.startswith(prefix) or prefix.startswith(p) for p in self.tables)
             if overlaps or len(self.tables) == 64:
                 return Status.CONFLICT
-            table = PlainTable(Declaration(prefix, 0, 0), revision)
+            table = PlainTable(RetentionDeclaration(prefix, 0, 0), revision)
         elif command.only_raises:
             ages_s = (age_s_max, table.declaration.age_s_max)
             bytes_max = max(bytes_max, table.declaration.bytes_max)
@@ -60,7 +60,9 @@ class PlainRetention:
         growth_bytes = bytes_max - table.declaration.bytes_max
         if growth_bytes > 0 and not has_room(growth_bytes):
             return Status.FULL
-        self.tables[prefix] = replace(table, declaration=Declaration(prefix, bytes_max, age_s_max))
+        self.tables[prefix] = replace(
+            table, declaration=RetentionDeclaration(prefix, bytes_max, age_s_max)
+        )
         return Status.SUCCESS
 
     def remove(self, prefix: bytes) -> Status:

@@ -230,7 +230,7 @@ class PlainStore:
             self._keep_in_folders(self._begun_at)
             return
         folders.see(self._begun_at)
-        oldest = min(self.compacted, folders.floor, *folders.starts.values())
+        oldest = min(self.compacted, folders.default_start, *folders.starts.values())
         _require(revision >= oldest, Status.COMPACTED)
         self.compacted = max(self.compacted, until)
         folders.erase(until)

@@ -36,7 +36,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, Author, AuthorKind, KeyRange, Status
-from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.auth import AuthState
 
 
 class _State(Struct):
@@ -72,7 +72,7 @@ type Contents = tuple[object, ...]
 """The mode, and each user's roles and password, role's permissions and token's secrets."""
 
 
-def contents_of(table: UsersTable) -> Contents:
+def contents_of(table: AuthState) -> Contents:
     """Copy what the model also knows from a node's auth table."""
     users = table.users.values()
     return (

@@ -95,6 +95,6 @@ def check_declarations(oracle: Oracle, machine: StateMachine, index: int) -> Non
     expected = [table.declaration for table in oracle.tables_at(index)]
     if machine.declarations != expected:
         raise WrongAnswer(f"a backup declares {machine.declarations}, but the log says {expected}")
-    for table in machine.retention.tables:
+    for table in machine.retention.histories:
         if len(table) or table.start.revision != machine.revision:
             raise WrongAnswer(f"a restore has kept the history of {table.declaration}")

@@ -58,7 +58,7 @@ from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.snapshot import decode_block
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.auth import AuthState
 from kvorum.mvcc.users.user_table import UsersBlock
 from kvorum.raft.types import EntryId, Index
 from kvorum.restore.load import Backup, BackupLoader, Download
@@ -359,7 +359,7 @@ class Archive:
 
     def _users_in_full(self, full: File) -> tuple[int, UsersBlock]:
         """Read only the first blocks of a full backup, which have the users."""
-        table = UsersTable()
+        table = AuthState()
         with self._loading(full) as loader:
             loader.step()
             while (data := loader.step()) and isinstance(block := decode_block(data), UsersBlock):

@@ -41,7 +41,7 @@ from kvorum.mvcc.keys.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.keys.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.leases.live_leases import Leases, attach_key
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.quota import Quota
 from kvorum.mvcc.types import (
     LEASE_RESERVED_MESSAGE,
@@ -345,7 +345,7 @@ class PlainPuts:
 
     __slots__ = ("_outcomes", "_quota", "_store", "_writes")
 
-    def __init__(self, store: Store, quota: Quota, outcomes: OutcomeTable, writes: Writes) -> None:
+    def __init__(self, store: Store, quota: Quota, outcomes: Outcomes, writes: Writes) -> None:
         self._store = store
         self._quota = quota
         self._outcomes = outcomes

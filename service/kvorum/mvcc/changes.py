@@ -22,21 +22,21 @@ from kvorum.mvcc.cluster.member_table import MEMBERS
 from kvorum.mvcc.cluster.record_table import CLUSTER_RECORDS
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
-from kvorum.mvcc.history.retained_changes import Declared, RetainedFrame, RetainedReplay
+from kvorum.mvcc.history.retained_changes import DeclarationsFrame, RetainedFrame, RetainedReplay
 from kvorum.mvcc.history.retention_table import RETENTION
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.keys.store_table import STORE
 from kvorum.mvcc.leases.lease_table import LEASES
 from kvorum.mvcc.leases.live_leases import LeaseRow, Leases
 from kvorum.mvcc.requests.outcome_table import OUTCOMES
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.space.declarations import Declarations, DeclaredPrefix, PrefixLimits
 from kvorum.mvcc.space.fullness_tables import FULLNESS
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.table import BLOCK_BYTES, BLOCK_ITEMS
 from kvorum.mvcc.types import Event, Record, Row, Start, StartReason, is_implicit
-from kvorum.mvcc.users.auth import Counters, Token, UsersTable, UsersView
+from kvorum.mvcc.users.auth import AuthState, Counters, Token, UsersView
 from kvorum.mvcc.users.user_table import USERS, UsersBlock
 
 _LENGTH: Final = Layout("<I")
@@ -90,7 +90,7 @@ type Frame = BatchHead | UsersBlock | Events | LeaseOwners | Received | Retained
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)
-_DECLARED_START: Final = _encode(Declared((), 0))[:2]  # the array's length and the tag
+_DECLARED_START: Final = _encode(DeclarationsFrame((), 0))[:2]  # the array's length and the tag
 
 
 def encode_frame(frame: Frame) -> bytes:
@@ -154,9 +154,9 @@ def encode_batch(
     return chain((encode_frame(head),), users_frame, retained, _event_frames(events, machine))
 
 
-def lasting_users(table: UsersTable) -> UsersBlock:
+def lasting_users(state: AuthState) -> UsersBlock:
     """Return the auth table without what logging in and using tokens changes."""
-    counters, users, roles, tokens = table.view()
+    counters, users, roles, tokens = state.view()
     return UsersBlock(_lasting_counters(counters), users, roles, tuple(_lasting_tokens(tokens)))
 
 
@@ -169,7 +169,7 @@ def _lasting_tokens(tokens: Iterable[Token]) -> Iterator[Token]:
 
 
 def _users_frame(view: UsersView) -> Iterator[bytes]:
-    """Encode the frame of :func:`lasting_users` in steps, and then yield it in pieces."""
+    """Encode the frame of :func:`lasting_users` in steps, and then yield it in slices."""
     users = yield from _encoded_rows(view.users, BLOCK_ITEMS)
     roles = yield from _encoded_rows(view.roles, _ROLES_PER_STEP)
     tokens = yield from _encoded_rows(_lasting_tokens(view.tokens), BLOCK_ITEMS)
@@ -255,7 +255,7 @@ class Replay:
         self._level = base.level
         self._inherited = {each: base.table(each) for each in TABLES if each not in _NOT_INHERITED}
         self._retained = RetainedReplay(
-            base.retention.tables if base.level >= TEAMS_LEVEL else (),
+            base.retention.histories if base.level >= TEAMS_LEVEL else (),
             base.table(DECLARATIONS).quotas,
         )
         self._records = dict(base.store)
@@ -289,7 +289,7 @@ class Replay:
         for frame in frames:
             if head.index <= self._index:
                 continue
-            if is_whole and isinstance(frame, LeaseOwners | Declared):
+            if is_whole and isinstance(frame, LeaseOwners | DeclarationsFrame):
                 # The cluster may have been upgraded since the full backup.
                 self._level = max(self._level, TEAMS_LEVEL)
             if isinstance(frame, Events):
@@ -374,7 +374,7 @@ class Replay:
                 records.pop(key, None)
             else:
                 records[key] = record
-        store, leases, users = Store(compacted_revision=self.revision), Leases(), UsersTable()
+        store, leases, users = Store(compacted_revision=self.revision), Leases(), AuthState()
         keys = iter(sorted(records))
         while block := list(islice(keys, BLOCK_ITEMS)):
             store.load(block, [records.pop(key) for key in block])
@@ -386,7 +386,7 @@ class Replay:
         users.counters = self.users.counters
         users.load(self.users.users, self.users.roles, self.users.tokens)
         store.time_ms = self._log_ms
-        outcomes = OutcomeTable(now_ms=self._log_ms)
+        outcomes = Outcomes(now_ms=self._log_ms)
         if self._level >= TEAMS_LEVEL:
             self._inherited[RETENTION] = self._retained.retention
             # The new cluster adds the limits of its histories, and counts the keys.

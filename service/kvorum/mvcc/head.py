@@ -7,7 +7,7 @@ import msgspec
 from msgspec import Meta
 
 from kvorum.mvcc.format_level import decode_level
-from kvorum.mvcc.types import Declaration, Introduction, Row
+from kvorum.mvcc.types import Introduction, RetentionDeclaration, Row
 
 _Count = Annotated[int, Meta(ge=0)]
 
@@ -45,7 +45,7 @@ DECLARATION_MARK: Final = "="
 """Starts the IDs under which an older backup lists declarations among the members."""
 
 
-def declaration_entries(declarations: Iterable[Declaration]) -> dict[str, Introduction]:
+def declaration_entries(declarations: Iterable[RetentionDeclaration]) -> dict[str, Introduction]:
     """Encode declarations as the entries that a backup stores."""
     entries: dict[str, Introduction] = {}
     for declaration in declarations:
@@ -54,11 +54,11 @@ def declaration_entries(declarations: Iterable[Declaration]) -> dict[str, Introd
     return entries
 
 
-def declarations_in(members: Mapping[str, Introduction]) -> list[Declaration]:
+def declarations_in(members: Mapping[str, Introduction]) -> list[RetentionDeclaration]:
     """Decode the declarations among the entries of a backup, in key order."""
-    declarations: list[Declaration] = []
+    declarations: list[RetentionDeclaration] = []
     for member_id, limits in sorted(members.items()):
         if member_id.startswith(DECLARATION_MARK):
             prefix = bytes.fromhex(member_id.removeprefix(DECLARATION_MARK))
-            declarations.append(Declaration(prefix, int(limits.uid), int(limits.name)))
+            declarations.append(RetentionDeclaration(prefix, int(limits.uid), int(limits.name)))
     return declarations

@@ -245,8 +245,8 @@ class OrderedKeys[K: Sortable]:
 
         An ``end`` of None means no upper bound.
         """
-        pieces = self._pieces_down(start, end) if reverse else self.pieces(start, end)
-        return chain.from_iterable(pieces)
+        slices = self._slices_down(start, end) if reverse else self.slices(start, end)
+        return chain.from_iterable(slices)
 
     def skip(self, start: K, end: K | None, count: int) -> K | None:
         """Return the key at position ``count`` in [``start``, ``end``), or None."""
@@ -271,8 +271,8 @@ class OrderedKeys[K: Sortable]:
             self._chunks.pop()
             yield
 
-    def pieces(self, start: K, end: K | None) -> Iterator[tuple[K, ...]]:
-        """Yield the keys in [``start``, ``end``) one chunk at a time. A piece may be empty."""
+    def slices(self, start: K, end: K | None) -> Iterator[tuple[K, ...]]:
+        """Yield the keys in [``start``, ``end``) one chunk at a time. A slice may be empty."""
         first = max(0, bisect_right(self._firsts, start) - 1)
         for number in range(first, len(self._chunks)):
             chunk = self._chunks[number]
@@ -281,7 +281,7 @@ class OrderedKeys[K: Sortable]:
             if high < len(chunk):
                 return
 
-    def _pieces_down(self, start: K, end: K | None) -> Iterator[tuple[K, ...]]:
+    def _slices_down(self, start: K, end: K | None) -> Iterator[tuple[K, ...]]:
         chunks = self._chunks
         last = len(chunks) if end is None else bisect_left(self._firsts, end)
         for number in range(last - 1, -1, -1):
@@ -308,9 +308,9 @@ def _replace[K: Sortable](
     """
     count = -(-len(keys) // CHUNK_KEYS)
     length = -(-len(keys) // count)
-    pieces = [tuple(keys[at : at + length]) for at in range(0, len(keys), length)]
-    chunks[number : number + 1] = pieces
-    firsts[number : number + 1] = [piece[0] for piece in pieces]
+    slices = [tuple(keys[at : at + length]) for at in range(0, len(keys), length)]
+    chunks[number : number + 1] = slices
+    firsts[number : number + 1] = [each[0] for each in slices]
 
 
 def _merged[K: Sortable](chunk: tuple[K, ...], keys: list[K]) -> list[K]:

@@ -51,7 +51,7 @@ from kvorum.mvcc.history.folder_histories import FolderHistories
 from kvorum.mvcc.history.folder_history_table import FOLDER_HISTORIES
 from kvorum.mvcc.history.history_sources import (
     HistorySource,
-    WindowSource,
+    SharedSource,
     choose_source,
     source_of_changeset,
 )
@@ -66,7 +66,7 @@ from kvorum.mvcc.leases.lease_table import LEASES
 from kvorum.mvcc.leases.live_leases import LeaseRow, Leases
 from kvorum.mvcc.requests.fingerprints import fingerprint_of
 from kvorum.mvcc.requests.outcome_table import OUTCOMES
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.requests.results import in_form_of
 from kvorum.mvcc.snapshot import FrozenState, backup_of, hash_of
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
@@ -85,7 +85,6 @@ from kvorum.mvcc.types import (
     Author,
     CommandRejected,
     Consumer,
-    Declaration,
     Exceeded,
     Introduction,
     KeyRange,
@@ -94,11 +93,12 @@ from kvorum.mvcc.types import (
     MemberProgress,
     Outcome,
     Repeated,
+    RetentionDeclaration,
     Status,
     prefix_range,
     single_key,
 )
-from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.auth import AuthState
 from kvorum.mvcc.users.user_table import USERS
 
 
@@ -137,7 +137,7 @@ class StateReads:
     _fullness: Fullness
     _leases: Leases
     _members: Introductions
-    _outcomes: OutcomeTable
+    _outcomes: Outcomes
     _quota: Quota
     _store: Store
     _visible: StoreReads  # the store, or its shadow while it is in the middle of a revision
@@ -148,7 +148,7 @@ class StateReads:
     """The folders' own histories, for reading only. Installing a snapshot replaces this object."""
     retention: Retention
     """The retained histories, for reading only. Installing a snapshot replaces this object."""
-    users: UsersTable
+    users: AuthState
     """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
 
     def table[T](self, table: Table[T]) -> T:
@@ -244,7 +244,7 @@ class StateReads:
         return self.size_bytes - retention.reserved_bytes + retention.size_bytes
 
     @property
-    def declarations(self) -> list[Declaration]:
+    def declarations(self) -> list[RetentionDeclaration]:
         """The prefixes that retain their history or, in a loaded backup, will after a restore."""
         return self.retention.declarations
 
@@ -407,8 +407,8 @@ class StateMachine(StateReads):
             return window
         return source_of_changeset(changeset, window, self.retention, self.folder_histories)
 
-    def _window(self, keys: KeyRange) -> WindowSource:
-        return WindowSource(self._visible, self.complete_revision, keys, self._attributions)
+    def _window(self, keys: KeyRange) -> SharedSource:
+        return SharedSource(self._visible, self.complete_revision, keys, self._attributions)
 
     def retained_frames_after(self, revision: int) -> Iterator[RetainedFrame]:
         """Return what a continuous backup needs to continue the retained histories."""
@@ -484,7 +484,7 @@ class StateMachine(StateReads):
         stamp, commands = decode_batch(data)
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
-        if self.folder_histories.floor is None and self._level >= TEAMS_LEVEL:
+        if self.folder_histories.default_start is None and self._level >= TEAMS_LEVEL:
             self.folder_histories.begin(self._store, self._attributions)
             self._attributions.charged_after = self._store.revision
         self._quota.begin(stamp, len(data))
@@ -609,7 +609,7 @@ class StateMachine(StateReads):
     ) -> Generator[None, None, Outcome]:
         """Execute a command that compacts the shared history, after the folders have their turn."""
         store, runs, folders = self._store, self._attributions, self.folder_histories
-        if folders.floor is None:
+        if folders.default_start is None:
             return self._execute_new(command)
         if isinstance(command, ForgetKey):
             yield from folders.keep(store, runs, store.compactable_revision, stamp)
@@ -682,7 +682,7 @@ class StateMachine(StateReads):
             return runs.find(changeset), runs.labels.find(changeset)
         table = self.retention.holding(changeset)
         if table is None:
-            table = self.folder_histories.home_of(changeset)
+            table = self.folder_histories.with_start_of(changeset)
         row = None if table is None else table.first_of(changeset)
         if table is not None and row is not None:
             return row.attribution, table.labels.find(changeset)
@@ -713,7 +713,7 @@ class StateMachine(StateReads):
     ) -> list[Outcome]:
         """Enforce the limits, once the folders' histories are ready to compact to ``until``."""
         store, time_ms = self._store, self._outcomes.now_ms
-        if self.folder_histories.floor is not None:
+        if self.folder_histories.default_start is not None:
             self.folder_histories.enforce_limits(store, stamp)
         if self._tables_due_ms <= time_ms:
             self._run_due_tables()
@@ -949,6 +949,6 @@ def _exceeds_limits(store: Store, stamp: Stamp) -> bool:
     )
 
 
-def _is_outdated(batch: bytes, users: UsersTable) -> bool:
+def _is_outdated(batch: bytes, users: AuthState) -> bool:
     """Return whether a permission was revoked after the batch was authorized."""
     return checked_index_of(batch) < users.counters.revoked_index

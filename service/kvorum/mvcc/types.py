@@ -420,7 +420,7 @@ class MemberProgress(Row, frozen=True):
     position: Position
 
 
-class Declaration(Row, frozen=True):
+class RetentionDeclaration(Row, frozen=True):
     """A prefix that retains its history, up to a size and an age in log time (0 for any age)."""
 
     prefix: bytes

@@ -46,7 +46,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Lease, prefix_range, single_key
-from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.auth import AuthState
 from kvorum.net.shared_limits import Holder, current_holder
 from kvorum.node.types import Action
 
@@ -238,7 +238,7 @@ def _weight_of_other(command: Command, machine: StateMachine) -> int:
     return len(command.leases) if isinstance(command, LeaseKeepAlives) else 1
 
 
-def _weight_of_auth_scan(change: Change, table: UsersTable) -> int:
+def _weight_of_auth_scan(change: Change, table: AuthState) -> int:
     """Estimate the part of an auth change's cost that grows with the table."""
     if isinstance(change, GrantPermission | RevokePermission):
         role = table.roles.get(change.role)

@@ -7,7 +7,7 @@ from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
-from kvorum.mvcc.types import Declaration
+from kvorum.mvcc.types import RetentionDeclaration
 from kvorum.restore.load import Backup, Restored, RestoreId
 from kvorum.schemas.retention import set_command
 from kvorum.settings import Settings
@@ -201,7 +201,7 @@ def describe_declarations(backup: Backup) -> Iterator[str]:
         )
 
 
-def lost_declarations(backup: Backup, replaced: Iterable[Declaration]) -> Iterator[str]:
+def lost_declarations(backup: Backup, replaced: Iterable[RetentionDeclaration]) -> Iterator[str]:
     """Warn about each declaration of the replaced data that the backup lacks or has otherwise."""
     kept = backup.machine.declarations
     for declaration in replaced:
@@ -234,6 +234,6 @@ def _name(prefix: bytes) -> str:
     return printable(prefix.decode(errors="backslashreplace"))
 
 
-def _with_limits(declaration: Declaration) -> str:
+def _with_limits(declaration: RetentionDeclaration) -> str:
     age = duration_text(declaration.age_s_max) if declaration.age_s_max else "any age"
     return f"{_name(declaration.prefix)} ({age}, {size_text(declaration.bytes_max)})"

@@ -33,7 +33,7 @@ from kvorum.mvcc.leases.lease_table import LEASES
 from kvorum.mvcc.leases.live_leases import TTL_MS_MAX, Leases
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record
-from kvorum.mvcc.users.auth import RESERVED_PREFIX, ROOT, Counters, Role, User, UsersTable
+from kvorum.mvcc.users.auth import RESERVED_PREFIX, ROOT, AuthState, Counters, Role, User
 from kvorum.mvcc.users.user_table import USERS
 from kvorum.restore.etcd_head import INDEX
 
@@ -319,11 +319,11 @@ def _users(
     users: dict[bytes, bytes],
     roles: dict[bytes, bytes],
     warnings: list[str],
-) -> UsersTable:
+) -> AuthState:
     enabled = auth.get(b"authEnabled", b"\0")
     if enabled not in (b"\0", b"\1"):
         raise ValueError("it does not say whether authentication is enabled")
-    mode, table = Mode.ON if enabled == b"\1" else Mode.OFF, UsersTable()
+    mode, table = Mode.ON if enabled == b"\1" else Mode.OFF, AuthState()
     if mode is Mode.OFF and not users and not roles:
         return table
     for encoded, content in sorted(roles.items()):

@@ -37,7 +37,7 @@ from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.head import declaration_entries
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.auth import AuthState
 from kvorum.mvcc.users.user_table import USERS
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryKind, NodeId
@@ -597,7 +597,7 @@ def restore_backup(
     cluster_id = hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
     voters = tuple(NodeId(member) for member in sorted(members))
     head = Head(cluster_id, last, Membership(voters))
-    machine.rebase(revision - former_revision, {} if with_users else {USERS: UsersTable()})
+    machine.rebase(revision - former_revision, {} if with_users else {USERS: AuthState()})
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
     origin = RestoreOrigin(cluster_id, revision, backup.head.cluster_id, former_revision)
     identity = replace(

@@ -22,7 +22,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
-from kvorum.mvcc.types import Declaration
+from kvorum.mvcc.types import RetentionDeclaration
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
 from kvorum.restore.in_place.advice import NOTICE_S
@@ -102,7 +102,7 @@ class RestoreRecord(Struct, frozen=True, kw_only=True, rename="camel"):
 class Limits(Struct, frozen=True):
     """The prefixes that retain their history, and those with a quota."""
 
-    retained: Sequence[Declaration] = ()
+    retained: Sequence[RetentionDeclaration] = ()
     quotas: Sequence[tuple[bytes, int]] = ()
 
 

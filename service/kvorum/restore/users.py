@@ -21,7 +21,7 @@ from kvorum.mvcc.changes import are_same_users, lasting_users
 from kvorum.mvcc.commands import AddRole, AddUser, Change, GrantRole, Mode, SetMode, SetPassword
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.users.auth import MONITOR, Token, UsersTable, change_users
+from kvorum.mvcc.users.auth import MONITOR, AuthState, Token, change_users
 from kvorum.mvcc.users.user_table import USERS, UsersBlock
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Passwords
@@ -52,7 +52,7 @@ class KnownUsers(Struct, frozen=True):
 
     def lasting(self) -> UsersBlock:
         """Return the users without what logins change, in which replicas may differ."""
-        table = UsersTable()
+        table = AuthState()
         table.counters = self.block.counters
         table.load(self.block.users, self.block.roles, self.block.tokens)
         return lasting_users(table)
@@ -127,7 +127,7 @@ def with_users_of(backup: Backup, known: KnownUsers) -> Backup:
     """
     machine, block = backup.machine, known.lasting()
     index = machine.applied_index + 1
-    table = UsersTable()
+    table = AuthState()
     table.counters = block.counters
     # A generation is a log index, which a later change of the password must not repeat.
     users = (replace(user, generation=min(user.generation, index)) for user in block.users)

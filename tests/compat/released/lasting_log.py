@@ -67,7 +67,7 @@ def write_log() -> DatedLog:
 
 def describe(machine: StateMachine) -> Any:
     """Return the starts and changes of all histories, as JSON values."""
-    tables = machine.retention.tables
+    tables = machine.retention.histories
     ranges = [EVERYTHING, *(prefix_range(table.declaration.prefix) for table in tables)]
     heads = [(table.declaration, table.start) for table in tables]
     changes = [

@@ -44,7 +44,7 @@ def test_the_recorded_snapshots_and_backup_are_read(recorded: Any) -> None:
     machine, restored = loaded(blocks(recorded, "snapshot")), loaded(blocks(recorded, "restored"))
     assert describe(machine) == recorded["histories"]
     assert restored_from(blocks(recorded, "backup")).state_hash == restored.state_hash
-    tables = [*machine.retention.tables, *restored.retention.tables]
+    tables = [*machine.retention.histories, *restored.retention.histories]
     assert {table.start.reason for table in tables} == set(StartReason)
 
 

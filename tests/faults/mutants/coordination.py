@@ -4,7 +4,7 @@ from kvorum.mvcc import apply
 from kvorum.mvcc.apply import Writes
 from kvorum.mvcc.keys.store import StoreReads
 from kvorum.mvcc.leases.live_leases import Leases
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.quota import Quota
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.log_time import EmptyBatches, LogTime
@@ -120,7 +120,7 @@ STATES = (
         ("twin", "simulator"),
         (
             Edit(
-                OutcomeTable,
+                Outcomes,
                 "advance_time",
                 "max(self.now_ms, stamp.time_ms)",
                 "stamp.time_ms",

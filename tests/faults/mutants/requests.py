@@ -3,7 +3,7 @@
 from kvorum.mvcc import snapshot
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.requests.outcome_table import OUTCOMES
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import Applier
 from kvorum.node.consensus.driver import Driver
@@ -228,14 +228,14 @@ REQUESTS = (
         ("simulator",),
         (
             Edit(
-                OutcomeTable,
+                Outcomes,
                 "evict",
                 "surplus = len(self._by_id) - stamp.outcomes_count_max\n    oldest",
                 "stamp = type(stamp)(stamp.time_ms, 2, stamp.outcomes_age_s_max)\n"
                 "    surplus = len(self._by_id) - stamp.outcomes_count_max\n    oldest",
             ),
             Edit(
-                OutcomeTable,
+                Outcomes,
                 "_drop_from_first_segment",
                 "self.forgotten_index = segment.indexes[end - 1]",
                 "pass",

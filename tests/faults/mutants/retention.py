@@ -3,8 +3,8 @@
 from kvorum.mvcc.history import retention_table
 from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.folder_histories import FolderHistories
-from kvorum.mvcc.history.history_sources import TableSource
-from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.history_sources import PrefixSource
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.history.retention import Retention
 from kvorum.mvcc.state_machine import StateMachine
 from tests.faults.mutants.mutant import Edit, Mutant
@@ -28,7 +28,7 @@ RETENTION_VERDICTS = (
             "half-a-revision-retained",
             "the budget drops single changes instead of whole revisions",
             Edit(
-                RetentionTable,
+                PrefixHistory,
                 "_whole_revisions",
                 "self.until(self._rows[count - 1].revision)",
                 "Discards(count, 0, self._rows[count - 1])",
@@ -63,7 +63,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "past-state-ignores-the-table",
             "a past state is read from the stored keys alone",
-            Edit(TableSource, "_items_at", "[self._table]", "[]"),
+            Edit(PrefixSource, "_items_at", "[self._history]", "[]"),
         ),
         "the state of",
     ),
@@ -71,7 +71,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "busy-folder-keeps-stale-rows",
             "a folder that skips changes keeps its start, which leaves a hole in its history",
-            Edit(FolderHistories, "_move_start", "table.move_start(start)", "0"),
+            Edit(FolderHistories, "_move_start", "history.move_start(start)", "0"),
         ),
         "the folders after|the history of|the state of",
     ),
@@ -101,7 +101,7 @@ RETENTION = (
     _mutant(
         "large-revision-retained-in-part",
         "the rest of a revision that has become the start is still copied",
-        Edit(Retention, "_copy_events", "revision > table.start", "revision >= table.start"),
+        Edit(Retention, "_copy_events", "revision > history.start", "revision >= history.start"),
     ),
     _mutant(
         "age-enforced-only-on-writes",
@@ -111,7 +111,7 @@ RETENTION = (
     _mutant(
         "forget-spares-the-table",
         "erasing a key keeps its last change, which has the replaced value",
-        Edit(RetentionTable, "until_last_change_of", "last.revision)", "last.revision - 1)"),
+        Edit(PrefixHistory, "until_last_change_of", "last.revision)", "last.revision - 1)"),
     ),
     _mutant(
         "table-read-for-wider-range",

@@ -22,7 +22,7 @@ def test_retained_histories_survive_the_upgrade(monkeypatch: pytest.MonkeyPatch)
     start_changesets, table_counts = Tables.start_changesets, []
 
     def counting(tables: Tables, revision: int) -> None:
-        table_counts.append(len(tables.tables))
+        table_counts.append(len(tables.histories))
         start_changesets(tables, revision)
 
     monkeypatch.setattr(Tables, "start_changesets", counting)

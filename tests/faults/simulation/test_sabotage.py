@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from kvorum.mvcc import state_machine
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.kv.reads import ReadService
 from kvorum.node.types import KeyQuery, ReadResult
@@ -57,10 +57,10 @@ def reads_locally(monkeypatch: pytest.MonkeyPatch) -> None:
 def forgets_requests(monkeypatch: pytest.MonkeyPatch) -> None:
     """Disable deduplication, so that a retried request is executed again."""
 
-    def add(outcomes: OutcomeTable, *_: object) -> None:
+    def add(outcomes: Outcomes, *_: object) -> None:
         outcomes.forgotten_index = 0
 
-    monkeypatch.setattr(OutcomeTable, "add", add)
+    monkeypatch.setattr(Outcomes, "add", add)
 
 
 def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:

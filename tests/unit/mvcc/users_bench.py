@@ -19,7 +19,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
-from kvorum.mvcc.users.auth import AuthReason, UsersTable
+from kvorum.mvcc.users.auth import AuthReason, AuthState
 from tests.support.mvcc import frozen_blocks
 
 ALL = KeyRange(b"", None)
@@ -33,7 +33,7 @@ class UsersBench:
         self.now_ms = machine.time_ms if machine else 1000
 
     @property
-    def table(self) -> UsersTable:
+    def table(self) -> AuthState:
         return self.machine.users
 
     def apply(self, *commands: Command, checked_index: int | None = None) -> list[Outcome]:

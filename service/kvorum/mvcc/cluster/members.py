@@ -180,9 +180,9 @@ class Introductions:
 
     def retain(self, members: Collection[str]) -> None:
         """Drop the metadata of all members except these."""
-        for table in (self.introductions, self.etcd_addresses, self.progress):
-            for member in table.keys() - members:
-                del table[member]
+        for by_member in (self.introductions, self.etcd_addresses, self.progress):
+            for member in by_member.keys() - members:
+                del by_member[member]
         self._update_digest()
 
     def _update_digest(self) -> None:

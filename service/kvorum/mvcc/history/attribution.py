@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import Command, Mode
 from kvorum.mvcc.hashing import PRIME, REVISION_FACTOR, author_factor
 from kvorum.mvcc.history.changesets import Labels
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EXPIRY, Attribution, Author, AuthorKind, Outcome
-from kvorum.mvcc.users.auth import ROOT, UsersTable
+from kvorum.mvcc.users.auth import ROOT, AuthState
 
 type Run = tuple[int, int, Author]
 """A run's first revision, its Unix time in milliseconds (0 if unstamped) and its author."""
@@ -40,7 +40,7 @@ def prefix_of(user: int) -> str:
     return f"{_USER_MARK}{user} "
 
 
-def authors_of(commands: Sequence[Command], users: UsersTable) -> list[Author]:
+def authors_of(commands: Sequence[Command], users: AuthState) -> list[Author]:
     """Return the author of each command, with the names that ``users`` has now."""
     known: dict[str, Author] = {}
     authors = []
@@ -53,7 +53,7 @@ def authors_of(commands: Sequence[Command], users: UsersTable) -> list[Author]:
     return authors
 
 
-def user_name_of(request_id: str, users: UsersTable) -> str:
+def user_name_of(request_id: str, users: AuthState) -> str:
     """Return the user that sent a command: root for the admin socket, and "" if it is anonymous."""
     head, space, _ = request_id.partition(" ")
     if not space or users.mode is Mode.OFF:
@@ -62,7 +62,7 @@ def user_name_of(request_id: str, users: UsersTable) -> str:
     return ROOT if author == ADMIN else author.name
 
 
-def _author_of(number: str, users: UsersTable) -> Author:
+def _author_of(number: str, users: AuthState) -> Author:
     if number == "0":
         return ADMIN
     user = users.user_of(int(number)) if number.isascii() and number.isdigit() else None

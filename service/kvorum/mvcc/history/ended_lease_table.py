@@ -46,9 +46,9 @@ class _EndedLeases(Table[EndedLeases]):
 
     def for_backup(self, state: State) -> EndedLeases:
         kept, retention = EndedLeases(), state[RETENTION]
-        if retention.tables:
+        if retention.histories:
             _add_all(
-                kept, (row for row in state[self].rows() if retention.table_of(row.key) is not None)
+                kept, (row for row in state[self].rows() if retention.covering(row.key) is not None)
             )
         return kept
 

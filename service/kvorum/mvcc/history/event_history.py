@@ -33,7 +33,7 @@ _first: Final = itemgetter(0)
 
 
 class Segment:
-    """A piece of the history: the events of consecutive revisions from ``start``.
+    """The events of consecutive revisions from ``start``.
 
     It is append-only, so frozen views can share it. For each revision, ``times`` holds the log
     time, and ``sizes`` and ``digests`` hold the totals of all earlier revisions. ``deleted`` lists
@@ -442,7 +442,7 @@ class EventHistory:
                     break
         return events
 
-    def piece(self, after: int, until: int, bytes_max: int) -> tuple[list[Entry], list[int]]:
+    def chunk(self, after: int, until: int, bytes_max: int) -> tuple[list[Entry], list[int]]:
         """Return the first revisions in (``after``, ``until``] that fit ``bytes_max``, or one.
 
         The second list has the running totals of their sizes, before and after each of them.

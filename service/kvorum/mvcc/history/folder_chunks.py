@@ -1,4 +1,4 @@
-"""Reading the shared history in short pieces, each with its size by folder."""
+"""Reading the shared history in short chunks, each with its size by folder."""
 
 from collections.abc import Container, Generator, Iterator, Sequence
 from itertools import islice
@@ -14,11 +14,13 @@ from kvorum.mvcc.types import Event
 _key_of: Final = attrgetter("key")
 
 
-class Piece:
-    """The revisions in (``after``, ``until``]: either one of any size, or a few small ones.
+class Chunk:
+    """The consecutive revisions in (``after``, ``until``] of the shared history.
 
-    ``sizes`` has the size of each folder's changes, in the order of their first ones. A revision's
-    message counts in each of its folders.
+    A chunk is small enough for one step, unless it consists of a single large revision.
+
+    ``sizes`` maps each folder that the revisions change to the size of its changes. Folders are in
+    the order in which they are first changed. A revision's message counts in each of its folders.
     """
 
     __slots__ = ("_attributions", "_entries", "_totals", "after", "sizes", "until")
@@ -44,7 +46,7 @@ class Piece:
         return {} if revision >= self.until else self.measure(revision - self.after)
 
     def last_revision_in(self, folders: Container[bytes]) -> int:
-        """Return the last revision that changes any of some of this piece's folders."""
+        """Return the last revision that changes any of some of this chunk's folders."""
         if len(self.sizes) > 1:
             for position in range(len(self._entries) - 1, 0, -1):
                 entry = self._entries[position]
@@ -72,34 +74,34 @@ class Piece:
         return sizes
 
 
-def pieces_of(
+def chunks_of(
     store: Store, attributions: Attributions, after: int, until: int
-) -> Iterator[Piece | None]:
-    """Yield the revisions in (``after``, ``until``] in pieces, and None when a pause is due."""
+) -> Iterator[Chunk | None]:
+    """Yield the revisions in (``after``, ``until``] in chunks, and None when a pause is due."""
     step_keys = store.thresholds.step_keys
     step_bytes, unpaused_bytes = step_keys * EVENT_BYTES, 0
     while after < until:
         if unpaused_bytes >= step_bytes:
             unpaused_bytes = 0
             yield None
-        entries, totals = store.history.piece(after, until, step_bytes)
-        piece, first = Piece(after, entries, totals, attributions), entries[0]
+        entries, totals = store.history.chunk(after, until, step_bytes)
+        chunk, first = Chunk(after, entries, totals, attributions), entries[0]
         if isinstance(first, Event) or len(first) <= step_keys:
-            piece.sizes = piece.measure(0)
+            chunk.sizes = chunk.measure(0)
             # A large value takes no longer than a small one.
             has_one_event = len(entries) == 1 and isinstance(first, Event)
             unpaused_bytes += EVENT_BYTES if has_one_event else totals[-1] - totals[0]
-        else:  # It exceeds ``step_bytes``, so it is the piece's only revision.
+        else:  # It exceeds ``step_bytes``, so it is the chunk's only revision.
             message_bytes = attributions.message_bytes(after + 1)
             folder = yield from _sole_folder_in_steps(first, step_keys)
             if folder is not None:
-                piece.sizes = {folder: totals[-1] - totals[0]}
+                chunk.sizes = {folder: totals[-1] - totals[0]}
             else:
                 for start in range(0, len(first), step_keys):
-                    _add_sizes(piece.sizes, first[start : start + step_keys], message_bytes)
+                    _add_sizes(chunk.sizes, first[start : start + step_keys], message_bytes)
                     yield None
-        yield piece
-        after = piece.until
+        yield chunk
+        after = chunk.until
 
 
 def _sole_folder_in_steps(

@@ -1,12 +1,13 @@
 """The history of one folder, as far as the shared history no longer has it (format level 12).
 
-It is a retained table (:mod:`kvorum.mvcc.history.prefix_history`) that ends where the shared
-history starts. :mod:`kvorum.mvcc.history.folder_histories` fills it, and sets its limits.
+It is a :class:`~.prefix_history.PrefixHistory` that ends where the shared history starts.
+:mod:`.folder_histories` fills it, and sets its limits.
 
-A changeset's *home* is the table with its first change. Its *parts* are the pairs of one of its
-revisions and a folder that this revision changed. The home counts the parts of other folders as
-they leave the shared history, whether or not their folders keep them. So a changeset is complete
-if its home has its start, and the other tables together still have that many of its parts.
+A changeset can span folders, whose histories lose its rows at different times. So the history with
+its first change also counts its *outside writes*: one for each of its revisions and each other
+folder that this revision changed. They are counted as they leave the shared history, whether or not
+their folders keep them. A changeset is complete if one history has its start, and the others
+together still have that many of its writes.
 """
 
 from array import array
@@ -16,31 +17,31 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from kvorum.mvcc.hashing import PRIME
-from kvorum.mvcc.history.prefix_history import RetentionTable
-from kvorum.mvcc.types import Declaration, Start
+from kvorum.mvcc.history.prefix_history import PrefixHistory
+from kvorum.mvcc.types import RetentionDeclaration, Start
 
 
-def home_digest(changeset: int, parts: int) -> int:
-    """Return the contribution of a changeset and its parts elsewhere to the hash of its home."""
-    return changeset * (parts + 1)
+def _started_digest(changeset: int, writes: int) -> int:
+    """Return the contribution of a changeset and its outside writes to its history's hash."""
+    return changeset * (writes + 1)
 
 
-class HomesView(Struct, frozen=True):
-    """A copy of :class:`Homes`, with their hash."""
+class StartedView(Struct, frozen=True):
+    """A copy of :class:`StartedChangesets`, with their hash."""
 
     changesets: Sequence[int]
-    parts: Sequence[int]
+    writes: Sequence[int]
     digest: int
 
 
-class Homes:
-    """The changesets that start in one table, each with the number of its parts elsewhere."""
+class StartedChangesets:
+    """The changesets that start in one history, each with the number of its outside writes."""
 
-    __slots__ = ("_changesets", "_parts", "_total")
+    __slots__ = ("_changesets", "_total", "_writes")
 
     def __init__(self) -> None:
         self._changesets = array("Q")  # sorted
-        self._parts = array("Q")
+        self._writes = array("Q")
         self._total = 0
 
     @property
@@ -51,59 +52,59 @@ class Homes:
     def newest(self) -> int:
         return self._changesets[-1] if self._changesets else 0
 
-    def parts_elsewhere(self, changeset: int) -> int | None:
-        """Return the number of a changeset's parts in other folders, or None if it is not here."""
+    def outside_writes_of(self, changeset: int) -> int | None:
+        """Return the number of a changeset's writes in other folders, or None if it is not here."""
         position = bisect_left(self._changesets, changeset)
         is_found = position < len(self._changesets) and self._changesets[position] == changeset
-        return self._parts[position] if is_found else None
+        return self._writes[position] if is_found else None
 
-    def add(self, changeset: int, parts: int = 0) -> None:
+    def add(self, changeset: int, writes: int = 0) -> None:
         """Add a changeset that is newer than all others."""
         self._changesets.append(changeset)
-        self._parts.append(parts)
-        self._total += home_digest(changeset, parts)
+        self._writes.append(writes)
+        self._total += _started_digest(changeset, writes)
 
-    def add_part(self, changeset: int) -> None:
-        """Count a further part of a changeset that starts here."""
-        self._parts[bisect_left(self._changesets, changeset)] += 1
+    def add_outside_write(self, changeset: int) -> None:
+        """Count a further outside write of a changeset that starts here."""
+        self._writes[bisect_left(self._changesets, changeset)] += 1
         self._total += changeset
 
     def drop(self, oldest: int) -> None:
-        """Discard the changesets up to ``oldest``, whose start has left the table."""
+        """Discard the changesets up to ``oldest``, whose start has left the history."""
         if count := bisect_right(self._changesets, oldest):
-            self._total -= homes_total(self._changesets[:count], self._parts[:count])
+            self._total -= started_total(self._changesets[:count], self._writes[:count])
             del self._changesets[:count]
-            del self._parts[:count]
+            del self._writes[:count]
 
-    def view(self) -> HomesView:
-        return HomesView(self._changesets[:], self._parts[:], self.digest)
-
-
-def homes_total(changesets: Iterable[int], parts: Iterable[int]) -> int:
-    return sum(map(home_digest, changesets, parts, strict=True))
+    def view(self) -> StartedView:
+        return StartedView(self._changesets[:], self._writes[:], self.digest)
 
 
-class FolderTable(RetentionTable):
+def started_total(changesets: Iterable[int], writes: Iterable[int]) -> int:
+    return sum(map(_started_digest, changesets, writes, strict=True))
+
+
+class FolderHistory(PrefixHistory):
     """The changes of ``folder`` after ``start`` that have left the shared history.
 
     ``shared_bytes`` is the size of its later changes, which are still there. It follows from the
     shared history, so it is neither hashed nor stored.
     """
 
-    __slots__ = ("folder", "homes", "shared_bytes")
+    __slots__ = ("folder", "shared_bytes", "started")
 
     def __init__(self, folder: bytes, start: Start) -> None:
         self.folder = folder
-        self.homes = Homes()
+        self.started = StartedChangesets()
         self.shared_bytes = 0
-        super().__init__(Declaration(folder, 0, 0), start)
+        super().__init__(RetentionDeclaration(folder, 0, 0), start)
 
     @property
     def digest(self) -> int:
-        return super().digest ^ self.homes.digest
+        return super().digest ^ self.started.digest
 
-    def parts_of(self, changeset: int, newest: int) -> int:
-        """Count the revisions of a changeset, up to ``newest``, of which this table has rows."""
+    def writes_of(self, changeset: int, newest: int) -> int:
+        """Count the revisions of a changeset, up to ``newest``, of which this history has rows."""
         revisions = self.labels.revisions_of(changeset, self.start.revision, newest)
         # Only its first revision needs no label, and so may be yielded without having rows here.
         return sum(r != changeset or self.first_of(r) is not None for r in revisions)
@@ -115,5 +116,5 @@ class FolderTable(RetentionTable):
         return super().move_start(start)
 
     def _cut(self, count: int, start: Start) -> None:
-        self.homes.drop(start.revision)
+        self.started.drop(start.revision)
         super()._cut(count, start)

@@ -1,8 +1,8 @@
 """The table of the folders' own histories (:mod:`kvorum.mvcc.history.folder_histories`).
 
-A :class:`FloorBlock` comes first. Each history is then stored as a :class:`FolderBlock`, followed
-by its rows and labels as in a retained history, and by the changesets that start in it. The
-histories are in the order of their folders. Backups have none of this.
+A :class:`DefaultStartBlock` comes first. Each history is then stored as a :class:`FolderBlock`,
+followed by its rows and labels as in a retained history, and by the changesets that start in it.
+The histories are in the order of their folders. Backups have none of this.
 """
 
 from collections.abc import Iterator, Sequence
@@ -14,8 +14,8 @@ from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.head import Head
 from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS, LabelBlock
 from kvorum.mvcc.history.folder_histories import FolderHistories
-from kvorum.mvcc.history.folder_history import FolderTable, HomesView, homes_total
-from kvorum.mvcc.history.prefix_history import TableView
+from kvorum.mvcc.history.folder_history import FolderHistory, StartedView, started_total
+from kvorum.mvcc.history.prefix_history import PrefixHistoryView
 from kvorum.mvcc.history.row_blocks import (
     ChargedBlock,
     RetainedBlock,
@@ -37,10 +37,10 @@ from kvorum.mvcc.types import Author, Row, Start
 _PART: Final = "folder histories"
 
 
-class FloorBlock(Row, frozen=True, tag=31):
-    """The start of the folders without a table, and the revision at which format level 12 began."""
+class DefaultStartBlock(Row, frozen=True, tag=31):
+    """The start of the folders without a history, and the revision at which level 12 began."""
 
-    floor: Start
+    default_start: Start
     charged_after: Count
 
 
@@ -49,34 +49,38 @@ class FolderBlock(Row, frozen=True, tag=32):
     start: Start
 
 
-class HomesBlock(Row, frozen=True, tag=33):
-    """Changesets that start in the preceding history, sorted, and their parts in other folders."""
+class StartedBlock(Row, frozen=True, tag=33):
+    """The changesets whose first change is in the history of the last :class:`FolderBlock`.
+
+    ``changesets`` is sorted. ``writes`` has the number of outside writes of each of them.
+    """
 
     changesets: Sequence[Count]
-    parts: Sequence[Count]
+    writes: Sequence[Count]
 
 
 class _FolderHistories(Table[FolderHistories]):
     blocks = frozendict.fromkeys(
-        (FloorBlock, FolderBlock, RetainedBlock, ChargedBlock, LabelBlock, HomesBlock), TEAMS_LEVEL
+        (DefaultStartBlock, FolderBlock, RetainedBlock, ChargedBlock, LabelBlock, StartedBlock),
+        TEAMS_LEVEL,
     )
 
     def create(self) -> FolderHistories:
         return FolderHistories()
 
     def digests(self, state: State) -> Sequence[int]:
-        if state[self].floor is None:
+        if state[self].default_start is None:
             return []
         return [state[self].digest, state[ATTRIBUTIONS].charged_after]
 
     def freeze(self, state: State) -> Frozen:
         histories = state[self]
-        if histories.floor is None:
+        if histories.default_start is None:
             return Frozen()
-        tables = histories.in_order()
-        require_intact(all(table.has_intact_head for table in tables), _PART)
-        first = FloorBlock(histories.floor, state[ATTRIBUTIONS].charged_after)
-        return Frozen(past=_blocks(first, [(each.view(), each.homes.view()) for each in tables]))
+        ordered = histories.in_order()
+        require_intact(all(history.has_intact_head for history in ordered), _PART)
+        first = DefaultStartBlock(histories.default_start, state[ATTRIBUTIONS].charged_after)
+        return Frozen(past=_blocks(first, [(each.view(), each.started.view()) for each in ordered]))
 
     def load(self, state: State, head: Head) -> Loader:
         return _FoldersLoader(state, head)
@@ -91,63 +95,72 @@ class _FolderHistories(Table[FolderHistories]):
 FOLDER_HISTORIES: Final = _FolderHistories()
 
 
-def _blocks(first: FloorBlock, views: Sequence[tuple[TableView, HomesView]]) -> Iterator[Row]:
+def _blocks(
+    first: DefaultStartBlock, views: Sequence[tuple[PrefixHistoryView, StartedView]]
+) -> Iterator[Row]:
     yield first
-    for view, homes in views:
+    for view, started in views:
         yield FolderBlock(view.declaration.prefix, view.start)
         yield from row_blocks(view)
-        require_intact(homes_total(homes.changesets, homes.parts) % PRIME == homes.digest, _PART)
-        for start in range(0, len(homes.changesets), BLOCK_ITEMS):
+        require_intact(
+            started_total(started.changesets, started.writes) % PRIME == started.digest, _PART
+        )
+        for start in range(0, len(started.changesets), BLOCK_ITEMS):
             part = slice(start, start + BLOCK_ITEMS)
-            yield HomesBlock(list(homes.changesets[part]), list(homes.parts[part]))
+            yield StartedBlock(list(started.changesets[part]), list(started.writes[part]))
 
 
 class _FoldersLoader:
     def __init__(self, state: State, head: Head) -> None:
         self._state = state
         self._head = head
-        self._floor: Start | None = None
-        self._tables: list[FolderTable] = []
+        self._default_start: Start | None = None
+        self._histories: list[FolderHistory] = []
         self._authors: dict[Author, Author] = {}
-        self._rows: RowsLoader | None = None  # of the last table
+        self._rows: RowsLoader | None = None  # of the last history
 
     def add(
         self,
-        block: FloorBlock | FolderBlock | RetainedBlock | ChargedBlock | LabelBlock | HomesBlock,
+        block: DefaultStartBlock
+        | FolderBlock
+        | RetainedBlock
+        | ChargedBlock
+        | LabelBlock
+        | StartedBlock,
     ) -> None:
-        if isinstance(block, FloorBlock):
-            if block.floor.revision > self._head.revision:
+        if isinstance(block, DefaultStartBlock):
+            if block.default_start.revision > self._head.revision:
                 raise ValueError("the histories of folders start at a future revision")
-            self._floor = block.floor
+            self._default_start = block.default_start
             self._state[ATTRIBUTIONS].charged_after = block.charged_after
         elif isinstance(block, FolderBlock):
-            self._add_table(block)
+            self._add_history(block)
         elif self._rows is None:
             raise ValueError("the changes of a folder come before its name")
-        elif isinstance(block, HomesBlock):
-            self._add_homes(self._tables[-1], block)
+        elif isinstance(block, StartedBlock):
+            self._add_started(self._histories[-1], block)
         else:
             self._rows.add(block)
 
     def finish(self) -> None:
-        self._state[FOLDER_HISTORIES] = FolderHistories(self._floor, self._tables)
+        self._state[FOLDER_HISTORIES] = FolderHistories(self._default_start, self._histories)
         runs = self._state[ATTRIBUTIONS]
         labelled = runs.labels.view(max(runs.charged_after, self._head.compacted_revision)).rows
         self._state[STORE].charge_loaded([(at, runs.message_bytes(at)) for at, _ in labelled])
 
-    def _add_table(self, block: FolderBlock) -> None:
+    def _add_history(self, block: FolderBlock) -> None:
         folder = block.folder
-        is_in_order = not self._tables or self._tables[-1].folder < folder
-        if self._floor is None or not is_in_order or folder_of(folder) != folder:
+        is_in_order = not self._histories or self._histories[-1].folder < folder
+        if self._default_start is None or not is_in_order or folder_of(folder) != folder:
             raise ValueError("folders are invalid or not in order")
         if block.start.revision > self._head.revision:
             raise ValueError("a folder's history starts at a future revision")
-        self._tables.append(FolderTable(folder, block.start))
-        self._rows = RowsLoader(self._tables[-1], self._head.compacted_revision, self._authors)
+        self._histories.append(FolderHistory(folder, block.start))
+        self._rows = RowsLoader(self._histories[-1], self._head.compacted_revision, self._authors)
 
-    def _add_homes(self, table: FolderTable, block: HomesBlock) -> None:
-        for changeset, parts in zip(block.changesets, block.parts, strict=True):
-            after = max(table.homes.newest, table.start.revision)
+    def _add_started(self, history: FolderHistory, block: StartedBlock) -> None:
+        for changeset, writes in zip(block.changesets, block.writes, strict=True):
+            after = max(history.started.newest, history.start.revision)
             if not after < changeset <= self._head.compacted_revision:
                 raise ValueError("a folder's changesets are not in order")
-            table.homes.add(changeset, parts)
+            history.started.add(changeset, writes)

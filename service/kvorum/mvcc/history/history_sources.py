@@ -1,16 +1,17 @@
 """The sources from which the history of a selection of keys can be read.
 
-One is the store's shared history, the *window*. Another is the table of a declared prefix that
-contains the whole selection. The third is the window, continued by the tables of the selection's
-folders. :func:`choose_source` takes the one that reaches furthest back. They agree where they
-overlap, so a position in one is valid in the others. A source has one start for all of its keys,
-because a selection whose parts have different starts could only be rolled back in part.
+There are three: the store's shared history, the retained history of a declared prefix that contains
+the whole selection, and the shared history continued by the histories of the selection's folders.
+:func:`choose_source` takes the one that reaches furthest back. They agree where they overlap, so a
+position in one is valid in the others. A source has one start for all of its keys, because a
+selection whose parts have different starts could only be rolled back in part.
 
-A changeset is read from one source too: from the window if that has its start, and otherwise from
-tables. A declared prefix has all of it only if the changeset wrote nothing outside of the prefix.
+A changeset is read from one source too: from the shared history if that has its start, and
+otherwise from another. A retained history has all of it only if it wrote nothing outside of the
+prefix.
 
-A paused log entry has revisions without rows or authors. All sources therefore show the state
-after the last complete entry, whose revisions the window keeps until the next one is complete.
+A paused log entry has revisions without rows or authors. All sources therefore show the state after
+the last complete entry, whose revisions the shared history keeps until the next one is complete.
 """
 
 from abc import ABC, abstractmethod
@@ -26,8 +27,8 @@ from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.changesets import UNLABELLED
 from kvorum.mvcc.history.folder_histories import FolderHistories
-from kvorum.mvcc.history.folder_history import FolderTable
-from kvorum.mvcc.history.prefix_history import RetainedChange, RetentionTable, is_within
+from kvorum.mvcc.history.folder_history import FolderHistory
+from kvorum.mvcc.history.prefix_history import PrefixHistory, RetainedChange, is_within
 from kvorum.mvcc.history.retention import Retention
 from kvorum.mvcc.keys.store import STEPS_MAX, StoreReads, check_readable
 from kvorum.mvcc.types import (
@@ -48,9 +49,9 @@ EXAMINED_MAX: Final = 5000
 EXAMINED_KEYS_MAX: Final = 2000
 """The same for the keys of a past state, each of which takes several lookups."""
 INDEXED_KEYS_MAX: Final = 256
-"""The most selected keys of a table that a page looks up one by one, instead of scanning."""
+"""The most selected keys of a history that a page looks up one by one, instead of scanning."""
 _CHAIN_STEP: Final = 256
-"""The changes of a key that are read from the window at a time."""
+"""The changes of a key that are read from the shared history at a time."""
 _CHANGED, _STORED, _UNCHANGED = range(3)
 
 
@@ -215,7 +216,7 @@ class HistorySource(ABC):
         """Yield each key that may have existed at ``revision``, with its record at that time."""
 
 
-class WindowSource(HistorySource):
+class SharedSource(HistorySource):
     """The store's shared history."""
 
     def __init__(
@@ -282,28 +283,30 @@ class WindowSource(HistorySource):
         return self.store.items_at(keys, revision)
 
 
-class TableSource(HistorySource):
-    """A table, filtered by the selection. It has all changes of its keys up to ``revision``."""
+class PrefixSource(HistorySource):
+    """One prefix's history, filtered by the selection. It has all changes up to ``revision``."""
 
     def __init__(
-        self, store: StoreReads, revision: int, keys: KeyRange, table: RetentionTable
+        self, store: StoreReads, revision: int, keys: KeyRange, history: PrefixHistory
     ) -> None:
         super().__init__(store, revision, keys)
-        self._table = table
-        self.oldest_revision = table.start.revision
-        self.oldest_unix_ms = table.start.unix_ms
-        self.labels = table.labels
+        self._history = history
+        self.oldest_revision = history.start.revision
+        self.oldest_unix_ms = history.start.unix_ms
+        self.labels = history.labels
 
     def has_all_of(self, changeset: int) -> bool:
-        return self._table.first_of(changeset) is not None and changeset not in self._table.partial
+        return (
+            self._history.first_of(changeset) is not None and changeset not in self._history.partial
+        )
 
     def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]:
         return list(islice(self._walk_back(key, before), limit))
 
     def _walk_back(self, key: bytes, before: int) -> Iterator[Change]:
-        record = self._record_before(key, self._table.first_after(key, before - 1))
+        record = self._record_before(key, self._history.first_after(key, before - 1))
         revision = before
-        for row in self._table.of_key(key, before):
+        for row in self._history.of_key(key, before):
             if row.revision != revision:  # A revision can change a key more than once.
                 revision = row.revision
                 yield Change(revision, record, row.time_ms, row.attribution)
@@ -312,29 +315,29 @@ class TableSource(HistorySource):
             yield Change(record.mod_revision, record, None)
 
     def back_from(self, revision: int, ordinal: int) -> Iterator[_Examined]:
-        table, keys = self._table, self.keys
+        history, keys = self._history, self.keys
         for row in self._rows_back_from(revision, ordinal):
             past = None
             if row.key in keys:
-                record = self._record_before(row.key, table.next_of_key(row))
+                record = self._record_before(row.key, history.next_of_key(row))
                 event = Event(row.revision, row.key, record, row.previous)
                 past = PastEvent(event, row.time_ms, row.attribution)
             yield (row.revision, row.ordinal), past
 
     def _rows_back_from(self, revision: int, ordinal: int) -> Iterator[RetainedChange]:
         """Iterate over the rows back from a position. With few selected keys, skip all others."""
-        table = self._table
-        if is_within(prefix_range(table.declaration.prefix), self.keys):  # Nothing is skipped.
-            return table.back_from(revision, ordinal)
-        indexed = table.firsts_after(self.keys, self.oldest_revision)
+        history = self._history
+        if is_within(prefix_range(history.declaration.prefix), self.keys):  # Nothing is skipped.
+            return history.back_from(revision, ordinal)
+        indexed = history.firsts_after(self.keys, self.oldest_revision)
         keys = [key for key, _ in islice(indexed, INDEXED_KEYS_MAX + 1)]
         if len(keys) > INDEXED_KEYS_MAX:
-            return table.back_from(revision, ordinal)
-        rows_by_key = [table.of_key_back_from(key, revision, ordinal) for key in keys]
+            return history.back_from(revision, ordinal)
+        rows_by_key = [history.of_key_back_from(key, revision, ordinal) for key in keys]
         return merge(*rows_by_key, key=_page_order)
 
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
-        return _items_before(self.store, self.revision, [self._table], keys, revision)
+        return _items_before(self.store, self.revision, [self._history], keys, revision)
 
     def _record_before(self, key: bytes, row: RetainedChange | None) -> Record | None:
         """Return the record that ``row`` replaced, or without a row the key's stored record."""
@@ -346,16 +349,16 @@ def _page_order(row: RetainedChange) -> tuple[int, int]:
 
 
 def _items_before(
-    store: StoreReads, end: int, tables: Sequence[RetentionTable], keys: KeyRange, revision: int
+    store: StoreReads, end: int, histories: Sequence[PrefixHistory], keys: KeyRange, revision: int
 ) -> Iterator[tuple[bytes, Record | None]]:
-    """Yield the items at ``revision``, from the store at ``end`` and the tables' later rows."""
+    """Yield the items at ``revision``, from the store at ``end`` and the histories' later rows."""
     # Of a key's entries, the one with the lowest rank has its record.
     retained = [
         (
             (key, _UNCHANGED, None) if row is None else (key, _CHANGED, row.previous)
-            for key, row in table.firsts_after(keys, revision)
+            for key, row in history.firsts_after(keys, revision)
         )
-        for table in tables
+        for history in histories
     ]
     stored = ((key, _STORED, record) for key, record in store.items_at(keys, end))
     last = None
@@ -366,65 +369,67 @@ def _items_before(
 
 
 class _JoinedLabels:
-    """The labels of the window after the revision ``boundary``, and of tables up to it."""
+    """The labels of the shared history after the revision ``boundary``, and of folders up to it."""
 
-    def __init__(self, window: SourceLabels, boundary: int, tables: Sequence[FolderTable]) -> None:
-        self._window = window
+    def __init__(
+        self, shared: SourceLabels, boundary: int, histories: Sequence[FolderHistory]
+    ) -> None:
+        self._shared = shared
         self._boundary = boundary
-        self._tables = tables
+        self._histories = histories
 
     def find(self, revision: int) -> Label:
         if revision > self._boundary:
-            return self._window.find(revision)
-        labels = (t.labels.find(revision) for t in self._tables if revision > t.start.revision)
+            return self._shared.find(revision)
+        labels = (t.labels.find(revision) for t in self._histories if revision > t.start.revision)
         return next((label for label in labels if label != UNLABELLED), UNLABELLED)
 
     def revisions_of(self, changeset: int, oldest: int, newest: int) -> Iterator[int]:
         boundary = self._boundary
-        yield from self._window.revisions_of(changeset, max(oldest, boundary), newest)
+        yield from self._shared.revisions_of(changeset, max(oldest, boundary), newest)
         older = [
-            table.labels.revisions_of(
-                changeset, max(oldest, table.start.revision), min(newest, boundary)
+            history.labels.revisions_of(
+                changeset, max(oldest, history.start.revision), min(newest, boundary)
             )
-            for table in self._tables
+            for history in self._histories
         ]
         for revision, _ in groupby(merge(*older, reverse=True)):
             yield revision
 
 
 class FolderSource(HistorySource):
-    """The window, continued back to ``start`` by the tables of some folders."""
+    """The shared history, continued back to ``start`` by the histories of some folders."""
 
     def __init__(
-        self, window: WindowSource, start: Start, tables: Sequence[FolderTable], whole: int = 0
+        self, shared: SharedSource, start: Start, histories: Sequence[FolderHistory], whole: int = 0
     ) -> None:
-        """``whole`` is a changeset of which these tables lack nothing."""
-        store, boundary = window.store, window.oldest_revision
-        super().__init__(store, window.revision, window.keys)
-        self._window = window
-        self._tables = tables
-        self._older = {t.folder: TableSource(store, boundary, self.keys, t) for t in tables}
+        """``whole`` is a changeset of which these histories lack nothing."""
+        store, boundary = shared.store, shared.oldest_revision
+        super().__init__(store, shared.revision, shared.keys)
+        self._shared = shared
+        self._histories = histories
+        self._older = {t.folder: PrefixSource(store, boundary, self.keys, t) for t in histories}
         self._whole = whole
         self.oldest_revision = start.revision
         self.oldest_unix_ms = start.unix_ms
-        self.labels = _JoinedLabels(window.labels, boundary, tables)
+        self.labels = _JoinedLabels(shared.labels, boundary, histories)
 
     def has_all_of(self, changeset: int) -> bool:
-        return changeset == self._whole or self._window.has_all_of(changeset)
+        return changeset == self._whole or self._shared.has_all_of(changeset)
 
     def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]:
-        boundary = self._window.oldest_revision
+        boundary = self._shared.oldest_revision
         older = self._older.get(folder_of(key))
         if older is None:  # The key has not changed between the start and the boundary.
-            return self._window.changes_of_key(max(before, boundary + 1), limit)
-        newer = self._window.changes_of_key(before, limit) if before > boundary else []
+            return self._shared.changes_of_key(max(before, boundary + 1), limit)
+        newer = self._shared.changes_of_key(before, limit) if before > boundary else []
         newer = [change for change in newer if change.revision > boundary]
         return newer + older.changes_of_key(min(before, boundary + 1), limit - len(newer))
 
     def back_from(self, revision: int, ordinal: int) -> Iterator[_Examined]:
-        boundary = self._window.oldest_revision
+        boundary = self._shared.oldest_revision
         if revision > boundary:
-            yield from self._window.back_from(revision, ordinal)
+            yield from self._shared.back_from(revision, ordinal)
             revision, ordinal = boundary, 0
         older = [source.back_from(revision, ordinal) for source in self._older.values()]
         for examined in merge(*older, key=_examined_order):
@@ -433,10 +438,10 @@ class FolderSource(HistorySource):
             yield examined
 
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
-        boundary = self._window.oldest_revision
+        boundary = self._shared.oldest_revision
         if revision >= boundary:
             return self.store.items_at(keys, revision)
-        return _items_before(self.store, boundary, self._tables, keys, revision)
+        return _items_before(self.store, boundary, self._histories, keys, revision)
 
 
 def _examined_order(examined: _Examined) -> tuple[int, int]:
@@ -445,46 +450,46 @@ def _examined_order(examined: _Examined) -> tuple[int, int]:
 
 
 def choose_source(
-    window: WindowSource, retention: Retention, folders: FolderHistories
+    shared: SharedSource, retention: Retention, folders: FolderHistories
 ) -> HistorySource:
-    """Return the source that reaches furthest back for all keys that ``window`` selects."""
-    source: HistorySource = window
-    start, tables = folders.covering(window.keys)
-    if start is not None and start.revision < window.oldest_revision:
-        source = FolderSource(window, start, tables)
-    table = retention.containing(window.keys)
-    if table is not None and table.start.revision < source.oldest_revision:
-        return TableSource(window.store, window.revision, window.keys, table)
+    """Return the source that reaches furthest back for all keys that ``shared`` selects."""
+    source: HistorySource = shared
+    start, histories = folders.covering(shared.keys)
+    if start is not None and start.revision < shared.oldest_revision:
+        source = FolderSource(shared, start, histories)
+    history = retention.containing(shared.keys)
+    if history is not None and history.start.revision < source.oldest_revision:
+        return PrefixSource(shared.store, shared.revision, shared.keys, history)
     return source
 
 
 def source_of_changeset(
-    changeset: int, window: WindowSource, retention: Retention, folders: FolderHistories
+    changeset: int, shared: SharedSource, retention: Retention, folders: FolderHistories
 ) -> HistorySource:
-    """Return a source that has all of a changeset, or else its start, or else ``window``.
+    """Return a source that has all of a changeset, or else its start, or else ``shared``.
 
-    ``window`` must select all keys.
+    ``shared`` must select all keys.
     """
-    if window.has_all_of(changeset):
-        return window
+    if shared.has_all_of(changeset):
+        return shared
     sources: list[HistorySource] = []
-    if (table := retention.holding(changeset)) is not None:
-        keys = prefix_range(table.declaration.prefix)
-        sources.append(TableSource(window.store, window.revision, keys, table))
-    if (home := folders.home_of(changeset)) is not None:
-        sources.append(_source_at_home(changeset, window, home, folders))
+    if (history := retention.holding(changeset)) is not None:
+        keys = prefix_range(history.declaration.prefix)
+        sources.append(PrefixSource(shared.store, shared.revision, keys, history))
+    if (first := folders.with_start_of(changeset)) is not None:
+        sources.append(_folder_source_of(changeset, shared, first, folders))
     whole = (source for source in sources if source.has_all_of(changeset))
-    return next(chain(whole, sources), window)
+    return next(chain(whole, sources), shared)
 
 
-def _source_at_home(
-    changeset: int, window: WindowSource, home: FolderTable, folders: FolderHistories
+def _folder_source_of(
+    changeset: int, shared: SharedSource, first: FolderHistory, folders: FolderHistories
 ) -> FolderSource:
-    """Join a changeset's home with the other tables that have parts of it."""
-    tables, missing = [home], home.homes.parts_elsewhere(changeset)
+    """Join the history in which a changeset starts with the others that have writes of it."""
+    histories, missing = [first], first.started.outside_writes_of(changeset)
     if missing:
-        for table in folders.in_order():
-            if table is not home and (parts := table.parts_of(changeset, window.revision)):
-                tables.append(table)
-                missing -= parts
-    return FolderSource(window, home.start, tables, whole=0 if missing else changeset)
+        for history in folders.in_order():
+            if history is not first and (writes := history.writes_of(changeset, shared.revision)):
+                histories.append(history)
+                missing -= writes
+    return FolderSource(shared, first.start, histories, whole=0 if missing else changeset)

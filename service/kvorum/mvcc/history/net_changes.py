@@ -125,8 +125,8 @@ def read_net_changes(number: int, histories: Histories) -> Generator[None, None,
         position = page.rest
         yield
     changes: list[NetChange] = []
-    for piece in keys.pieces(b"", None):
-        changes += [found.pop(key) for key in piece]
+    for chunk in keys.slices(b"", None):
+        changes += [found.pop(key) for key in chunk]
         if found:
             yield
     return NetChanges(number, last_revision, attribution, message, changes)

@@ -1,7 +1,7 @@
 """The retained history of one declared prefix (format level 10).
 
-A table has a *start*, and one row for every change of its prefix after that revision. Limits,
-erasure and restores only move the start, so the table never has a hole.
+A history has a *start*, and one row for every change of its prefix after that revision. Limits,
+erasure and restores only move the start, so the history never has a hole.
 
 A row holds the record that its change replaced. The record that it wrote is held by the key's next
 row or, if there is none, by the store::
@@ -10,7 +10,7 @@ row or, if there is none, by the store::
     state at revision   6: absent   7, 8: "a"  9 to 11: "b"   from 12: "c"
 
 Each row also has the running totals of bytes and digests before it, so moving the start is cheap
-however much it discards. :meth:`RetentionTable.sweep` frees the memory later. Until then, dropped
+however much it discards. :meth:`PrefixHistory.sweep` frees the memory later. Until then, dropped
 rows stay in the index, where no read at or after the start can find them.
 """
 
@@ -36,7 +36,15 @@ from kvorum.mvcc.history.changesets import (
 )
 from kvorum.mvcc.history.event_history import event_bytes
 from kvorum.mvcc.ordered import OrderedKeys
-from kvorum.mvcc.types import Attribution, Declaration, Event, KeyRange, Record, Start, StartReason
+from kvorum.mvcc.types import (
+    Attribution,
+    Event,
+    KeyRange,
+    Record,
+    RetentionDeclaration,
+    Start,
+    StartReason,
+)
 
 CHUNK_ROWS: Final = 256
 
@@ -47,11 +55,11 @@ _size_before: Final = attrgetter("size_before")
 
 
 class RetainedChange(Struct, frozen=True, gc=False, order=True):
-    """A row of a table. Its first three fields are unique, and order the index.
+    """A row of a history. Its first three fields are unique, and order the index.
 
     ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
-    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A table's
-    first row of a revision is charged the ``message_bytes`` of that revision's message.
+    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A
+    history's first row of a revision is charged the ``message_bytes`` of that revision's message.
     """
 
     key: bytes
@@ -66,7 +74,7 @@ class RetainedChange(Struct, frozen=True, gc=False, order=True):
 
 
 class Discards(Struct, frozen=True):
-    """The oldest rows of a table: their number, their size, and the last of them."""
+    """The oldest rows of a history: their number, their size, and the last of them."""
 
     changes: int = 0
     size_bytes: int = 0
@@ -76,10 +84,10 @@ class Discards(Struct, frozen=True):
 _NO_DISCARDS: Final = Discards()
 
 
-class TableView(Struct, frozen=True):
-    """A point-in-time view of a table. ``rows`` can be read once."""
+class PrefixHistoryView(Struct, frozen=True):
+    """A point-in-time view of a history. ``rows`` can be read once."""
 
-    declaration: Declaration
+    declaration: RetentionDeclaration
     start: Start
     rows: Iterator[RetainedChange]
     rows_digest: int
@@ -140,8 +148,8 @@ class _Rows:
         return chain.from_iterable([*self._chunks[:-1], *map(list, self._chunks[-1:])])
 
 
-def _head_digest(declaration: Declaration, start: Start) -> int:
-    """Return the hash of a table's declaration and start."""
+def _head_digest(declaration: RetentionDeclaration, start: Start) -> int:
+    """Return the hash of a history's declaration and start."""
     return crc32(msgpack.encode((declaration, start)))
 
 
@@ -155,7 +163,7 @@ def is_within(inner: KeyRange, outer: KeyRange) -> bool:
     return outer.start <= inner.start and ends_within
 
 
-class RetentionTable:
+class PrefixHistory:
     """The changes of one prefix after ``start``, in order, with an index by key and revision.
 
     ``labels`` and ``partial`` describe the changesets of those changes. ``size_bytes`` is the size
@@ -177,7 +185,7 @@ class RetentionTable:
         "start",
     )
 
-    def __init__(self, declaration: Declaration, start: Start) -> None:
+    def __init__(self, declaration: RetentionDeclaration, start: Start) -> None:
         self._rows = _Rows()
         self._index: OrderedKeys[RetainedChange] = OrderedKeys()
         self._dropped: deque[list[RetainedChange]] = deque()
@@ -218,8 +226,8 @@ class RetentionTable:
     def needs_sweep(self) -> bool:
         return bool(self._dropped)
 
-    def view(self) -> TableView:
-        return TableView(
+    def view(self) -> PrefixHistoryView:
+        return PrefixHistoryView(
             self.declaration,
             self.start,
             self._rows.view(),
@@ -228,9 +236,9 @@ class RetentionTable:
             self.partial.view(),
         )
 
-    def copy(self) -> RetentionTable:
-        """Return an equal table that shares only the records with this one."""
-        view, other = self.view(), RetentionTable(self.declaration, self.start)
+    def copy(self) -> PrefixHistory:
+        """Return an equal history that shares only the records with this one."""
+        view, other = self.view(), PrefixHistory(self.declaration, self.start)
         for row in view.rows:
             position = row.revision, row.ordinal
             other.add(
@@ -381,12 +389,12 @@ class RetentionTable:
         if changeset > self.start.revision:
             self.partial.add(changeset)
 
-    def set_limits(self, declaration: Declaration) -> None:
+    def set_limits(self, declaration: RetentionDeclaration) -> None:
         """Replace the declaration. The caller must then drop what exceeds its limits."""
         self._set_head(declaration, self.start)
 
     def fill_in_start_time(self, unix_ms: int) -> None:
-        """Give the start a time at which the table is known to be complete, if it has none."""
+        """Give the start a time at which the history is known to be complete, if it has none."""
         if unix_ms and not self.start.unix_ms:
             self._set_head(self.declaration, replace(self.start, unix_ms=unix_ms))
 
@@ -424,43 +432,43 @@ class RetentionTable:
         self.labels.trim(rows[-1].revision)
         return len(rows)
 
-    def _set_head(self, declaration: Declaration, start: Start) -> None:
+    def _set_head(self, declaration: RetentionDeclaration, start: Start) -> None:
         self.declaration = declaration
         self.start = start
         self._head_digest = _head_digest(declaration, start)
 
 
 def digest_of(row: RetainedChange) -> int:
-    """Return a row's contribution to the hash of its table."""
+    """Return a row's contribution to the hash of its history."""
     position = row.revision, row.ordinal, row.time_ms
     digest = retained_digest(row.key, row.previous, position, row.attribution)
     return digest + row.message_bytes * row.revision
 
 
 class Sweeper:
-    """Frees the rows that tables have dropped, a few at a time. This changes no result."""
+    """Frees the rows that histories have dropped, a few at a time. This changes no result."""
 
-    __slots__ = ("_tables", "has_work")
+    __slots__ = ("_histories", "has_work")
 
     def __init__(self) -> None:
-        self._tables: dict[RetentionTable, None] = {}  # including removed ones
+        self._histories: dict[PrefixHistory, None] = {}  # including removed ones
         self.has_work = False
 
-    def note(self, table: RetentionTable) -> None:
-        """Remember a table if it has dropped rows."""
-        if table.needs_sweep:
-            self._tables[table] = None
-        self.has_work = bool(self._tables)
+    def note(self, history: PrefixHistory) -> None:
+        """Remember a history if it has dropped rows."""
+        if history.needs_sweep:
+            self._histories[history] = None
+        self.has_work = bool(self._histories)
 
     def sweep(self, count: int) -> None:
         """Free about ``count`` dropped rows."""
-        while count > 0 and self._tables:
-            table = self._tables.popitem()[0]
-            count -= table.sweep()
-            self.note(table)
+        while count > 0 and self._histories:
+            history = self._histories.popitem()[0]
+            count -= history.sweep()
+            self.note(history)
 
     def drain(self) -> Iterator[None]:
         """Free all dropped rows, yielding after each chunk."""
-        while self._tables:
+        while self._histories:
             self.sweep(1)
             yield

@@ -10,23 +10,23 @@ from itertools import batched, chain
 
 from kvorum.mvcc.history.attribution import Attributions, Run
 from kvorum.mvcc.history.changesets import LabelRow
-from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.history.retention import Retention
 from kvorum.mvcc.space.declarations import Declarations
-from kvorum.mvcc.types import Declaration, Event, Row, Start, StartReason, prefix_range
+from kvorum.mvcc.types import Event, RetentionDeclaration, Row, Start, StartReason, prefix_range
 
 _FRAME_ROWS = 512
 _ERASURES = (StartReason.FORGET, StartReason.DECLARED)
 
 
-class Declared(Row, frozen=True, tag=19):
+class DeclarationsFrame(Row, frozen=True, tag=19):
     """The declarations after a batch, each with the start of its history.
 
     The messages of the revisions after ``charged_after`` count toward their budgets. ``quotas``
     has the prefixes that have one.
     """
 
-    tables: Sequence[tuple[Declaration, Start]]
+    histories: Sequence[tuple[RetentionDeclaration, Start]]
     charged_after: int
     quotas: Sequence[tuple[bytes, int]] = ()
 
@@ -43,7 +43,7 @@ class Changesets(Row, frozen=True, tag=21):
     rows: Sequence[LabelRow]
 
 
-RetainedFrame = Declared | Authors | Changesets
+RetainedFrame = DeclarationsFrame | Authors | Changesets
 
 
 def retained_frames(
@@ -51,40 +51,40 @@ def retained_frames(
 ) -> Iterator[RetainedFrame]:
     """Return the frames for the revisions after ``after``. Later changes do not affect them."""
     quotas = declarations.quotas
-    if not retention.tables:
-        return iter([Declared((), attributions.charged_after, quotas)] if quotas else [])
-    tables = [(table.declaration, table.start) for table in retention.tables]
+    if not retention.histories:
+        return iter([DeclarationsFrame((), attributions.charged_after, quotas)] if quotas else [])
+    histories = [(history.declaration, history.start) for history in retention.histories]
     runs = batched(attributions.view(after + 1), _FRAME_ROWS, strict=False)
     labels = batched(attributions.labels.view(after).rows, _FRAME_ROWS, strict=False)
-    declared = Declared(tables, attributions.charged_after, quotas)
+    declared = DeclarationsFrame(histories, attributions.charged_after, quotas)
     return chain((declared,), map(Authors, runs), map(Changesets, labels))
 
 
 class RetainedReplay:
-    """Continues the tables of a full backup through batches, without changing the originals.
+    """Continues the histories of a full backup through batches, without changing the originals.
 
     For each batch, call :meth:`add_frame` and :meth:`add_event`, and then :meth:`end_batch`.
     """
 
     def __init__(
-        self, tables: Iterable[RetentionTable], quotas: Sequence[tuple[bytes, int]]
+        self, histories: Iterable[PrefixHistory], quotas: Sequence[tuple[bytes, int]]
     ) -> None:
         self.quotas = quotas
-        self.retention = Retention([table.copy() for table in tables])
+        self.retention = Retention([history.copy() for history in histories])
         self._start_batch()
 
     def _start_batch(self) -> None:
-        self._declared: Declared | None = None
+        self._declared: DeclarationsFrame | None = None
         self._attributions = Attributions()
         self._events: list[tuple[Event, int]] = []
 
     @property
     def needs_events(self) -> bool:
         """Whether the current batch can add rows."""
-        return bool(self.retention.tables or (self._declared and self._declared.tables))
+        return bool(self.retention.histories or (self._declared and self._declared.histories))
 
     def add_frame(self, frame: RetainedFrame) -> None:
-        if isinstance(frame, Declared):
+        if isinstance(frame, DeclarationsFrame):
             self._declared = frame
             self._attributions.charged_after = frame.charged_after
         elif isinstance(frame, Authors):
@@ -106,16 +106,16 @@ class RetainedReplay:
         declarations and raised quotas are applied.
         """
         retention = self.retention
-        declared = () if self._declared is None else self._declared.tables
+        declared = () if self._declared is None else self._declared.histories
         quotas = {} if self._declared is None else dict(self._declared.quotas)
         if not is_whole:
             for prefix, quota_bytes in self.quotas:
                 quotas[prefix] = max(quota_bytes, quotas.get(prefix, 0))
         self.quotas = sorted(quotas.items())
         prefixes = {declaration.prefix for declaration, _ in declared}
-        for table in retention.tables:
-            if is_whole and table.declaration.prefix not in prefixes:
-                retention.remove(table)
+        for history in retention.histories:
+            if is_whole and history.declaration.prefix not in prefixes:
+                retention.remove(history)
         if self._declared is None and self._events:  # It does not say what these continue.
             retention.start_changesets(revision)
         for declaration, start in declared:
@@ -124,15 +124,15 @@ class RetainedReplay:
         retention.replay(self._events, self._attributions)
         self._start_batch()
 
-    def _follow(self, declaration: Declaration, start: Start, begin: Start) -> None:
+    def _follow(self, declaration: RetentionDeclaration, start: Start, begin: Start) -> None:
         retention = self.retention
-        table = retention.named(declaration.prefix)
-        if table is None:
+        history = retention.named(declaration.prefix)
+        if history is None:
             for other in retention.overlapping(prefix_range(declaration.prefix)):
                 retention.remove(other)
             # A full backup from before level 12 lacks the rows up to this batch.
             start = start if start.revision >= begin.revision else begin
         retention.declare(declaration, start.revision, start.time_ms)
-        table = retention.named(declaration.prefix)
-        if table is not None and start.revision >= table.start.revision:
-            retention.move_start(table, start)
+        history = retention.named(declaration.prefix)
+        if history is not None and start.revision >= history.start.revision:
+            retention.move_start(history, start)

@@ -1,6 +1,6 @@
 """The table of retained histories (:mod:`kvorum.mvcc.history.retention`).
 
-Each history is stored as a :class:`TableBlock`, followed by its rows, its labels and its partial
+Each history is stored as a :class:`PrefixBlock`, followed by its rows, its labels and its partial
 changesets. The histories are in the order of their prefixes.
 """
 
@@ -13,7 +13,7 @@ from kvorum.mvcc.head import Head, declarations_in
 from kvorum.mvcc.history.attribution_table import LabelBlock
 from kvorum.mvcc.history.changesets import PartialView, partial_digest
 from kvorum.mvcc.history.pin_table import PINS
-from kvorum.mvcc.history.prefix_history import RetentionTable, TableView
+from kvorum.mvcc.history.prefix_history import PrefixHistory, PrefixHistoryView
 from kvorum.mvcc.history.retention import Retention, restored_retention
 from kvorum.mvcc.history.row_blocks import ChargedBlock, RetainedBlock, RowsLoader, row_blocks
 from kvorum.mvcc.keys.store_table import STORE
@@ -33,7 +33,7 @@ from kvorum.mvcc.types import (
     PREFIX_MISSING_MESSAGE,
     Author,
     CommandRejected,
-    Declaration,
+    RetentionDeclaration,
     Row,
     Start,
     Status,
@@ -41,8 +41,8 @@ from kvorum.mvcc.types import (
 )
 
 
-class TableBlock(Row, frozen=True, tag=11):
-    declaration: Declaration
+class PrefixBlock(Row, frozen=True, tag=11):
+    declaration: RetentionDeclaration
     start: Start
 
 
@@ -58,7 +58,7 @@ class _Retention(Table[Retention]):
 
     blocks = frozendict(
         {
-            TableBlock: RETENTION_LEVEL,
+            PrefixBlock: RETENTION_LEVEL,
             RetainedBlock: RETENTION_LEVEL,
             ChargedBlock: TEAMS_LEVEL,
             LabelBlock: CHANGESETS_LEVEL,
@@ -86,7 +86,9 @@ class _Retention(Table[Retention]):
         loader = _RetentionLoader(state, head.revision)
         if state.level < RETENTION_LEVEL:
             declarations = declarations_in(head.members)
-            loader.tables = restored_retention(declarations, head.revision, head.time_ms).tables
+            loader.histories = restored_retention(
+                declarations, head.revision, head.time_ms
+            ).histories
         return loader
 
     def for_backup(self, state: State) -> Retention:
@@ -97,7 +99,7 @@ class _Retention(Table[Retention]):
         return restored_retention(state[self].declarations, state[STORE].revision, state.time_ms)
 
     def for_new_cluster(self, state: State) -> Retention:
-        if state[self].tables:
+        if state[self].histories:
             state.level = max(state.level, RETENTION_LEVEL)
         declare_histories(state, state[self].declarations)
         return self.for_backup(state)
@@ -112,10 +114,10 @@ class _Retention(Table[Retention]):
             retention.declare(declaration, store.revision, state.time_ms)
             declare_histories(state, retention.declarations)
         elif isinstance(command, RemoveRetention):
-            table = retention.named(command.prefix)
-            if table is None:
+            history = retention.named(command.prefix)
+            if history is None:
                 raise CommandRejected(Status.KEY_NOT_FOUND, PREFIX_MISSING_MESSAGE)
-            retention.remove(table)
+            retention.remove(history)
             declare_histories(state, retention.declarations)
         else:
             retention.forget(command.key)
@@ -136,9 +138,9 @@ class _Retention(Table[Retention]):
 RETENTION: Final = _Retention()
 
 
-def _blocks(views: Sequence[TableView]) -> Iterator[Row]:
+def _blocks(views: Sequence[PrefixHistoryView]) -> Iterator[Row]:
     for view in views:
-        yield TableBlock(view.declaration, view.start)
+        yield PrefixBlock(view.declaration, view.start)
         yield from row_blocks(view)
         yield from _partial_blocks(view.partial)
 
@@ -156,8 +158,8 @@ def verify_partial(view: PartialView) -> None:
 
 
 def verify_declarations(retention: Retention) -> None:
-    """Raise ``StateDamaged`` unless each table's declaration and start have their recorded hash."""
-    is_intact = all(table.has_intact_head for table in retention.tables)
+    """Raise ``StateDamaged`` unless each history's declaration and start have their hash."""
+    is_intact = all(history.has_intact_head for history in retention.histories)
     require_intact(is_intact, "retention declarations")
 
 
@@ -165,38 +167,38 @@ class _RetentionLoader:
     def __init__(self, state: State, revision: int) -> None:
         self._state = state
         self._revision = revision
-        self.tables: list[RetentionTable] = []
+        self.histories: list[PrefixHistory] = []
         self._authors: dict[Author, Author] = {}  # Equal ones are shared.
-        self._rows: RowsLoader | None = None  # of the last table
+        self._rows: RowsLoader | None = None  # of the last history
 
     def add(
-        self, block: TableBlock | RetainedBlock | ChargedBlock | LabelBlock | PartialBlock
+        self, block: PrefixBlock | RetainedBlock | ChargedBlock | LabelBlock | PartialBlock
     ) -> None:
-        if isinstance(block, TableBlock):
-            self._add_table(block)
+        if isinstance(block, PrefixBlock):
+            self._add_history(block)
         elif self._rows is None:
             raise ValueError("retained changes come before their declaration")
         elif isinstance(block, PartialBlock):
-            self._add_partial(self.tables[-1], block)
+            self._add_partial(self.histories[-1], block)
         else:
             self._rows.add(block)
 
     def finish(self) -> None:
-        self._state[RETENTION] = Retention(self.tables)
+        self._state[RETENTION] = Retention(self.histories)
 
-    def _add_partial(self, table: RetentionTable, block: PartialBlock) -> None:
-        table.partial.until = block.until
+    def _add_partial(self, history: PrefixHistory, block: PartialBlock) -> None:
+        history.partial.until = block.until
         for number in block.numbers:
             if number > self._revision:
                 raise ValueError("a partial changeset is in the future")
-            table.mark_partial(number)
+            history.mark_partial(number)
 
-    def _add_table(self, block: TableBlock) -> None:
+    def _add_history(self, block: PrefixBlock) -> None:
         prefix = block.declaration.prefix
-        taken = prefix_range(self.tables[-1].declaration.prefix).end if self.tables else b""
+        taken = prefix_range(self.histories[-1].declaration.prefix).end if self.histories else b""
         if taken is None or prefix < taken or prefix_range(prefix).end is None:
             raise ValueError("declared prefixes overlap or are not in order")
         if block.start.revision > self._revision:
             raise ValueError("a retained history starts at a future revision")
-        self.tables.append(RetentionTable(block.declaration, block.start))
-        self._rows = RowsLoader(self.tables[-1], self._revision, self._authors)
+        self.histories.append(PrefixHistory(block.declaration, block.start))
+        self._rows = RowsLoader(self.histories[-1], self._revision, self._authors)

@@ -4,7 +4,12 @@ from collections.abc import Iterator, Sequence
 
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.history.attribution_table import LabelBlock, LabelsLoader, label_blocks
-from kvorum.mvcc.history.prefix_history import RetainedChange, RetentionTable, TableView, digest_of
+from kvorum.mvcc.history.prefix_history import (
+    PrefixHistory,
+    PrefixHistoryView,
+    RetainedChange,
+    digest_of,
+)
 from kvorum.mvcc.table import Count, packed, require_intact
 from kvorum.mvcc.types import Attribution, Author, Record, Row
 
@@ -25,7 +30,7 @@ class ChargedBlock(Row, frozen=True, tag=30):
     message_bytes: Sequence[Count]
 
 
-def row_blocks(view: TableView) -> Iterator[Row]:
+def row_blocks(view: PrefixHistoryView) -> Iterator[Row]:
     """Yield a history's rows and then its labels as blocks, and verify them."""
     for changes in packed((row, _size_of(row)) for row in verified_rows(view)):
         rows = [
@@ -41,24 +46,26 @@ def _size_of(row: RetainedChange) -> int:
     return len(row.key) + (0 if row.previous is None else len(row.previous.value))
 
 
-def verified_rows(table: TableView) -> Iterator[RetainedChange]:
+def verified_rows(history: PrefixHistoryView) -> Iterator[RetainedChange]:
     """Yield the rows of a retained history, which must have the hash that the view has."""
     found = 0
-    for row in table.rows:
+    for row in history.rows:
         found += digest_of(row)
         yield row
-    require_intact(found % PRIME == table.rows_digest, "retained changes")
+    require_intact(found % PRIME == history.rows_digest, "retained changes")
 
 
 class RowsLoader:
-    """Fills an empty table whose rows end at ``revision``. Equal ``authors`` are shared."""
+    """Fills an empty history whose rows end at ``revision``. Equal ``authors`` are shared."""
 
-    def __init__(self, table: RetentionTable, revision: int, authors: dict[Author, Author]) -> None:
-        self._table = table
+    def __init__(
+        self, history: PrefixHistory, revision: int, authors: dict[Author, Author]
+    ) -> None:
+        self._history = history
         self._revision = revision
         self._authors = authors
-        self._newest = (table.start.revision + 1, -1)  # the last row's revision and ordinal
-        self._labels = LabelsLoader(table.labels, table.start.revision, revision)
+        self._newest = (history.start.revision + 1, -1)  # the last row's revision and ordinal
+        self._labels = LabelsLoader(history.labels, history.start.revision, revision)
 
     def add(self, block: RetainedBlock | ChargedBlock | LabelBlock) -> None:
         if isinstance(block, LabelBlock):
@@ -73,10 +80,12 @@ class RowsLoader:
         position = (revision, ordinal)
         if position <= self._newest or revision > self._revision:
             raise ValueError("retained changes are not in order")
-        if not key.startswith(self._table.declaration.prefix):
+        if not key.startswith(self._history.declaration.prefix):
             raise ValueError("a retained change is outside of its prefix")
         self._newest = position
         if attribution is not None:
             author = self._authors.setdefault(attribution.author, attribution.author)
             attribution = Attribution(attribution.unix_ms, author)
-        self._table.add(key, previous, position, time_ms, attribution, message_bytes=message_bytes)
+        self._history.add(
+            key, previous, position, time_ms, attribution, message_bytes=message_bytes
+        )

@@ -126,40 +126,40 @@ class Listing:
     def entries(self, start: bytes) -> Iterator[tuple[bytes, ...] | Folder]:
         """Yield the prefix's folders, and tuples of the keys directly under it, from ``start``."""
         rank = self._keys.count(self._prefix, start)
-        pieces = self._keys.pieces(start, self._end)
-        while (piece := next(pieces, None)) is not None:
+        slices = self._keys.slices(start, self._end)
+        while (chunk := next(slices, None)) is not None:
             entry = None
-            for entry in self._list_piece(piece, rank):
+            for entry in self._list_slice(chunk, rank):
                 yield entry
                 rank += entry.keys if isinstance(entry, Folder) else len(entry)
             if isinstance(entry, Folder):  # It may continue in later chunks: skip them.
                 end = entry.prefix.removesuffix(self._delimiter) + self._after_delimiter
-                pieces = self._keys.pieces(end, self._end)
+                slices = self._keys.slices(end, self._end)
 
-    def _list_piece(
-        self, piece: tuple[bytes, ...], rank: int
+    def _list_slice(
+        self, chunk: tuple[bytes, ...], rank: int
     ) -> Iterator[tuple[bytes, ...] | Folder]:
-        if b"".join(piece).count(self._delimiter) == self._depth * len(piece):
-            if piece:
-                yield piece
+        if b"".join(chunk).count(self._delimiter) == self._depth * len(chunk):
+            if chunk:
+                yield chunk
             return
         first = len(self._prefix)
         index = run_start = 0
-        while index < len(piece):
-            cut = piece[index].find(self._delimiter, first)
+        while index < len(chunk):
+            cut = chunk[index].find(self._delimiter, first)
             if cut < 0:
                 index += 1
                 continue
             if run_start < index:
-                yield piece[run_start:index]
-            stem = piece[index][:cut]
+                yield chunk[run_start:index]
+            stem = chunk[index][:cut]
             name, end = stem + self._delimiter, stem + self._after_delimiter
-            run_start = bisect_left(piece, end, index)
-            keys = run_start - index if run_start < len(piece) else self._keys.count(name, end)
+            run_start = bisect_left(chunk, end, index)
+            keys = run_start - index if run_start < len(chunk) else self._keys.count(name, end)
             yield Folder(name, keys, rank + index)
             index = run_start
         if run_start < index:
-            yield piece[run_start:index]
+            yield chunk[run_start:index]
 
 
 # --- Reads --------------------------------------------------------------------------------

@@ -6,7 +6,7 @@ from typing import Final
 from kvorum.mvcc.format_level import FINGERPRINTS_LEVEL, FIRST_LEVEL, RESULTS_LEVEL
 from kvorum.mvcc.hashing import PRIME, outcome_digest
 from kvorum.mvcc.head import Head
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.table import (
     Count,
     Frozen,
@@ -42,7 +42,7 @@ class FingerprintBlock(Row, frozen=True, tag=13):
     changesets: Sequence[Count]
 
 
-class _Outcomes(Table[OutcomeTable]):
+class _Outcomes(Table[Outcomes]):
     blocks = frozendict(
         {
             OutcomeBlock: FIRST_LEVEL,
@@ -52,8 +52,8 @@ class _Outcomes(Table[OutcomeTable]):
     )
     hash_position = 4
 
-    def create(self) -> OutcomeTable:
-        return OutcomeTable()
+    def create(self) -> Outcomes:
+        return Outcomes()
 
     def digests(self, state: State) -> Sequence[int]:
         outcomes = state[self]
@@ -65,12 +65,12 @@ class _Outcomes(Table[OutcomeTable]):
         return Frozen(past=map(_outcome_block, batches))
 
     def load(self, state: State, head: Head) -> Loader:
-        state[self] = OutcomeTable(now_ms=head.time_ms, forgotten_index=head.forgotten_index)
+        state[self] = Outcomes(now_ms=head.time_ms, forgotten_index=head.forgotten_index)
         return _OutcomesLoader(state[self], head.outcome_count)
 
-    def for_backup(self, state: State) -> OutcomeTable:
+    def for_backup(self, state: State) -> Outcomes:
         """Return an empty table that treats all earlier outcomes as evicted."""
-        return OutcomeTable(now_ms=state.time_ms, forgotten_index=state.applied_index)
+        return Outcomes(now_ms=state.time_ms, forgotten_index=state.applied_index)
 
     def drain(self, state: State) -> Iterator[None]:
         return state[self].drain()
@@ -112,7 +112,7 @@ def verified_outcomes(
 
 
 class _OutcomesLoader:
-    def __init__(self, outcomes: OutcomeTable, count: int) -> None:
+    def __init__(self, outcomes: Outcomes, count: int) -> None:
         self._outcomes = outcomes
         self._count = count
         self._newest_index = 0  # log index of the last outcome loaded

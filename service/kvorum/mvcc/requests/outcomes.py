@@ -43,7 +43,7 @@ class _Segment:
         self.digests = array("Q")
 
 
-class OutcomeTable:
+class Outcomes:
     """The results (outcomes) of recent requests by request ID, kept to deduplicate retries.
 
     They are in log order. ``now_ms`` is the greatest log time of any batch. Outcomes recorded at or

@@ -24,7 +24,14 @@ from kvorum.mvcc.table import (
     Table,
     require_intact,
 )
-from kvorum.mvcc.types import CommandRejected, Declaration, KeyRange, Row, Status, prefix_range
+from kvorum.mvcc.types import (
+    CommandRejected,
+    KeyRange,
+    RetentionDeclaration,
+    Row,
+    Status,
+    prefix_range,
+)
 from kvorum.schemas.space import QUOTAS_MAX
 
 QUOTAS_FULL_MESSAGE: Final = "too many prefixes have a quota: remove one"
@@ -94,7 +101,7 @@ class _Declarations(Table[Declarations]):
 DECLARATIONS: Final = _Declarations()
 
 
-def declare_histories(state: State, retained: Sequence[Declaration]) -> None:
+def declare_histories(state: State, retained: Sequence[RetentionDeclaration]) -> None:
     """Record the limits of the retained histories. All other prefixes have none."""
     if state.level < TEAMS_LEVEL:
         return

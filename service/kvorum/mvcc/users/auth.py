@@ -189,7 +189,7 @@ type _LoginRank = tuple[int, int, int, str]
 class Tokens:
     """Tokens indexed by ID, user and expiry, logins by last use, and service tokens by name.
 
-    Modify them only through ``UsersTable``, which hashes them.
+    Modify them only through ``AuthState``, which hashes them.
     """
 
     __slots__ = ("_added", "_by_user", "_due", "_logins", "_names", "by_id", "rotations")
@@ -329,7 +329,7 @@ class _Tally:
                 self.size_bytes += sign * len(encoded)
 
 
-class UsersTable:
+class AuthState:
     """All users, roles and tokens.
 
     Its mappings are live: read them at once and do not keep them. Modify them only through its
@@ -565,9 +565,9 @@ class AuthChangeRejected(Exception):
         self.reason = reason
 
 
-def limit_text(table: UsersTable, change: Change) -> str:
+def limit_text(state: AuthState, change: Change) -> str:
     """Name the limit behind ``AuthReason.FULL``, whose own text is replicated state."""
-    if table.size_bytes >= AUTH_BYTES_MAX:
+    if state.size_bytes >= AUTH_BYTES_MAX:
         limit = f"{AUTH_BYTES_MAX >> 20} MiB for all users, roles and tokens"
     elif isinstance(change, AddUser):
         limit = f"{USERS_MAX:,} users"
@@ -575,7 +575,7 @@ def limit_text(table: UsersTable, change: Change) -> str:
         limit = f"{ROLES_MAX:,} roles"
     elif isinstance(change, GrantPermission):
         limit = f"{PERMISSIONS_MAX:,} permissions per role"
-    elif len(table.tokens) >= TOKENS_MAX:
+    elif len(state.tokens) >= TOKENS_MAX:
         limit = f"{TOKENS_MAX:,} tokens"
     else:
         limit = f"{SERVICE_TOKENS_MAX:,} API tokens per user"
@@ -586,7 +586,7 @@ def limit_text(table: UsersTable, change: Change) -> str:
 
 
 def change_user(
-    table: UsersTable,
+    state: AuthState,
     change: AddUser | DeleteUser | SetPassword | GrantRole | RevokeRole,
     index: int,
     built_in: frozenset[str],
@@ -594,25 +594,25 @@ def change_user(
     """Apply a change to a user. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddUser():
-            _add_user(table, change, index, built_in)
+            _add_user(state, change, index, built_in)
         case DeleteUser(name):
-            _keep_root(table, name == ROOT)
-            table.remove_user(_user(table, name))
-            table.changed(index, revokes=True)
+            _keep_root(state, name == ROOT)
+            state.remove_user(_user(state, name))
+            state.changed(index, revokes=True)
         case SetPassword(name, password_hash):
-            user = _user(table, name)
-            table.remove_tokens(tuple(table.tokens.of_user(user.number)))
-            table.put_user(replace(user, password_hash=password_hash, generation=index))
-            table.changed(index, revokes=True)
+            user = _user(state, name)
+            state.remove_tokens(tuple(state.tokens.of_user(user.number)))
+            state.put_user(replace(user, password_hash=password_hash, generation=index))
+            state.changed(index, revokes=True)
         case GrantRole(name, role):
-            _grant_role(table, _user(table, name), role, index, built_in)
+            _grant_role(state, _user(state, name), role, index, built_in)
         case RevokeRole(name, role):
-            _keep_root(table, name == role == ROOT)
-            user = _user(table, name)
+            _keep_root(state, name == role == ROOT)
+            user = _user(state, name)
             if role not in user.roles:
                 raise AuthChangeRejected(AuthReason.ROLE_NOT_GRANTED)
-            table.put_user(without_role(user, role))
-            table.changed(index, revokes=True)
+            state.put_user(without_role(user, role))
+            state.changed(index, revokes=True)
         case _:
             assert_never(change)
 
@@ -621,46 +621,46 @@ def without_role(user: User, role: str) -> User:
     return replace(user, roles=tuple(held for held in user.roles if held != role))
 
 
-def _keep_root(table: UsersTable, is_lost: bool) -> None:
+def _keep_root(state: AuthState, is_lost: bool) -> None:
     """Reject a change that removes root's access (``is_lost``), unless authentication is off."""
-    if is_lost and table.mode is not Mode.OFF:
+    if is_lost and state.mode is not Mode.OFF:
         raise AuthChangeRejected(AuthReason.INVALID)
 
 
-def _user(table: UsersTable, name: str) -> User:
-    user = table.users.get(name)
+def _user(state: AuthState, name: str) -> User:
+    user = state.users.get(name)
     if user is None:
         raise AuthChangeRejected(AuthReason.USER_NOT_FOUND)
     return user
 
 
-def _add_user(table: UsersTable, change: AddUser, index: int, built_in: frozenset[str]) -> None:
+def _add_user(state: AuthState, change: AddUser, index: int, built_in: frozenset[str]) -> None:
     if not change.name:
         raise AuthChangeRejected(AuthReason.USER_EMPTY)
-    if change.name in table.users:
+    if change.name in state.users:
         raise AuthChangeRejected(AuthReason.USER_EXISTS)
     for role in change.roles:
-        _check_role(table, role, built_in)
-    if len(table.users) >= USERS_MAX or table.size_bytes >= AUTH_BYTES_MAX:
+        _check_role(state, role, built_in)
+    if len(state.users) >= USERS_MAX or state.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
-    number, roles = table.counters.last_number + 1, tuple(sorted(set(change.roles)))
-    table.counters = replace(table.counters, last_number=number)
-    table.put_user(User(change.name, number, index, change.password_hash, roles))
-    table.changed(index)
+    number, roles = state.counters.last_number + 1, tuple(sorted(set(change.roles)))
+    state.counters = replace(state.counters, last_number=number)
+    state.put_user(User(change.name, number, index, change.password_hash, roles))
+    state.changed(index)
 
 
 def _grant_role(
-    table: UsersTable, user: User, role: str, index: int, built_in: frozenset[str]
+    state: AuthState, user: User, role: str, index: int, built_in: frozenset[str]
 ) -> None:
-    _check_role(table, role, built_in)
+    _check_role(state, role, built_in)
     if role not in user.roles:  # Granting it again is a no-op, as in etcd.
-        table.put_user(replace(user, roles=tuple(sorted((*user.roles, role)))))
-        table.changed(index)
+        state.put_user(replace(user, roles=tuple(sorted((*user.roles, role)))))
+        state.changed(index)
 
 
-def _check_role(table: UsersTable, name: str, built_in: frozenset[str]) -> None:
+def _check_role(state: AuthState, name: str, built_in: frozenset[str]) -> None:
     """Raise unless the role can be granted. As in etcd, ``root`` need not have been added."""
-    if name != ROOT and name not in built_in and name not in table.roles:
+    if name != ROOT and name not in built_in and name not in state.roles:
         raise AuthChangeRejected(AuthReason.ROLE_NOT_FOUND)
 
 
@@ -670,7 +670,7 @@ def _check_role(table: UsersTable, name: str, built_in: frozenset[str]) -> None:
 
 
 def change_role(
-    table: UsersTable,
+    state: AuthState,
     change: AddRole | DeleteRole | GrantPermission | RevokePermission,
     index: int,
     built_in: frozenset[str],
@@ -678,56 +678,56 @@ def change_role(
     """Apply a change to a role. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddRole(name):
-            _add_role(table, name, index, built_in)
+            _add_role(state, name, index, built_in)
         case DeleteRole(name):
-            _keep_root(table, name == ROOT)
-            table.remove_role(_role(table, name))
-            for user in tuple(user for user in table.users.values() if name in user.roles):
-                table.put_user(without_role(user, name))
-            table.changed(index, revokes=True)
+            _keep_root(state, name == ROOT)
+            state.remove_role(_role(state, name))
+            for user in tuple(user for user in state.users.values() if name in user.roles):
+                state.put_user(without_role(user, name))
+            state.changed(index, revokes=True)
         case GrantPermission(name, permission):
-            _grant_permission(table, _role(table, name), permission, index)
+            _grant_permission(state, _role(state, name), permission, index)
         case RevokePermission(name, keys):
-            role = _role(table, name)
+            role = _role(state, name)
             left = tuple(held for held in role.permissions if held.keys != keys)
             if len(left) == len(role.permissions):
                 raise AuthChangeRejected(AuthReason.PERMISSION_NOT_GRANTED)
-            table.put_role(Role(name, left))
-            table.changed(index, revokes=True)
+            state.put_role(Role(name, left))
+            state.changed(index, revokes=True)
         case _:
             assert_never(change)
 
 
-def _role(table: UsersTable, name: str) -> Role:
+def _role(state: AuthState, name: str) -> Role:
     """Return a role that may be modified, or raise :class:`AuthChangeRejected`."""
     if name.startswith(RESERVED_PREFIX):
         raise AuthChangeRejected(AuthReason.INVALID)
-    role = table.roles.get(name)
+    role = state.roles.get(name)
     if role is None:
         raise AuthChangeRejected(AuthReason.ROLE_NOT_FOUND)
     return role
 
 
-def _add_role(table: UsersTable, name: str, index: int, built_in: frozenset[str]) -> None:
+def _add_role(state: AuthState, name: str, index: int, built_in: frozenset[str]) -> None:
     if not name:
         raise AuthChangeRejected(AuthReason.ROLE_EMPTY)
-    if name in table.roles or name in built_in:
+    if name in state.roles or name in built_in:
         raise AuthChangeRejected(AuthReason.ROLE_EXISTS)
     if name.startswith(RESERVED_PREFIX):
         raise AuthChangeRejected(AuthReason.INVALID)
-    if len(table.roles) >= ROLES_MAX or table.size_bytes >= AUTH_BYTES_MAX:
+    if len(state.roles) >= ROLES_MAX or state.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
-    table.put_role(Role(name, ()))
-    table.changed(index)
+    state.put_role(Role(name, ()))
+    state.changed(index)
 
 
-def _grant_permission(table: UsersTable, role: Role, permission: Permission, index: int) -> None:
+def _grant_permission(state: AuthState, role: Role, permission: Permission, index: int) -> None:
     """Grant a permission, replacing any for the same range, as etcd does."""
     permissions = list(role.permissions)
     slot = next((at for at, held in enumerate(permissions) if held.keys == permission.keys), None)
     if (
         len(permissions) - (slot is not None) >= PERMISSIONS_MAX
-        or table.size_bytes >= AUTH_BYTES_MAX
+        or state.size_bytes >= AUTH_BYTES_MAX
     ):
         raise AuthChangeRejected(AuthReason.FULL)
     revokes = False
@@ -737,15 +737,15 @@ def _grant_permission(table: UsersTable, role: Role, permission: Permission, ind
     else:
         revokes = permission.access not in (permissions[slot].access, Access.BOTH)
         permissions[slot] = permission
-    table.put_role(Role(role.name, tuple(permissions)))
-    table.changed(index, revokes=revokes)
+    state.put_role(Role(role.name, tuple(permissions)))
+    state.changed(index, revokes=revokes)
 
 
 # --- Changing and expiring tokens ---------------------------------------------------------
 
 
 def change_token(
-    table: UsersTable,
+    state: AuthState,
     change: AddToken | RotateToken | RevokeTokens | RevokeAllTokens | UseTokens,
     index: int,
     now_ms: int,
@@ -753,69 +753,69 @@ def change_token(
     """Apply a change to tokens. Raises :class:`AuthChangeRejected`."""
     match change:
         case AddToken():
-            _add_token(table, change, index, now_ms)
+            _add_token(state, change, index, now_ms)
         case RotateToken():
-            _rotate(table, change, index, now_ms)
+            _rotate(state, change, index, now_ms)
         case RevokeTokens(ids):
-            by_id = table.tokens.by_id
+            by_id = state.tokens.by_id
             _revoke(
-                table,
+                state,
                 [by_id[token_id] for token_id in dict.fromkeys(ids) if token_id in by_id],
                 index,
             )
         case RevokeAllTokens(""):
-            if table.tokens:
-                table.remove_all_tokens()
-                table.changed(index, revokes=True, counts=False)
+            if state.tokens:
+                state.remove_all_tokens()
+                state.changed(index, revokes=True, counts=False)
         case RevokeAllTokens(name):
-            _revoke(table, table.tokens.of_user(_user(table, name).number), index)
+            _revoke(state, state.tokens.of_user(_user(state, name).number), index)
         case UseTokens(ids):
-            _use(table, ids, now_ms)
+            _use(state, ids, now_ms)
         case _:
             assert_never(change)
 
 
-def expire_tokens(table: UsersTable, index: int, now_ms: int) -> None:
+def expire_tokens(state: AuthState, index: int, now_ms: int) -> None:
     """Remove up to ``EXPIRE_TOKENS_MAX`` tokens and secrets that have expired at ``now_ms``.
 
     A login token expires because it is unused, so its expiry does not count as a revocation.
     """
     for _ in range(EXPIRE_TOKENS_MAX):
-        due_ms = table.tokens.due_ms
+        due_ms = state.tokens.due_ms
         if due_ms is None or due_ms > now_ms:
             return
-        token = table.tokens.due()
+        token = state.tokens.due()
         if token.end_ms == due_ms:
-            table.remove_tokens((token,))
+            state.remove_tokens((token,))
             if not token.is_login:
-                table.remember_expired(token, token.secrets, is_previous=False)
+                state.remember_expired(token, token.secrets, is_previous=False)
         else:
-            table.remember_expired(token, token.secrets[1:], is_previous=True)
-            table.put_token(replace(token, secrets=token.secrets[:1]))
-        table.changed(index, revokes=not token.is_login, counts=False)
+            state.remember_expired(token, token.secrets[1:], is_previous=True)
+            state.put_token(replace(token, secrets=token.secrets[:1]))
+        state.changed(index, revokes=not token.is_login, counts=False)
 
 
-def drop_logins(table: UsersTable) -> None:
+def drop_logins(state: AuthState) -> None:
     """Remove all login tokens, when a backup is restored into a new cluster."""
-    tokens = table.tokens.by_id.values()
-    table.remove_tokens([token for token in tokens if token.is_login])
+    tokens = state.tokens.by_id.values()
+    state.remove_tokens([token for token in tokens if token.is_login])
 
 
-def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> None:
-    user = table.users.get(change.user)
+def _add_token(state: AuthState, change: AddToken, index: int, now_ms: int) -> None:
+    user = state.users.get(change.user)
     if user is None or change.generation not in (0, user.generation):
         raise AuthChangeRejected(AuthReason.AUTH_FAILED)
-    if change.id in table.tokens.by_id:
+    if change.id in state.tokens.by_id:
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
-    logins = table.tokens.login_count_of(user.number)
+    logins = state.tokens.login_count_of(user.number)
     if change.idle_ms:
         if logins >= LOGINS_MAX:  # Evict one, so that old logins cannot lock a user out.
-            table.remove_tokens((next(table.tokens.logins_of(user.number)),))
-    elif table.tokens.has_name(user.number, change.name):
+            state.remove_tokens((next(state.tokens.logins_of(user.number)),))
+    elif state.tokens.has_name(user.number, change.name):
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
-    elif table.tokens.count_of(user.number) - logins >= SERVICE_TOKENS_MAX:
+    elif state.tokens.count_of(user.number) - logins >= SERVICE_TOKENS_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
-    if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= AUTH_BYTES_MAX:
+    if len(state.tokens) >= TOKENS_MAX or state.size_bytes >= AUTH_BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     token = Token(
         id=change.id,
@@ -827,43 +827,43 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
         lasts_until_ms=now_ms + change.lasts_ms if change.lasts_ms else 0,
         idle_ms=change.idle_ms,
     )
-    table.put_token(token)
-    table.changed(index, counts=False)
+    state.put_token(token)
+    state.changed(index, counts=False)
 
 
-def _rotate(table: UsersTable, change: RotateToken, index: int, now_ms: int) -> None:
-    token = table.tokens.by_id.get(change.id)
+def _rotate(state: AuthState, change: RotateToken, index: int, now_ms: int) -> None:
+    token = state.tokens.by_id.get(change.id)
     if token is None or token.is_login:
         raise AuthChangeRejected(AuthReason.TOKEN_NOT_FOUND)
     secrets = [Secret(change.digest)]
     if change.overlap_ms:
         secrets.append(Secret(token.secrets[0].digest, now_ms + change.overlap_ms))
     lasts_until_ms = now_ms + change.lasts_ms if change.lasts_ms else token.lasts_until_ms
-    table.put_token(replace(token, secrets=tuple(secrets), lasts_until_ms=lasts_until_ms))
-    extended_ms = now_ms if change.lasts_ms else table.tokens.rotation_of(token).extended_ms
-    table.tokens.rotations[token.id] = Rotation(now_ms, extended_ms)
-    table.changed(index, revokes=True, counts=False)  # At most one old secret stays valid.
+    state.put_token(replace(token, secrets=tuple(secrets), lasts_until_ms=lasts_until_ms))
+    extended_ms = now_ms if change.lasts_ms else state.tokens.rotation_of(token).extended_ms
+    state.tokens.rotations[token.id] = Rotation(now_ms, extended_ms)
+    state.changed(index, revokes=True, counts=False)  # At most one old secret stays valid.
 
 
-def _revoke(table: UsersTable, tokens: Iterable[Token], index: int) -> None:
+def _revoke(state: AuthState, tokens: Iterable[Token], index: int) -> None:
     if revoked := tuple(tokens):
-        table.remove_tokens(revoked)
-        table.changed(index, revokes=True, counts=False)
+        state.remove_tokens(revoked)
+        state.changed(index, revokes=True, counts=False)
 
 
-def _use(table: UsersTable, ids: Iterable[str], now_ms: int) -> None:
-    """Update the tokens' last-use time. This does not count as a change to the table."""
+def _use(state: AuthState, ids: Iterable[str], now_ms: int) -> None:
+    """Update the tokens' last-use time. This does not count as a change to the auth table."""
     for token_id in ids:
-        token = table.tokens.by_id.get(token_id)
+        token = state.tokens.by_id.get(token_id)
         if token is not None and token.used_ms < now_ms:
-            table.put_token(replace(token, used_ms=now_ms))
+            state.put_token(replace(token, used_ms=now_ms))
 
 
 # --- Applying a change --------------------------------------------------------------------
 
 
 def change_users(
-    table: UsersTable,
+    state: AuthState,
     change: Change,
     index: int,
     now_ms: int,
@@ -879,46 +879,46 @@ def change_users(
     built_in = FIXED_ROLES if level >= TEAMS_LEVEL else FIXED_ROLES - {MONITOR}
     match change:
         case AddToken() | RotateToken() | RevokeTokens() | RevokeAllTokens() | UseTokens():
-            change_token(table, change, index, now_ms)
+            change_token(state, change, index, now_ms)
         case SetUp():
-            _set_up(table, change, index, built_in, has_keys=has_keys)
+            _set_up(state, change, index, built_in, has_keys=has_keys)
         case RehashPassword(name, generation, password_hash):
-            user = table.users.get(name)
+            user = state.users.get(name)
             if user is not None and user.generation == generation and user.has_bcrypt_hash:
-                table.put_user(replace(user, password_hash=password_hash))
+                state.put_user(replace(user, password_hash=password_hash))
         case SetMode(mode):
-            _set_mode(table, mode, index)
+            _set_mode(state, mode, index)
         case AddRole() | DeleteRole() | GrantPermission() | RevokePermission():
-            change_role(table, change, index, built_in)
+            change_role(state, change, index, built_in)
         case _:
-            change_user(table, change, index, built_in)
+            change_user(state, change, index, built_in)
 
 
-def _set_mode(table: UsersTable, mode: Mode, index: int) -> None:
-    former = table.mode
+def _set_mode(state: AuthState, mode: Mode, index: int) -> None:
+    former = state.mode
     if mode is former:
         return
     if mode is not Mode.OFF:
-        root = table.users.get(ROOT)
+        root = state.users.get(ROOT)
         if root is None:
             raise AuthChangeRejected(AuthReason.ROOT_USER_MISSING)
         if ROOT not in root.roles:
             raise AuthChangeRejected(AuthReason.ROOT_ROLE_MISSING)
-    table.counters = replace(table.counters, mode=mode)
+    state.counters = replace(state.counters, mode=mode)
     # etcd's auth revision counts only disabling authentication.
-    table.changed(index, revokes=mode > former, counts=mode is Mode.OFF)
+    state.changed(index, revokes=mode > former, counts=mode is Mode.OFF)
 
 
 def _set_up(
-    table: UsersTable, change: SetUp, index: int, built_in: frozenset[str], *, has_keys: bool
+    state: AuthState, change: SetUp, index: int, built_in: frozenset[str], *, has_keys: bool
 ) -> None:
     """Create the initial users and roles atomically, and enable authentication.
 
     Authentication becomes optional instead if the store ``has_keys``.
     """
-    if not table.is_untouched:
+    if not state.is_untouched:
         raise AuthChangeRejected(AuthReason.NOT_EMPTY)
-    trial = UsersTable()
+    trial = AuthState()
     for role in change.roles:
         change_role(trial, AddRole(role), index, built_in)
     for grant in change.permissions:
@@ -926,5 +926,5 @@ def _set_up(
     for user in change.users:
         change_user(trial, user, index, built_in)
     _set_mode(trial, Mode.OPTIONAL if has_keys else Mode.ON, index)
-    table.load(trial.users.values(), trial.roles.values(), ())
-    table.counters = trial.counters
+    state.load(trial.users.values(), trial.roles.values(), ())
+    state.counters = trial.counters

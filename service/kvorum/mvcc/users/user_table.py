@@ -23,11 +23,11 @@ from kvorum.mvcc.table import (
 from kvorum.mvcc.types import CommandRejected, Row, Status
 from kvorum.mvcc.users.auth import (
     AuthChangeRejected,
+    AuthState,
     Counters,
     Role,
     Token,
     User,
-    UsersTable,
     UsersView,
     change_users,
     drop_logins,
@@ -47,13 +47,13 @@ class UsersBlock(Row, frozen=True, tag=5):
     tokens: Sequence[Token] = ()
 
 
-class _Users(Table[UsersTable]):
+class _Users(Table[AuthState]):
     blocks = frozendict({UsersBlock: USERS_LEVEL})
     commands = (ChangeUsers,)
     hash_position = 7
 
-    def create(self) -> UsersTable:
-        return UsersTable()
+    def create(self) -> AuthState:
+        return AuthState()
 
     def digests(self, state: State) -> Sequence[int]:
         return [] if state[self].is_untouched else [state[self].digest]
@@ -67,7 +67,7 @@ class _Users(Table[UsersTable]):
     def load(self, state: State, head: Head) -> Loader:
         return EachBlock(partial(_add, state[self]))
 
-    def for_new_cluster(self, state: State) -> UsersTable:
+    def for_new_cluster(self, state: State) -> AuthState:
         drop_logins(state[self])
         return state[self]
 
@@ -113,7 +113,7 @@ def _size_of(role: Role) -> int:
 
 def verified_users(blocks: Iterable[UsersBlock], digest: int) -> Iterator[UsersBlock]:
     """Yield blocks of users, roles and tokens, which must make up a table with this hash."""
-    table, part = UsersTable(), "users, roles and tokens"
+    table, part = AuthState(), "users, roles and tokens"
     for block in blocks:
         try:
             _add(table, block)
@@ -123,6 +123,6 @@ def verified_users(blocks: Iterable[UsersBlock], digest: int) -> Iterator[UsersB
     require_intact(table.digest == digest, part)
 
 
-def _add(table: UsersTable, block: UsersBlock) -> None:
+def _add(table: AuthState, block: UsersBlock) -> None:
     table.counters = block.counters
     table.load(block.users, block.roles, block.tokens)

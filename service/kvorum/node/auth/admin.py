@@ -51,10 +51,10 @@ from kvorum.mvcc.users.auth import (
     MONITOR,
     ROOT,
     AuthReason,
+    AuthState,
     Role,
     Token,
     User,
-    UsersTable,
     limit_text,
 )
 from kvorum.node.access import Permissions
@@ -526,13 +526,13 @@ def _grants_monitor(change: Change) -> bool:
     return isinstance(change, GrantRole) and change.role == MONITOR
 
 
-def _user_named(table: UsersTable, name: str) -> User:
+def _user_named(table: AuthState, name: str) -> User:
     if name not in table.users:
         raise UserChangeRefused.because(AuthReason.USER_NOT_FOUND)
     return table.users[name]
 
 
-def _tokens_of(table: UsersTable, user: str) -> tuple[Token, ...]:
+def _tokens_of(table: AuthState, user: str) -> tuple[Token, ...]:
     """Return a user's tokens, or all if ``user`` is empty. Raise if the user does not exist."""
     tokens = table.tokens
     return tuple(tokens.of_user(_user_named(table, user).number) if user else tokens.by_id.values())

@@ -27,7 +27,7 @@ from math import ceil, inf
 from typing import Final, NamedTuple
 
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.users.auth import Token, UsersTable
+from kvorum.mvcc.users.auth import AuthState, Token
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.token_usage import USAGE_INTERVAL_S
@@ -75,7 +75,7 @@ class Lifetime(NamedTuple):
         return 0 < self.end_ms - now_ms <= self.warning_ms
 
 
-def lifetime_of(identity: Identity, table: UsersTable, now_ms: int) -> Lifetime | None:
+def lifetime_of(identity: Identity, table: AuthState, now_ms: int) -> Lifetime | None:
     """Return the lifetime of a caller's credential, or None if it is gone or not monitored."""
     certificate = identity.certificate
     if certificate is not None and certificate.expires_s < inf:

@@ -55,7 +55,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.history.attribution import prefix_of
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Lease, Record, prefix_range, single_key
-from kvorum.mvcc.users.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, Counters, User, UsersTable
+from kvorum.mvcc.users.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, AuthState, Counters, User
 from kvorum.node.access import Need, Permissions, limits_action, needs_of
 from kvorum.node.auth.replay import Replay
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
@@ -354,7 +354,7 @@ class UserPermissions(Permissions):
             self._load_roles(user, table)
         self._counters = table.counters
 
-    def _load_roles(self, user: User, table: UsersTable) -> None:
+    def _load_roles(self, user: User, table: AuthState) -> None:
         roles = frozenset(user.roles)
         self.user = user.name
         self._roles = roles
@@ -363,7 +363,7 @@ class UserPermissions(Permissions):
             _NO_GRANTS if self._is_unrestricted else _grants_of(user, table, self._merged)
         )
 
-    def _find_user(self, table: UsersTable) -> User:
+    def _find_user(self, table: AuthState) -> User:
         """Return the user. Raise ``Unauthenticated`` if the credentials are no longer valid."""
         identity = self.identity
         user = table.user_of(identity.user)
@@ -573,7 +573,7 @@ def _reaches_users(role: str, action: Action) -> bool:
     return role != OPERATOR or action.operation.startswith("member")
 
 
-def invalid_token(table: UsersTable, token_id: str, digest: bytes) -> Unauthenticated:
+def invalid_token(table: AuthState, token_id: str, digest: bytes) -> Unauthenticated:
     """Return the error for an unknown secret. It names the token only if the secret was its own."""
     expired = table.expired.get(digest)
     if expired is not None:
@@ -583,7 +583,7 @@ def invalid_token(table: UsersTable, token_id: str, digest: bytes) -> Unauthenti
     )
 
 
-def _grants_of(user: User, table: UsersTable, merged: MergedRoles) -> Grants:
+def _grants_of(user: User, table: AuthState, merged: MergedRoles) -> Grants:
     permissions = [table.roles[name].permissions for name in user.roles if name in table.roles]
     if BACKUP in user.roles:
         permissions.append(_BACKUP_PERMISSIONS)

@@ -9,7 +9,7 @@ from typing import Final
 
 from kvorum.errors import OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import AddToken, Change, RevokeTokens
-from kvorum.mvcc.users.auth import UsersTable
+from kvorum.mvcc.users.auth import AuthState
 
 _REASON: Final = "a restore is replacing this cluster's data"
 _ADVICE: Final = "repeat the change of users, roles or tokens when it has ended"
@@ -32,7 +32,7 @@ class UsersSeal:
             raise OutcomeUnknown(text, request_id=request_id, is_told=False)
 
 
-def outlasts_restore(change: Change, table: UsersTable) -> bool:
+def outlasts_restore(change: Change, table: AuthState) -> bool:
     """Return whether a restore must keep a change, which is any but a login or a logout."""
     if isinstance(change, AddToken):
         return not change.idle_ms

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.history.history_sources import ChangesPage, HistorySource, PageLimits, PastEvent
-from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.keys.store import check_readable
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Attribution, Change, KeyRange, Label, StartReason, single_key
@@ -218,9 +218,9 @@ class HistoryReader:
 
     def _reach(self, source: HistorySource) -> Reach:
         retention = self._machine.retention
-        table = retention.containing(source.keys)
-        item = None if table is None else describe_table(table, self._unix_ms())
-        others = retention.overlapping(source.keys) if table is None else []
+        history = retention.containing(source.keys)
+        item = None if history is None else describe_retained(history, self._unix_ms())
+        others = retention.overlapping(source.keys) if history is None else []
         prefixes = [prefix_text(other.declaration.prefix) for other in others]
         return Reach(source.oldest_revision, source.oldest_unix_ms, item, prefixes)
 
@@ -241,7 +241,7 @@ class HistoryReader:
         """Return a lower bound of the age of a history, whose changes have these ``ages``."""
         if source.oldest_unix_ms:
             return self._since_ms(source.oldest_unix_ms)
-        # A table that is read reaches further back than the store's own history.
+        # A history that is read reaches further back than the store's own history.
         shared = self.ages.age_of(self._machine.compacted_revision, self._log_now_ms())
         return max(age.min_ms for age in (shared, *ages))
 
@@ -261,20 +261,20 @@ def _labels_of(source: HistorySource, revisions: Iterable[int]) -> dict[int, Lab
     return {revision: source.labels.find(revision) for revision in known}
 
 
-def describe_tables(machine: StateMachine, now_unix_ms: int) -> list[RetentionItem]:
-    return [describe_table(table, now_unix_ms) for table in machine.retention.tables]
+def describe_retention(machine: StateMachine, now_unix_ms: int) -> list[RetentionItem]:
+    return [describe_retained(history, now_unix_ms) for history in machine.retention.histories]
 
 
-def describe_table(table: RetentionTable, now_unix_ms: int) -> RetentionItem:
-    declaration, start = table.declaration, table.start
+def describe_retained(history: PrefixHistory, now_unix_ms: int) -> RetentionItem:
+    declaration, start = history.declaration, history.start
     wanted_s = min(declaration.age_s_max or SHORT_HISTORY_S, SHORT_HISTORY_S)
     is_recent = now_unix_ms - start.unix_ms < wanted_s * 1000
     return RetentionItem(
         prefix=prefix_text(declaration.prefix),
         bytes_max=declaration.bytes_max,
         age_seconds_max=declaration.age_s_max or None,
-        size_bytes=table.size_bytes,
-        changes=len(table),
+        size_bytes=history.size_bytes,
+        changes=len(history),
         oldest_revision=start.revision,
         oldest_time_ms=start.unix_ms or None,
         start_reason=start.reason.name.lower(),

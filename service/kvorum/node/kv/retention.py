@@ -12,7 +12,7 @@ from msgspec import Struct
 from kvorum.errors import Conflict, Full, InvalidRequest, KvorumError, RetentionNotFound
 from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
 from kvorum.mvcc.history import prefix_history
-from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.types import (
     NO_ROOM_FOR_BUDGET_MESSAGE,
     PREFIX_MISSING_MESSAGE,
@@ -23,7 +23,7 @@ from kvorum.mvcc.types import (
 )
 from kvorum.node.access import Permissions, limits_action
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.kv.history_reads import describe_table, prefix_text
+from kvorum.node.kv.history_reads import describe_retained, prefix_text
 from kvorum.node.kv.writes import ReadWriteService
 from kvorum.schemas.conventions import DECLARATIONS_MAX
 from kvorum.schemas.own_keys import OWN_FOLDERS
@@ -76,15 +76,15 @@ class RetentionAdmin:
         else:
             await self._service.catch_up()
         return [
-            describe_table(table, self._context.unix_ms())
-            for table in self._machine.retention.tables
-            if self._permissions.may_read(prefix_range(table.declaration.prefix))
+            describe_retained(history, self._context.unix_ms())
+            for history in self._machine.retention.histories
+            if self._permissions.may_read(prefix_range(history.declaration.prefix))
         ]
 
     def concerning(self, command: RetentionCommand) -> RetentionItem | None:
         """Return the present declaration of a command's prefix, or the one that has its key."""
-        table = self._table_of(command)
-        return None if table is None else describe_table(table, self._context.unix_ms())
+        history = self._history_of(command)
+        return None if history is None else describe_retained(history, self._context.unix_ms())
 
     async def change(self, command: RetentionCommand) -> Outcome:
         """Apply a command. Raises ``Conflict``, ``Full`` or ``RetentionNotFound`` if it fails.
@@ -104,22 +104,22 @@ class RetentionAdmin:
         self._admit(command)
         await self._service.catch_up()
         self._permissions.check_root(limits_action(command))  # Again, with the newer state.
-        table, revisions = self._table_of(command), 0
+        history, revisions = self._history_of(command), 0
         found = prefix_history.Discards()
         if isinstance(command, SetRetention):
-            found = self._beyond_limits(command, table)
+            found = self._beyond_limits(command, history)
         elif isinstance(command, RemoveRetention):
-            if table is None:
+            if history is None:
                 raise self._error(PREFIX_MISSING_MESSAGE, command)
-            found = table.until(self._machine.revision)
+            found = history.until(self._machine.revision)
         else:
             revisions = self._machine.history_revisions
-            if table is not None:
-                found = table.until_last_change_of(command.key)
+            if history is not None:
+                found = history.until_last_change_of(command.key)
         return RetentionPreview(_describe_discards(found), revisions)
 
     def _beyond_limits(
-        self, command: SetRetention, table: RetentionTable | None
+        self, command: SetRetention, history: PrefixHistory | None
     ) -> prefix_history.Discards:
         machine, quota_bytes = self._machine, self._context.options.quota_bytes
         if conflict := machine.retention.conflict(command.prefix):
@@ -128,10 +128,10 @@ class RetentionAdmin:
         growth_bytes = machine.retention.growth_bytes(declaration)
         if growth_bytes > 0 and (exceeded := machine.exceeded_by(growth_bytes, quota_bytes)):
             raise _no_room(command, exceeded.describe())
-        if table is None:
+        if history is None:
             return prefix_history.Discards()
-        by_budget = table.beyond_budget(declaration.bytes_max)
-        by_age = table.beyond_age(declaration.age_s_max, self._log_now_ms())
+        by_budget = history.beyond_budget(declaration.bytes_max)
+        by_age = history.beyond_age(declaration.age_s_max, self._log_now_ms())
         return by_budget if by_budget.changes > by_age.changes else by_age
 
     def _admit(self, command: RetentionCommand) -> None:
@@ -139,17 +139,17 @@ class RetentionAdmin:
         if isinstance(command, SetRetention):
             _check_declaration(command)
 
-    def _table_of(self, command: RetentionCommand) -> RetentionTable | None:
+    def _history_of(self, command: RetentionCommand) -> PrefixHistory | None:
         retention = self._machine.retention
         if isinstance(command, ForgetKey):
-            return retention.table_of(command.key)
+            return retention.covering(command.key)
         return retention.named(command.prefix)
 
     def _error(self, message: str, command: SetRetention | RemoveRetention) -> KvorumError:
         """Turn the message of a rejected command into an error that says what to do."""
         machine, prefix = self._machine, prefix_text(command.prefix)
         overlapping = machine.retention.overlapping(prefix_range(command.prefix))
-        others = ", ".join(repr(prefix_text(table.declaration.prefix)) for table in overlapping)
+        others = ", ".join(repr(prefix_text(history.declaration.prefix)) for history in overlapping)
         if message == PREFIX_OVERLAPS_MESSAGE:
             return Conflict(
                 f"the prefix {prefix!r} overlaps {others or 'another prefix'}, whose history is "

@@ -147,8 +147,8 @@ class UsageScan:
         """
         machine = self._machine
         compacted = machine.store.compacted_revision
-        retained = [table.view() for table in machine.retention.overlapping(self._keys)]
-        folders = [table.view() for table in machine.folder_histories.overlapping(self._keys)]
+        retained = [history.view() for history in machine.retention.overlapping(self._keys)]
+        folders = [history.view() for history in machine.folder_histories.overlapping(self._keys)]
         for event, _ in machine.store.timed_events(compacted):
             yield event.key, event_bytes(event.key, event.previous)
         for view in retained:
@@ -156,8 +156,8 @@ class UsageScan:
                 yield row.key, 0 if row.revision > compacted else event_bytes(row.key, row.previous)
         for view in folders:
             for row in view.rows:
-                table = machine.retention.table_of(row.key)
-                newest = compacted if table is None else min(compacted, table.start.revision)
+                history = machine.retention.covering(row.key)
+                newest = compacted if history is None else min(compacted, history.start.revision)
                 yield row.key, 0 if row.revision > newest else event_bytes(row.key, row.previous)
 
     def _sum_keys(self, history: Counter[bytes]) -> Generator[None]:

@@ -10,7 +10,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.held_changesets import HeldChangesets
-from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_tables
+from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_retention
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
 from kvorum.node.kv.sharing_sample import sharing_sample
@@ -80,10 +80,10 @@ def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> Stor
         compacted_revision=machine.compacted_revision,
         history_revisions=machine.history_revisions,
         history_bytes=machine.history_bytes,
-        folder_histories=len(machine.folder_histories.tables),
+        folder_histories=len(machine.folder_histories.by_folder),
         folder_history_bytes=machine.folder_histories.size_bytes,
         format_level=machine.level,
-        retention=describe_tables(machine, unix_ms),
+        retention=describe_retention(machine, unix_ms),
         rejections=count_rejections(machine),
         backup=backup_record(machine, b"_backups/last", BackupSample),
         restorable=backup_record(machine, b"_backups/continuous", RestorableSample),

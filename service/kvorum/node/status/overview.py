@@ -25,7 +25,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
-from kvorum.node.kv.history_reads import describe_tables
+from kvorum.node.kv.history_reads import describe_retention
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.joining import Joining
@@ -207,7 +207,7 @@ class OwnReport:
 
     def retention(self) -> list[RetentionItem]:
         """Describe the prefixes that retain their history."""
-        return describe_tables(self._context.machine, self._context.unix_ms())
+        return describe_retention(self._context.machine, self._context.unix_ms())
 
     def is_excluded(self) -> bool:
         """Return whether this node is empty, and exchanges no messages because peers reject it."""

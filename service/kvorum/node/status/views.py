@@ -124,7 +124,7 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
         history_revisions=machine.history_revisions,
         history_bytes=machine.history_bytes,
         oldest_revision=machine.oldest_revision,
-        folder_histories=len(machine.folder_histories.tables),
+        folder_histories=len(machine.folder_histories.by_folder),
         folder_histories_max=machine.store.thresholds.folder_histories_max,
         folder_history_bytes=machine.folder_histories.size_bytes,
         leases=machine.lease_count,

@@ -21,7 +21,7 @@ from kvorum.mvcc.cluster.record_table import CLUSTER_RECORDS
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.table import Contents
 from kvorum.mvcc.types import Introduction
-from kvorum.mvcc.users.auth import AuthChangeRejected, UsersTable
+from kvorum.mvcc.users.auth import AuthChangeRejected, AuthState
 from kvorum.mvcc.users.user_table import USERS
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
@@ -356,7 +356,7 @@ class _Agents:
         )
         tables = _first_tables(uid, history, staged_directories(survey, cluster_id))
         if not options.with_users:
-            tables[USERS] = UsersTable()
+            tables[USERS] = AuthState()
         machine.rebase(revision - former, tables)
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))

@@ -80,7 +80,7 @@ def test_another_folders_traffic_leaves_the_history_but_not_the_watches() -> Non
 def test_a_busy_folder_copies_nothing() -> None:
     log = team_log()
     flood(log)
-    busy = log.machine.folder_histories.tables[b"busy/"]
+    busy = log.machine.folder_histories.by_folder[b"busy/"]
     assert busy._size == 0
     assert (
         log.machine.history_of(prefix_range(b"busy/")).oldest_revision
@@ -110,7 +110,7 @@ def test_a_folder_that_is_no_longer_busy_keeps_its_last_changes() -> None:
     log = team_log()
     for _ in range(100):
         log.apply(*[Put("", b"shop/a", b"1")] * 5)
-    assert log.machine.folder_histories._runs, "whole entries are counted at once"
+    assert log.machine.folder_histories._spans, "whole entries are counted at once"
     twin = loaded(blocks_of(log.machine))
     flood(log)
     for data in log.entries[100:]:
@@ -128,7 +128,7 @@ def test_a_folder_keeps_exactly_its_share() -> None:
 def test_a_revision_above_the_share_is_not_copied_and_is_read_in_steps() -> None:
     log = team_log(Thresholds(step_keys=10))
     log.apply(EtcdTxn("", (), tuple(PutOp(b"shop/%d" % n, b"1") for n in range(500))))
-    shop, pauses = log.machine.folder_histories.tables[b"shop/"], 0
+    shop, pauses = log.machine.folder_histories.by_folder[b"shop/"], 0
     outcomes = log.machine.start(2, log.batch())
     while outcomes is None:
         outcomes, pauses = log.machine.resume(), pauses + 1
@@ -186,7 +186,7 @@ def test_of_equal_histories_only_as_many_give_way_as_must() -> None:
     log = team_log()
     log.apply(*(Put("", b"%03d/a" % number, b"1") for number in range(250)))
     flood(log)
-    kept = [table for table in log.machine.folder_histories.tables.values() if len(table)]
+    kept = [table for table in log.machine.folder_histories.by_folder.values() if len(table)]
     assert len(kept) == 16 * SHARE_BYTES // (EVENT_BYTES + len(b"000/a"))
 
 
@@ -201,7 +201,7 @@ def test_old_changes_expire_even_without_writes() -> None:
     log.apply()
     assert revisions(log) == [1]
     log.apply()
-    assert (revisions(log), log.machine.folder_histories.tables) == ([], {})
+    assert (revisions(log), log.machine.folder_histories.by_folder) == ([], {})
     assert log.machine.due_ms(log.stamp) is None
 
 

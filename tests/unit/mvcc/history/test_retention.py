@@ -23,14 +23,14 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.history import history_sources, prefix_history
 from kvorum.mvcc.history.event_history import EVENT_BYTES, SEGMENT_BYTES
-from kvorum.mvcc.history.history_sources import PageLimits, TableSource, WindowSource
-from kvorum.mvcc.history.prefix_history import RetentionTable
+from kvorum.mvcc.history.history_sources import PageLimits, PrefixSource, SharedSource
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.state_machine import HISTORY_STEP_MS, StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     EVERYTHING,
-    Declaration,
     KeyRange,
+    RetentionDeclaration,
     StartReason,
     Status,
     prefix_range,
@@ -49,8 +49,8 @@ def declared(bytes_max: int = 1 << 20, age_s_max: int = 0, **options: Thresholds
     return log
 
 
-def table(log: DatedLog) -> RetentionTable:
-    [only] = log.machine.retention.tables
+def table(log: DatedLog) -> PrefixHistory:
+    [only] = log.machine.retention.histories
     return only
 
 
@@ -103,7 +103,7 @@ def test_64_adjacent_prefixes_each_get_their_own_changes() -> None:
     assert statuses == [Status.SUCCESS] * 64 + [Status.CONFLICT]
     assert log.apply(SetRetention("", b"A", 5000))[0].success, "limits can still be changed"
     log.apply(*(Put("", prefix, b"1") for prefix in prefixes))
-    assert [len(each) for each in log.machine.retention.tables] == [1] * 64
+    assert [len(each) for each in log.machine.retention.histories] == [1] * 64
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_64_adjacent_prefixes_each_get_their_own_changes() -> None:
 def test_only_raising_keeps_each_higher_limit(present, wanted, expected) -> None:
     log = declared(*present)
     log.apply(SetRetention("", b"s/", *wanted, only_raises=True))
-    assert log.machine.declarations == [Declaration(b"s/", *expected)]
+    assert log.machine.declarations == [RetentionDeclaration(b"s/", *expected)]
     assert start(log) == (1, StartReason.DECLARED)
 
 
@@ -220,18 +220,18 @@ def test_forgetting_an_unchanged_key_keeps_the_table_and_the_events_of_its_own_e
 @pytest.mark.parametrize(
     ("keys", "source"),
     [
-        (KEYS, TableSource),
-        (single_key(b"s/a"), TableSource),
-        (KeyRange(b"s/a", b"s0"), TableSource),
-        (KeyRange(b"s/a", b"s0\0"), WindowSource),
-        (KeyRange(b"s/", None), WindowSource),
-        (prefix_range(b"s"), WindowSource),
+        (KEYS, PrefixSource),
+        (single_key(b"s/a"), PrefixSource),
+        (KeyRange(b"s/a", b"s0"), PrefixSource),
+        (KeyRange(b"s/a", b"s0\0"), SharedSource),
+        (KeyRange(b"s/", None), SharedSource),
+        (prefix_range(b"s"), SharedSource),
     ],
 )
 def test_a_table_is_read_only_if_it_has_the_whole_selection(keys: KeyRange, source: type) -> None:
     log = declared()
     log.apply(Put("", b"s/a", b"1"))
-    assert type(log.machine.history_of(keys)) is WindowSource, "it reaches further back"
+    assert type(log.machine.history_of(keys)) is SharedSource, "it reaches further back"
     log.compact()
     assert type(log.machine.history_of(keys)) is source
 
@@ -334,7 +334,7 @@ def test_damage_to_a_row_or_a_declaration_is_found() -> None:
     chunk[0] = replace(chunk[0], previous=replace(chunk[0].previous, value=b"9"))
     with closing(log.machine.freeze()) as frozen, pytest.raises(StateDamaged, match="retained"):
         list(frozen.verify_past())
-    table(log).declaration = Declaration(b"s/", 1, 0)
+    table(log).declaration = RetentionDeclaration(b"s/", 1, 0)
     with pytest.raises(StateDamaged, match="declarations"):
         log.machine.freeze(with_past=False)
 
@@ -371,7 +371,7 @@ def test_a_restore_keeps_the_declarations_and_starts_an_empty_history(*, with_pa
     log.machine.rebase(1000)
     log.machine = loaded(blocks_of(log.machine))
     assert (log.machine.level, log.machine.members) == (10, {})
-    assert log.machine.declarations == [Declaration(b"s/", 4096, 60)]
+    assert log.machine.declarations == [RetentionDeclaration(b"s/", 4096, 60)]
     assert (start(log), len(table(log)), table(log).start.unix_ms) == (
         (1002, StartReason.RESTORE),
         0,

@@ -5,28 +5,28 @@ from kvorum.mvcc.requests.outcomes import (
     OUTCOME_BYTES,
     OVERHEAD_BYTES,
     SEGMENT_OUTCOMES,
-    OutcomeTable,
+    Outcomes,
 )
 from kvorum.mvcc.types import Outcome, Status
 
 
-def add(table: OutcomeTable, request_id: str) -> None:
+def add(table: Outcomes, request_id: str) -> None:
     table.add(Outcome(request_id, Status.SUCCESS, "success", 1, table.now_ms), index=1)
 
 
-def batch(table: OutcomeTable, stamp: Stamp, *request_ids: str) -> None:
+def batch(table: Outcomes, stamp: Stamp, *request_ids: str) -> None:
     table.advance_time(stamp)
     for request_id in request_ids:
         add(table, request_id)
     table.evict(stamp)
 
 
-def kept(table: OutcomeTable, *request_ids: str) -> list[str]:
+def kept(table: Outcomes, *request_ids: str) -> list[str]:
     return [request_id for request_id in request_ids if table.get(request_id) is not None]
 
 
 def test_young_ones_are_counted() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     for time_ms in range(1, 4):
         batch(table, Stamp(time_ms, 10**9, 60), *(f"{time_ms}-{n}" for n in range(2000)))
     counts = [table.count_since(time_ms, 100) for time_ms in range(1, 5)]
@@ -38,7 +38,7 @@ def test_young_ones_are_counted() -> None:
 
 
 def test_an_outcome_lives_for_its_age_and_no_longer() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     batch(table, Stamp(1_000, 9, 2), "a")
     batch(table, Stamp(3_000, 9, 2), "b")
     assert kept(table, "a", "b") == ["a", "b"]
@@ -48,7 +48,7 @@ def test_an_outcome_lives_for_its_age_and_no_longer() -> None:
 
 def test_time_never_goes_back() -> None:
     """A new leader's clock may be behind the old one's."""
-    table = OutcomeTable()
+    table = Outcomes()
     batch(table, Stamp(10_000, 9, 2), "a")
     assert table.advance_time(Stamp(1_000, 9, 2)) == 10_000
     batch(table, Stamp(1_000, 9, 2), "b")
@@ -59,7 +59,7 @@ def test_time_never_goes_back() -> None:
 
 
 def test_batch_without_a_stamp_drops_nothing_and_leaves_the_time() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     batch(table, Stamp(10_000, 9, 2), "a")
     batch(table, UNSTAMPED, "b")
     assert kept(table, "a", "b") == ["a", "b"]
@@ -67,7 +67,7 @@ def test_batch_without_a_stamp_drops_nothing_and_leaves_the_time() -> None:
 
 
 def test_eviction_crosses_segments() -> None:
-    table, ids = OutcomeTable(), [f"r{number}" for number in range(3 * SEGMENT_OUTCOMES + 5)]
+    table, ids = Outcomes(), [f"r{number}" for number in range(3 * SEGMENT_OUTCOMES + 5)]
     batch(table, Stamp(1, 10_000, 60), *ids)
     batch(table, Stamp(2, SEGMENT_OUTCOMES + 7, 60))
     assert [outcome.request_id for outcome, _index in table] == ids[-SEGMENT_OUTCOMES - 7 :]
@@ -78,7 +78,7 @@ def test_eviction_crosses_segments() -> None:
 
 
 def test_a_view_shows_what_was_kept_when_it_was_taken() -> None:
-    table, ids = OutcomeTable(), [f"r{number}" for number in range(2 * SEGMENT_OUTCOMES + 5)]
+    table, ids = Outcomes(), [f"r{number}" for number in range(2 * SEGMENT_OUTCOMES + 5)]
     batch(table, Stamp(1, 10_000, 60), *ids)
     batch(table, Stamp(2, SEGMENT_OUTCOMES + 10, 60))
     view = table.view()
@@ -87,7 +87,7 @@ def test_a_view_shows_what_was_kept_when_it_was_taken() -> None:
 
 
 def test_forgotten_index_is_the_newest_entry_with_an_evicted_outcome() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     for index, request_id in enumerate("abcd", start=1):
         table.add(Outcome(request_id, Status.SUCCESS, "success", 1, 0), index=index * 10)
     table.evict(Stamp(1, 4, 60))
@@ -97,7 +97,7 @@ def test_forgotten_index_is_the_newest_entry_with_an_evicted_outcome() -> None:
 
 
 def test_digest_is_that_of_what_is_left() -> None:
-    whole, rest = OutcomeTable(), OutcomeTable()
+    whole, rest = Outcomes(), Outcomes()
     for index, request_id in enumerate("abcdef", start=1):
         whole.add(Outcome(request_id, Status.SUCCESS, "success", index, 5), index)
         if index > 4:
@@ -107,14 +107,14 @@ def test_digest_is_that_of_what_is_left() -> None:
 
 
 def test_drained_in_steps() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     batch(table, Stamp(1, 10_000, 60), *(f"r{number}" for number in range(2500)))
     assert (sum(1 for _ in table.drain()), len(table)) == (3, 0)
 
 
 def test_puts_are_kept_like_single_outcomes() -> None:
     stamp, some = Stamp(7, 1_500, 60), [f"r{number}" for number in range(1_100)]
-    together, single = OutcomeTable(), OutcomeTable()
+    together, single = Outcomes(), Outcomes()
     for table in (together, single):
         batch(table, stamp, "first")
     assert together.are_new(some)
@@ -135,7 +135,7 @@ def test_puts_are_kept_like_single_outcomes() -> None:
 
 
 def test_request_ids_are_new_if_none_is_known_or_stands_there_twice() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     add(table, "known")
     assert table.are_new(["a", "b"])
     assert not table.are_new(["a", "known"])
@@ -144,7 +144,7 @@ def test_request_ids_are_new_if_none_is_known_or_stands_there_twice() -> None:
 
 def test_large_outcomes_count_as_several() -> None:
     """An error message can contain a whole key."""
-    table = OutcomeTable()
+    table = Outcomes()
     message = "x" * (2 * OUTCOME_BYTES - OVERHEAD_BYTES - 1)  # Counts as two outcomes.
     for number in range(8):
         table.add(Outcome(str(number), Status.KEY_NOT_FOUND, message, 1, 0), index=number + 1)

@@ -7,7 +7,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import Compare, EtcdTxn, Field, Increment, NestedOp, Relation
 from kvorum.mvcc.format_level import RESULTS_LEVEL
 from kvorum.mvcc.hashing import outcome_digest
-from kvorum.mvcc.requests.outcomes import OutcomeTable
+from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.requests.results import branches_of, incremented_value
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
@@ -54,7 +54,7 @@ def test_results_change_the_state_hash() -> None:
 
 
 def test_branches_count_toward_the_size_of_the_outcome_table() -> None:
-    table = OutcomeTable()
+    table = Outcomes()
     table.add(Outcome("r", Status.SUCCESS, "success", 1, 0, 0, Branches((True,) * 1000)), 1)
     assert table.size_bytes > 8000
 

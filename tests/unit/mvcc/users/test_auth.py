@@ -325,7 +325,7 @@ def test_a_restored_cluster_has_users_and_service_tokens_but_no_logins() -> None
 
 def test_a_copy_for_tests_can_be_without_users() -> None:
     machine = full_bench().machine
-    machine.rebase(100, {USERS: auth.UsersTable()})
+    machine.rebase(100, {USERS: auth.AuthState()})
     assert machine.users.is_untouched
     assert machine.users.mode is Mode.OFF
 

@@ -7,7 +7,7 @@ import pytest
 from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL
 from kvorum.mvcc.history import history_sources
 from kvorum.mvcc.history.attribution import Attributions
-from kvorum.mvcc.history.history_sources import PageLimits, WindowSource
+from kvorum.mvcc.history.history_sources import PageLimits, SharedSource
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import EVERYTHING, prefix_range
 from kvorum.node.types import Age, ChangesQuery, ChangesRead
@@ -31,7 +31,7 @@ def test_pages_list_each_change_once_despite_new_writes(
 
     listed, rest = [], (0, 0)
     while rest:
-        source = WindowSource(store, store.revision, keys, Attributions())
+        source = SharedSource(store, store.revision, keys, Attributions())
         page = source.changes(*rest, PageLimits(limit, bytes_max))
         assert len(page.events) <= 13
         listed += [past.event for past in page.events]

@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.mvcc.history import history_sources
 from kvorum.mvcc.history.attribution import Attributions
-from kvorum.mvcc.history.history_sources import PageLimits, WindowSource
+from kvorum.mvcc.history.history_sources import PageLimits, SharedSource
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import (
     ANONYMOUS,
@@ -41,8 +41,8 @@ class Past:
         self.attributions.add(self.store.revision, unix_ms, author)
         self.attributions.labels.add(self.store.revision, label)
 
-    def search(self, keys: KeyRange, wanted: HistoryFilter) -> tuple[WindowSource, Search]:
-        source = WindowSource(self.store, self.store.revision, keys, self.attributions)
+    def search(self, keys: KeyRange, wanted: HistoryFilter) -> tuple[SharedSource, Search]:
+        source = SharedSource(self.store, self.store.revision, keys, self.attributions)
         clock = count(0.0, self.clock_step_s).__next__
         return source, Search(wanted, source, lambda _: (-inf, 100), clock)
 
