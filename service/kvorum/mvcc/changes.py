@@ -22,7 +22,8 @@ from kvorum.mvcc.cluster.member_table import MEMBERS
 from kvorum.mvcc.cluster.record_table import CLUSTER_RECORDS
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
-from kvorum.mvcc.history.retained_changes import DeclarationsFrame, RetainedFrame, RetainedReplay
+from kvorum.mvcc.history.retained_frames import DeclarationsFrame, RetainedFrame
+from kvorum.mvcc.history.retained_replay import RetainedReplay
 from kvorum.mvcc.history.retention_table import RETENTION
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.keys.store_table import STORE
@@ -33,6 +34,7 @@ from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.space.declarations import Declarations, DeclaredPrefix, PrefixLimits
 from kvorum.mvcc.space.fullness_tables import FULLNESS
+from kvorum.mvcc.space.quota_replay import Quotas, quotas_after_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.table import BLOCK_BYTES, BLOCK_ITEMS
 from kvorum.mvcc.types import Event, Record, Row, Start, StartReason, is_implicit
@@ -255,9 +257,9 @@ class Replay:
         self._level = base.level
         self._inherited = {each: base.table(each) for each in TABLES if each not in _NOT_INHERITED}
         self._retained = RetainedReplay(
-            base.retention.histories if base.level >= TEAMS_LEVEL else (),
-            base.table(DECLARATIONS).quotas,
+            base.retention.histories if base.level >= TEAMS_LEVEL else ()
         )
+        self._quotas: Quotas = base.table(DECLARATIONS).quotas
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
         self._leases = {each.id: (each.ttl_ms, each.deadline_ms, each.owner) for each in leases}
@@ -286,6 +288,7 @@ class Replay:
         newest = self.revision
         begin = Start(newest, self._log_ms, 0, StartReason.RESTORE)
         is_whole = self._includes(head.revision, received.time_ms)
+        quotas: Quotas = ()
         for frame in frames:
             if head.index <= self._index:
                 continue
@@ -300,8 +303,12 @@ class Replay:
                 self.use_users(head.index, frame)
             elif isinstance(frame, RetainedFrame):
                 self._retained.add_frame(frame)
+            if isinstance(frame, DeclarationsFrame):
+                quotas = frame.quotas
         if head.index > self._index:
-            self._retained.end_batch(begin, self.revision, is_whole=is_whole and not self.is_done)
+            is_whole = is_whole and not self.is_done
+            self._retained.end_batch(begin, self.revision, is_whole=is_whole)
+            self._quotas = quotas_after_batch(self._quotas, quotas, is_whole=is_whole)
             self._index, self._checked = head.index, (head.revision, head.digest)
 
     def _add_owners(self, owners: dict[str, str]) -> None:
@@ -390,7 +397,7 @@ class Replay:
         if self._level >= TEAMS_LEVEL:
             self._inherited[RETENTION] = self._retained.retention
             # The new cluster adds the limits of its histories, and counts the keys.
-            limits = starmap(PrefixLimits, self._retained.quotas)
+            limits = starmap(PrefixLimits, self._quotas)
             self._inherited[DECLARATIONS] = Declarations(
                 DeclaredPrefix(each, 0, each.prefix) for each in limits
             )

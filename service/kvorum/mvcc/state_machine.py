@@ -35,29 +35,24 @@ from kvorum.mvcc.commands import (
     decode_batch,
 )
 from kvorum.mvcc.format_level import (
-    ATTRIBUTION_LEVEL,
-    CHANGESETS_LEVEL,
     FINGERPRINTS_LEVEL,
     FIRST_LEVEL,
     OUTCOMES_BYTES_LEVEL,
     TEAMS_LEVEL,
     WHOLE_LEASES_LEVEL,
 )
-from kvorum.mvcc.history.attribution import Attributions, authors_of, user_name_of
-from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
+from kvorum.mvcc.history.attribution import authors_of, user_name_of
 from kvorum.mvcc.history.ended_lease_table import ENDED_LEASES
-from kvorum.mvcc.history.ended_leases import SWEPT_ROWS, EndedLeases
+from kvorum.mvcc.history.ended_leases import EndedLeases
 from kvorum.mvcc.history.folder_histories import FolderHistories
 from kvorum.mvcc.history.folder_history_table import FOLDER_HISTORIES
+from kvorum.mvcc.history.histories import Histories
 from kvorum.mvcc.history.history_sources import (
     HistorySource,
-    SharedSource,
-    choose_source,
-    source_of_changeset,
 )
 from kvorum.mvcc.history.pin_table import PINS
 from kvorum.mvcc.history.pins import Pins
-from kvorum.mvcc.history.retained_changes import RetainedFrame, retained_frames
+from kvorum.mvcc.history.retained_frames import RetainedFrame, retained_frames
 from kvorum.mvcc.history.retention import Retention
 from kvorum.mvcc.history.retention_table import RETENTION
 from kvorum.mvcc.keys.store import Store, StoreReads
@@ -77,18 +72,15 @@ from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     ANONYMOUS,
     CHANGESET_REFUSED_MESSAGE,
-    EVERYTHING,
     EXPIRED_MESSAGE,
     NOT_PINNED_MESSAGE,
     SUCCESS_MESSAGE,
-    Attribution,
     Author,
     CommandRejected,
     Consumer,
     Exceeded,
     Introduction,
     KeyRange,
-    Label,
     Lease,
     MemberProgress,
     Outcome,
@@ -96,7 +88,6 @@ from kvorum.mvcc.types import (
     RetentionDeclaration,
     Status,
     prefix_range,
-    single_key,
 )
 from kvorum.mvcc.users.auth import AuthState
 from kvorum.mvcc.users.user_table import USERS
@@ -111,10 +102,10 @@ class StateReads:
     """
 
     __slots__ = (
-        "_attributions",
         "_cluster",
         "_contents",
         "_fullness",
+        "_histories",
         "_leases",
         "_level",
         "_members",
@@ -122,32 +113,21 @@ class StateReads:
         "_quota",
         "_store",
         "_visible",
-        "ended_leases",
-        "folder_histories",
-        "pins",
-        "retention",
         "users",
     )
 
     _contents: Contents
     _level: int
     # The rest are shortcuts into the contents, for the paths that every request takes.
-    _attributions: Attributions
     _cluster: ClusterRecords
     _fullness: Fullness
+    _histories: Histories
     _leases: Leases
     _members: Introductions
     _outcomes: Outcomes
     _quota: Quota
     _store: Store
     _visible: StoreReads  # the store, or its shadow while it is in the middle of a revision
-    ended_leases: EndedLeases
-    pins: Pins
-    """These two are for reading only. Installing a snapshot replaces them."""
-    folder_histories: FolderHistories
-    """The folders' own histories, for reading only. Installing a snapshot replaces this object."""
-    retention: Retention
-    """The retained histories, for reading only. Installing a snapshot replaces this object."""
     users: AuthState
     """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
 
@@ -159,6 +139,22 @@ class StateReads:
     def store(self) -> StoreReads:
         """The key-value store. A snapshot or a large write replaces it, so do not keep it."""
         return self._visible
+
+    @property
+    def retention(self) -> Retention:
+        return self.table(RETENTION)
+
+    @property
+    def folder_histories(self) -> FolderHistories:
+        return self.table(FOLDER_HISTORIES)
+
+    @property
+    def pins(self) -> Pins:
+        return self.table(PINS)
+
+    @property
+    def ended_leases(self) -> EndedLeases:
+        return self.table(ENDED_LEASES)
 
     @property
     def level(self) -> int:
@@ -177,8 +173,7 @@ class StateReads:
     @property
     def oldest_revision(self) -> int:
         """The earliest start of the shared history and those of folders."""
-        oldest = self.folder_histories.oldest_revision
-        return self.compacted_revision if oldest is None else min(oldest, self.compacted_revision)
+        return self._histories.oldest_revision
 
     @property
     def history_revisions(self) -> int:
@@ -330,14 +325,11 @@ class StateReads:
         return self._outcomes.get(request_id)
 
 
-HISTORY_STEP_MS: Final = 10_000
-"""How far history may exceed its age limit before an empty batch is due just to compact it."""
-RECENT_STEP_MS: Final = 1000
-"""The same for history that was kept only for its minimum age."""
 _TRIM_ENTRIES: Final = 64
 """Compacted times and authors are freed once in this many entries."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
 _NEVER: Final = 1 << 61
+_DONE: Final = object()
 _IN_STEPS: Final = frozenset(
     (EtcdTxn, LeaseRevoke, InChangeset, PinChangeset, Compact, CompactShared, ForgetKey)
 )
@@ -353,9 +345,9 @@ class StateMachine(StateReads):
     """
 
     __slots__ = (
+        "_entry",
         "_execution",
         "_puts",
-        "_sliced",
         "_steps",
         "_tables_due_ms",
         "_writes",
@@ -369,8 +361,8 @@ class StateMachine(StateReads):
 
     applied_index: int
     """The index of the last applied entry, or 0."""
-    _steps: Generator[None, None, list[Outcome]] | None  # the rest of a partly applied entry
-    _sliced: Sequence[Command]  # all of its commands
+    _steps: Iterator[None] | None  # the rest of a partly applied entry
+    _entry: tuple[Stamp, Sequence[Command], list[Outcome]]  # that entry, and its outcomes so far
     _tables_due_ms: int  # the earliest Table.due_ms
 
     def __init__(
@@ -398,33 +390,30 @@ class StateMachine(StateReads):
 
     def history_of(self, keys: KeyRange) -> HistorySource:
         """Return the longest history that covers all of ``keys``, as of ``complete_revision``."""
-        return choose_source(self._window(keys), self.retention, self.folder_histories)
+        return self._histories.source_of(keys, self._visible, self.complete_revision)
 
     def history_of_changeset(self, changeset: int) -> HistorySource:
         """Return the history from which to read a changeset, as of ``complete_revision``."""
-        window = self._window(EVERYTHING)
-        if self._level < CHANGESETS_LEVEL:  # A retained history cannot tell if it has a whole one.
-            return window
-        return source_of_changeset(changeset, window, self.retention, self.folder_histories)
-
-    def _window(self, keys: KeyRange) -> SharedSource:
-        return SharedSource(self._visible, self.complete_revision, keys, self._attributions)
+        return self._histories.source_of_changeset(changeset, self._visible, self.complete_revision)
 
     def retained_frames_after(self, revision: int) -> Iterator[RetainedFrame]:
         """Return what a continuous backup needs to continue the retained histories."""
         if self._level < TEAMS_LEVEL:
             return iter(())
-        return retained_frames(
-            self.retention, self.table(DECLARATIONS), self._attributions, revision
-        )
+        return retained_frames(self._state(), revision)
 
     def applying_request_ids(self) -> set[str]:
         """Return the request IDs in the partly applied entry, if there is one."""
-        return {command.request_id for command in self._sliced}
+        _, commands, _ = self._entry
+        return {command.request_id for command in commands}
 
     @property
     def state_hash(self) -> int:
-        """A 64-bit hash that is equal on all nodes that applied the same entries. It costs O(1)."""
+        """A 64-bit hash that is equal on all nodes that applied the same entries.
+
+        Its cost does not depend on the number of keys. It grows with the folders' histories, the
+        declared prefixes and the shares of the reserve, whose numbers are limited.
+        """
         return hash_of(self._state())
 
     def use_thresholds(self, thresholds: Thresholds) -> None:
@@ -450,6 +439,7 @@ class StateMachine(StateReads):
         state = self._state()
         for table in TABLES:
             table.upgrade(state, former_level)
+        self._histories.use_level(self._level)
         self._after_table_change(state)
         self.applied_index = index
 
@@ -484,9 +474,8 @@ class StateMachine(StateReads):
         stamp, commands = decode_batch(data)
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
-        if self.folder_histories.default_start is None and self._level >= TEAMS_LEVEL:
-            self.folder_histories.begin(self._store, self._attributions)
-            self._attributions.charged_after = self._store.revision
+        if self._histories.needs_begin:
+            self._histories.begin()
         self._quota.begin(stamp, len(data))
         authors: list[Author] = []
         if self.users.counters.mode is not _OFF:
@@ -502,36 +491,27 @@ class StateMachine(StateReads):
                 if kind in _IN_STEPS:
                     break
                 results += self._execute(kind, list(run), index)
-        if len(results) < len(commands) or self._has_aftermath(time_ms):
-            self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
+        deadline_ms = self._leases.first_deadline_ms
+        steps: Iterator[None] | None
+        if len(results) < len(commands) or (deadline_ms is not None and deadline_ms <= time_ms):
+            steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
         else:  # Most entries need no generator.
-            self._attribute(stamp, authors, results)
-            until = self._compaction_target(stamp)
-            if self.folder_histories.advance_at_once(self._store, self._attributions, until, stamp):
-                return self._finish(index, stamp, until, results)
-            self._steps = self._finish_in_steps(index, stamp, until, results)
-        self._sliced = commands
+            steps = self._histories.end_entry(stamp, authors, results)
+        if steps is None:
+            return self._finish(index, stamp, results)
+        self._steps, self._entry = steps, (stamp, commands, results)
         return self.resume()
 
     def resume(self) -> list[Outcome] | None:
         """Apply the next few milliseconds of an entry, and return its outcomes if it is done."""
         assert self._steps is not None, "an entry has been started"
-        try:
-            next(self._steps)
-        except StopIteration as end:
-            self._steps, self._sliced = None, ()
-            outcomes: list[Outcome] = end.value
-            return outcomes
-        shadow = self._store.shadow
-        self._show(self._store if shadow is None else shadow)
-        return None
-
-    def _has_aftermath(self, time_ms: int) -> bool:
-        """Return whether leases expire after the entry's commands, or its events are recorded."""
-        deadline_ms = self._leases.first_deadline_ms
-        if deadline_ms is not None and deadline_ms <= time_ms:
-            return True
-        return bool(self.ended_leases.cut_short) or self.retention.has_work(self._store)
+        if next(self._steps, _DONE) is not _DONE:
+            shadow = self._store.shadow
+            self._show(self._store if shadow is None else shadow)
+            return None
+        stamp, _, results = self._entry
+        self._steps, self._entry = None, (UNSTAMPED, (), [])
+        return self._finish(self.applied_index + 1, stamp, results)
 
     def _apply_rest(
         self,
@@ -540,7 +520,8 @@ class StateMachine(StateReads):
         commands: list[Command],
         authors: list[Author],
         results: list[Outcome],
-    ) -> Generator[None, None, list[Outcome]]:
+    ) -> Iterator[None]:
+        """Execute an entry's remaining commands, expire leases, and update the histories."""
         whole = self._level >= WHOLE_LEASES_LEVEL
         for kind, run in groupby(commands, type):
             if kind is InChangeset:
@@ -562,92 +543,49 @@ class StateMachine(StateReads):
                     results.append(outcome)
             else:
                 results += self._execute(kind, list(run), index)
-        return (yield from self._after_commands(index, stamp, authors, results))
-
-    def _after_commands(
-        self, index: int, stamp: Stamp, authors: list[Author], results: list[Outcome]
-    ) -> Generator[None, None, list[Outcome]]:
-        store, labels = self._store, self._attributions.labels
-        # A retained history also notes the writes that its changesets make outside of its prefix.
-        is_labelled = labels.has_any(store.compactable_revision, store.revision)
-        if is_labelled or self._has_aftermath(store.time_ms):
-            yield from self._expire_and_record(stamp, authors, results)
-        else:
-            self._attribute(stamp, authors, results)
-        labels.trim(store.held_revision)
-        until = self._compaction_target(stamp)
-        if self.folder_histories.advance_at_once(store, self._attributions, until, stamp):
-            return self._finish(index, stamp, until, results)
-        return (yield from self._finish_in_steps(index, stamp, until, results))
-
-    def _expire_and_record(
-        self, stamp: Stamp, authors: list[Author], results: list[Outcome]
-    ) -> Iterator[None]:
-        """Expire leases, and record the entry's events for ended leases and retained prefixes."""
-        time_ms, whole = self._outcomes.now_ms, self._level >= WHOLE_LEASES_LEVEL
-        yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
-        if self.ended_leases.cut_short:
-            events = self._store.timed_events(self._store.compactable_revision)
-            yield from self.ended_leases.record(events, self._can_revert)
-        self._attribute(stamp, authors, results)
-        yield from self.retention.record(
-            self._store,
-            self._attributions,
-            stamp.unix_ms,
-            with_changesets=self._level >= CHANGESETS_LEVEL,
-        )
+        yield from expire_leases(self._leases, self._writes, self._outcomes.now_ms, whole=whole)
+        yield from self._histories.end_entry_in_steps(stamp, authors, results)
 
     def _execute_in_steps(
         self, command: EtcdTxn | LeaseRevoke | Compact | ForgetKey, stamp: Stamp
     ) -> Generator[None, None, Outcome]:
-        if isinstance(command, (Compact, ForgetKey)):
-            return self._execute_compaction(command, stamp)
+        if isinstance(command, Compact):
+            return self._compact(command, stamp)
+        if isinstance(command, ForgetKey):
+            return self._forget(command, stamp)
         return self._execution.execute_in_steps(command, self._outcomes.now_ms)
 
-    def _execute_compaction(
-        self, command: Compact | ForgetKey, stamp: Stamp
-    ) -> Generator[None, None, Outcome]:
-        """Execute a command that compacts the shared history, after the folders have their turn."""
-        store, runs, folders = self._store, self._attributions, self.folder_histories
-        if folders.default_start is None:
-            return self._execute_new(command)
-        if isinstance(command, ForgetKey):
-            yield from folders.keep(store, runs, store.compactable_revision, stamp)
-            folders.forget(command.key)
-        elif command.revision <= store.revision:
-            until = min(command.revision, store.compactable_revision)
-            if isinstance(command, CompactShared):
-                yield from folders.keep(store, runs, until, stamp)
-            elif command.revision >= self.oldest_revision:
-                yield from folders.erase(store, runs, until)
-                store.compact(until)
-                return self._execution.succeeded(command, store.time_ms, 0)
+    def _compact(self, command: Compact, stamp: Stamp) -> Generator[None, None, Outcome]:
+        is_done = yield from self._histories.compact(command, stamp)
+        if is_done:
+            return self._execution.succeeded(command, self._outcomes.now_ms, 0)
         return self._execute_new(command)
+
+    def _forget(self, command: ForgetKey, stamp: Stamp) -> Generator[None, None, Outcome]:
+        """Erase a key's past values from every table. This compacts the shared history."""
+        yield from self._histories.keep_in_folders(self._store.compactable_revision, stamp)
+        state = self._state()
+        for table in TABLES:
+            table.forget(state, command.key)
+        self._after_table_change(state)
+        return self._execution.succeeded(command, state.time_ms, 0)
 
     def _pin(
         self, commands: list[PinChangeset], stamp: Stamp, results: list[Outcome]
     ) -> Iterator[None]:
         time_ms, revision = self._outcomes.now_ms, self._store.revision
         for command in commands:
-            status = yield from self.pins.execute(command, self, time_ms, stamp.history_bytes_max)
+            status = yield from self._histories.pin(command, self, stamp)
             message = SUCCESS_MESSAGE if status is Status.SUCCESS else NOT_PINNED_MESSAGE
             results.append(Outcome(command.request_id, status, message, revision, time_ms))
         self._after_table_change(self._state())
-
-    def _can_revert(self, key: bytes, revision: int) -> bool:
-        """Return whether a history or a pin still has the change of a key at a revision."""
-        return (
-            revision > self._store.compacted_revision
-            or revision > self.history_of(single_key(key)).oldest_revision
-            or self.pins.has_key(key, revision)
-        )
 
     def _execute_in_changeset(
         self, write: InChangeset, author: Author
     ) -> Generator[None, None, Outcome]:
         """Execute a new write of a changeset, and label the revision that it creates."""
         command, store, time_ms = write.command, self._store, self._outcomes.now_ms
-        label = self._label_for(write.label, author)
+        label = self._histories.label_for(write.label, author)
         if label is None:
             status, message = Status.CHANGESET_REFUSED, CHANGESET_REFUSED_MESSAGE
             return Outcome(command.request_id, status, message, store.revision, time_ms)
@@ -657,74 +595,19 @@ class StateMachine(StateReads):
             outcome = self._execution.execute(command, time_ms)
         if not outcome.changed:
             return outcome
-        self._attributions.labels.add(outcome.revision, label)
-        store.charge_message(self._attributions.message_bytes(outcome.revision))
+        self._histories.add_label(outcome.revision, label)
         return replace(outcome, changeset=label.changeset or outcome.revision)
 
-    def _label_for(self, asked: Label, author: Author) -> Label | None:
-        """Return the label that a write by ``author`` gets, or None if the write is refused."""
-        number = asked.changeset
-        if not number:
-            return asked
-        if number > self._store.compactable_revision:  # No client has seen that revision yet.
-            return None
-        attribution, label = self._trace_of(number)
-        if attribution is None:
-            return Label(0, asked.message)
-        if attribution.author != author or label.changeset not in (0, number):
-            return None
-        return Label(number, label.message)
-
-    def _trace_of(self, changeset: int) -> tuple[Attribution | None, Label]:
-        """Return the author and label of a changeset's start, or else of a later revision."""
-        runs, store = self._attributions, self._store
-        if changeset > store.compacted_revision:
-            return runs.find(changeset), runs.labels.find(changeset)
-        table = self.retention.holding(changeset)
-        if table is None:
-            table = self.folder_histories.with_start_of(changeset)
-        row = None if table is None else table.first_of(changeset)
-        if table is not None and row is not None:
-            return row.attribution, table.labels.find(changeset)
-        oldest, newest = store.compacted_revision, store.compactable_revision
-        for revision in runs.labels.revisions_of(changeset, oldest, newest):
-            return runs.find(revision), runs.labels.find(revision)
-        return None, Label()
-
-    def _attribute(self, stamp: Stamp, authors: list[Author], results: list[Outcome]) -> None:
-        """Record the time and the authors of the revisions that the current entry has created."""
-        store = self._store
-        after, until = store.compactable_revision, store.revision
-        if until == after or self._level < ATTRIBUTION_LEVEL:
-            return
-        if not authors and results and results[-1].revision == until:  # No lease has expired.
-            self._attributions.add(after + 1, stamp.unix_ms, ANONYMOUS)
-        else:
-            self._attributions.add_entry(after, until, stamp.unix_ms, authors, results)
-
-    def _finish_in_steps(
-        self, index: int, stamp: Stamp, until: int, results: list[Outcome]
-    ) -> Generator[None, None, list[Outcome]]:
-        yield from self.folder_histories.advance(self._store, self._attributions, until, stamp)
-        return self._finish(index, stamp, until, results)
-
-    def _finish(
-        self, index: int, stamp: Stamp, until: int, results: list[Outcome]
-    ) -> list[Outcome]:
-        """Enforce the limits, once the folders' histories are ready to compact to ``until``."""
-        store, time_ms = self._store, self._outcomes.now_ms
-        if self.folder_histories.default_start is not None:
-            self.folder_histories.enforce_limits(store, stamp)
-        if self._tables_due_ms <= time_ms:
+    def _finish(self, index: int, stamp: Stamp, results: list[Outcome]) -> list[Outcome]:
+        """Do the due work of the tables, and enforce the limits other than those of histories."""
+        if self._tables_due_ms <= self._outcomes.now_ms:
             self._run_due_tables()
         if self._fullness.is_full:
             self._quota.settle()
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
-            store.compact(until)
         if not index % _TRIM_ENTRIES:
-            self._attributions.trim(store.held_revision)
-            self.ended_leases.sweep(SWEPT_ROWS, self._can_revert)
+            self._histories.trim()
         self.applied_index = index
         return results
 
@@ -736,45 +619,15 @@ class StateMachine(StateReads):
                 table.run_due(state)
         self._after_table_change(state)
 
-    def _compaction_target(self, stamp: Stamp) -> int:
-        """Return the revision to compact to, which spares recent ones up to their own limit."""
-        store = self._store
-        if stamp == UNSTAMPED:  # whose zeros are not limits
-            return 0
-        oldest_ms = store.time_ms - stamp.history_age_s_max * 1000
-        until = store.surplus(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max)
-        if stamp.history_age_s_min and _exceeds_limits(store, stamp):
-            recent_ms = store.time_ms - stamp.history_age_s_min * 1000
-            recent_bytes_max = stamp.history_recent_bytes_max
-            until = min(until, store.surplus(store.revision, recent_ms, recent_bytes_max))
-        return min(until, store.compactable_revision)
-
     def due_ms(self, stamp: Stamp) -> int | None:
         """Return the log time at which a lease next expires, or a table or history has work.
 
         ``stamp`` supplies the retention limits. The time may be in the past. None means that
         nothing is due.
         """
-        store = self._store
-        is_excessive = _exceeds_limits(store, stamp)
-        may_wait = stamp.history_age_s_min and store.history_bytes <= stamp.history_recent_bytes_max
-        folders = self.folder_histories
-        needs_sweep = store.needs_sweep or self.retention.needs_sweep or folders.needs_sweep
-        if needs_sweep or (is_excessive and not may_wait):
-            return self.time_ms
-        oldest_ms = store.oldest_event_ms
-        if oldest_ms is not None and is_excessive:
-            oldest_ms += stamp.history_age_s_min * 1000 + RECENT_STEP_MS
-        elif oldest_ms is not None:
-            oldest_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
-        retained_ms = self.retention.expiry_ms
-        if retained_ms is not None:
-            retained_ms += HISTORY_STEP_MS
-        folders_ms = folders.oldest_ms
-        if folders_ms is not None:
-            folders_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
         tables_ms = None if self._tables_due_ms == _NEVER else self._tables_due_ms
-        due = (self._leases.first_deadline_ms, tables_ms, oldest_ms, retained_ms, folders_ms)
+        histories_ms = self._histories.due_ms(stamp, self.time_ms)
+        due = (self._leases.first_deadline_ms, tables_ms, histories_ms)
         return min((due_ms for due_ms in due if due_ms is not None), default=None)
 
     def hold_history(self, revision: int) -> None:
@@ -903,7 +756,6 @@ class StateMachine(StateReads):
     def _after_table_change(self, state: State) -> None:
         """Update what is derived from the tables, so that other entries need not ask them."""
         self._quota.recount(state)
-        self.ended_leases.is_recording = state.level >= TEAMS_LEVEL
         due = [table.due_ms(state) for table in TABLES]
         self._tables_due_ms = min([due_ms for due_ms in due if due_ms is not None], default=_NEVER)
 
@@ -912,21 +764,17 @@ class StateMachine(StateReads):
         state = self._state()
         store = self._store = state[STORE]
         leases = self._leases = state[LEASES]
-        self._attributions = state[ATTRIBUTIONS]
         self._cluster = state[CLUSTER_RECORDS]
         self._fullness = state[FULLNESS]
         self._members = state[MEMBERS]
         self._outcomes = state[OUTCOMES]
-        self.ended_leases = state[ENDED_LEASES]
-        self.pins = state[PINS]
-        self.folder_histories = state[FOLDER_HISTORIES]
-        self.retention = state[RETENTION]
+        self._histories = Histories(state)
         self.users = state[USERS]
-        self._steps, self._sliced = None, ()
+        self._steps, self._entry = None, (UNSTAMPED, (), [])
         self._show(store)
         store.usage.declarations = state[DECLARATIONS]
         self._quota = Quota(state)
-        self._writes = Writes(store, leases, self.ended_leases)
+        self._writes = Writes(store, leases, state[ENDED_LEASES])
         self._execution = Execution(store, leases, self._quota, self._writes)
         self._puts = PlainPuts(store, self._quota, self._outcomes, self._writes)
         self._after_table_change(state)
@@ -939,14 +787,6 @@ class StateMachine(StateReads):
     def _check_next(self, index: int) -> None:
         expected = self.applied_index + 1
         assert index == expected, f"entry {index} applied where {expected} was next"
-
-
-def _exceeds_limits(store: Store, stamp: Stamp) -> bool:
-    """Return whether the history exceeds its limit on revisions or on bytes."""
-    return (
-        store.history_revisions > stamp.history_revisions_max
-        or store.history_bytes > stamp.history_bytes_max
-    )
 
 
 def _is_outdated(batch: bytes, users: AuthState) -> bool:

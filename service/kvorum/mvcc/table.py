@@ -2,7 +2,8 @@
 
 A :class:`Table` has no data itself. It is the key under which a :class:`State` holds the table's
 *contents*, and it implements everything that must treat all replicated data alike: the state hash,
-the quota, snapshots, backups, scrubs and restores. Those go through the catalog, and name no table.
+the quota, snapshots, backups, scrubs, restores and erasure. Those go through the catalog, and name
+no table.
 """
 
 from abc import ABC, abstractmethod
@@ -117,6 +118,13 @@ class Table[T](ABC):
     @abstractmethod
     def load(self, state: State, head: Head) -> Loader:
         """Start to fill its empty contents. The tables before it have started already."""
+
+    @abstractmethod
+    def forget(self, state: State, key: bytes) -> None:
+        """Erase the past values of a key, so that no read, snapshot or backup has them.
+
+        Every table must say how, even if only that it stores no values.
+        """
 
     def for_backup(self, state: State) -> T:
         """Return the contents that a backup has, without changing the present ones."""

@@ -1,7 +1,7 @@
 """Mutants of changesets, reverts and fingerprints, each with the check that must detect it."""
 
+from kvorum.mvcc.history.histories import Histories
 from kvorum.mvcc.requests import fingerprints
-from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.kv import revert_plans, revert_rules, reverts
 from tests.faults.mutants.mutant import Edit, Mutant
 
@@ -56,7 +56,7 @@ CHANGESET_VERDICTS = (
         _mutant(
             "continuation-starts-a-changeset",
             "a write may name a revision in the middle of another changeset",
-            Edit(StateMachine, "_label_for", "label.changeset not in (0, number)", "False"),
+            Edit(Histories, "label_for", "label.changeset not in (0, number)", "False"),
         ),
         "CHANGESET_REFUSED|changeset|revision",
     ),

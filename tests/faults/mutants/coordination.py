@@ -2,11 +2,11 @@
 
 from kvorum.mvcc import apply
 from kvorum.mvcc.apply import Writes
+from kvorum.mvcc.history.histories import Histories
 from kvorum.mvcc.keys.store import StoreReads
 from kvorum.mvcc.leases.live_leases import Leases
 from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.quota import Quota
-from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.log_time import EmptyBatches, LogTime
 from kvorum.node.kv import locks, txn_results
 from kvorum.node.kv.locks import LockService
@@ -79,7 +79,7 @@ STATES = (
         "recent-history-unbounded",
         "recent revisions are retained regardless of their size",
         ("twin",),
-        (Edit(StateMachine, "_compaction_target", "stamp.history_recent_bytes_max", "1 << 60"),),
+        (Edit(Histories, "_compaction_target", "stamp.history_recent_bytes_max", "1 << 60"),),
     ),
     Mutant(
         "extra-revision-compacted",

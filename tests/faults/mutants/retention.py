@@ -3,9 +3,11 @@
 from kvorum.mvcc.history import retention_table
 from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.folder_histories import FolderHistories
+from kvorum.mvcc.history.folder_history_table import FOLDER_HISTORIES
 from kvorum.mvcc.history.history_sources import PrefixSource
 from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.history.retention import Retention
+from kvorum.mvcc.keys.store_table import STORE
 from kvorum.mvcc.state_machine import StateMachine
 from tests.faults.mutants.mutant import Edit, Mutant
 
@@ -53,9 +55,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "forget-spares-the-window",
             "erasing a key leaves its values in the store's history",
-            Edit(
-                type(retention_table.RETENTION), "execute", "store.compact(store.revision)", "pass"
-            ),
+            Edit(type(STORE), "forget", "state[self].compact(state[self].revision)", "pass"),
         ),
         "was not forgotten",
     ),
@@ -79,7 +79,7 @@ RETENTION_VERDICTS = (
         _mutant(
             "forget-spares-the-folder",
             "erasing a key leaves its values in its folder's history",
-            Edit(StateMachine, "_execute_compaction", "folders.forget(command.key)", "pass"),
+            Edit(type(FOLDER_HISTORIES), "forget", "state[self].forget(key)", "pass"),
         ),
         "the folders after|was not forgotten",
     ),

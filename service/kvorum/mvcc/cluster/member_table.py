@@ -78,6 +78,9 @@ class _Members(Table[Introductions]):
         state[self] = Introductions({name: entry for name, entry in entries if is_member_id(name)})
         return EachBlock(partial(_add, state[self]))
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
     def for_backup(self, state: State) -> Introductions:
         return Introductions(_verified(state[self]).introductions)
 

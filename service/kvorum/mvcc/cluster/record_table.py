@@ -50,6 +50,9 @@ class _ClusterRecords(Table[ClusterRecords]):
             state[self] = cluster_records_in(head.members)
         return EachBlock(partial(_add, state[self]))
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
     def for_new_cluster(self, state: State) -> ClusterRecords:
         return ClusterRecords()
 

@@ -60,6 +60,9 @@ class _Attributions(Table[Attributions]):
     def load(self, state: State, head: Head) -> Loader:
         return EachBlock(_AttributionsLoader(state[self], head.revision).add)
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
     def for_backup(self, state: State) -> Attributions:
         return Attributions()
 

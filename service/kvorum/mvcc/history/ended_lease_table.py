@@ -44,6 +44,9 @@ class _EndedLeases(Table[EndedLeases]):
     def load(self, state: State, head: Head) -> Loader:
         return EachBlock(lambda block: _add_all(state[self], block.rows))
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores the names of keys, but no values."""
+
     def for_backup(self, state: State) -> EndedLeases:
         kept, retention = EndedLeases(), state[RETENTION]
         if retention.histories:

@@ -172,49 +172,37 @@ class FolderHistories:
         yield from self._count(store, attributions, store.compactable_revision)
         yield from self._copy(store, attributions, until, _bytes_max_of(stamp) // SHARES)
 
-    def advance_at_once(
+    def end_entry_at_once(
         self, store: Store, attributions: Attributions, until: int, stamp: Stamp
     ) -> bool:
-        """Like :meth:`keep`, but after an entry, whose own events it counts too.
+        """Like :meth:`keep`, but also count the entry's own events, and enforce the limits.
 
-        Return False if the work must be done in steps. The caller then spans :meth:`advance`.
+        Return False if the work must be done in steps. The caller then runs :meth:`end_entry`.
         """
         if self.default_start is None:
             return True
         shared = store.history
         if store.revision > self._counted and not self._count_at_once(store, shared):
             return False
-        return until <= shared.compacted_revision or self._skip_at_once(
+        if until > shared.compacted_revision and not self._skip_at_once(
             store, attributions, until, _bytes_max_of(stamp) // SHARES
-        )
+        ):
+            return False
+        if self._oldest_ms != _NEVER or self._sweeper.has_work:  # Some history has rows.
+            self._enforce_limits(store, stamp)
+        return True
 
-    def advance(
+    def end_entry(
         self, store: Store, attributions: Attributions, until: int, stamp: Stamp
     ) -> Iterator[None]:
-        """Do the work that :meth:`advance_at_once` has left."""
+        """Do the work that :meth:`end_entry_at_once` has left."""
         if store.revision > self._counted:
             yield from self._count(store, attributions, store.revision)
-            if self.advance_at_once(store, attributions, until, stamp):
+            if self.end_entry_at_once(store, attributions, until, stamp):
                 return
         yield from self._copy(store, attributions, until, _bytes_max_of(stamp) // SHARES)
-
-    def enforce_limits(self, store: Store, stamp: Stamp) -> None:
-        """Drop the rows beyond the limits on age and size, at the end of an entry."""
-        if self._oldest_ms == _NEVER and not self._sweeper.has_work:  # No history has a row.
-            return
-        bytes_max = _bytes_max_of(stamp)
-        if stamp.history_age_s_max and (
-            store.time_ms - self._oldest_ms > stamp.history_age_s_max * 1000
-        ):
-            self._enforce_age(stamp.history_age_s_max, store.time_ms)
-        if bytes_max < self._bytes_max:
-            for history in self.in_order():
-                self._shorten(history, bytes_max // SHARES)
-        self._bytes_max = bytes_max
-        if self.size_bytes > bytes_max:
-            self._enforce_total(bytes_max)
-        if self._sweeper.has_work:
-            self._sweeper.sweep(store.thresholds.step_keys)
+        if self._oldest_ms != _NEVER or self._sweeper.has_work:
+            self._enforce_limits(store, stamp)
 
     def erase(self, store: Store, attributions: Attributions, revision: int) -> Iterator[None]:
         """Discard all changes up to ``revision``, to which the shared history is compacted next."""
@@ -395,6 +383,22 @@ class FolderHistories:
                     yield
 
     # --- Limits ---------------------------------------------------------------------------
+
+    def _enforce_limits(self, store: Store, stamp: Stamp) -> None:
+        """Drop the rows beyond the limits on age and size."""
+        bytes_max = _bytes_max_of(stamp)
+        if stamp.history_age_s_max and (
+            store.time_ms - self._oldest_ms > stamp.history_age_s_max * 1000
+        ):
+            self._enforce_age(stamp.history_age_s_max, store.time_ms)
+        if bytes_max < self._bytes_max:
+            for history in self.in_order():
+                self._shorten(history, bytes_max // SHARES)
+        self._bytes_max = bytes_max
+        if self.size_bytes > bytes_max:
+            self._enforce_total(bytes_max)
+        if self._sweeper.has_work:
+            self._sweeper.sweep(store.thresholds.step_keys)
 
     def _enforce_age(self, age_s_max: int, now_ms: int) -> None:
         for history in self.in_order():

@@ -85,6 +85,9 @@ class _FolderHistories(Table[FolderHistories]):
     def load(self, state: State, head: Head) -> Loader:
         return _FoldersLoader(state, head)
 
+    def forget(self, state: State, key: bytes) -> None:
+        state[self].forget(key)
+
     def for_backup(self, state: State) -> FolderHistories:
         return FolderHistories()
 

@@ -66,8 +66,8 @@ class Absence(Struct, frozen=True, gc=False):
     expired: Record | None = None
 
 
-class Histories(Protocol):
-    """The histories of a state machine."""
+class HistoryReads(Protocol):
+    """Reads the histories of a state machine."""
 
     def history_of(self, keys: KeyRange) -> HistorySource: ...
 
@@ -95,7 +95,9 @@ def last_revision_of(number: int, history: HistorySource) -> int:
     return next(history.labels.revisions_of(number, number - 1, history.revision), 0)
 
 
-def read_net_changes(number: int, histories: Histories) -> Generator[None, None, NetChanges | None]:
+def read_net_changes(
+    number: int, histories: HistoryReads
+) -> Generator[None, None, NetChanges | None]:
     """Read a changeset in short steps. Return None if the history lacks a part of it at any step.
 
     The result shares its records with the history, so it copies no value.

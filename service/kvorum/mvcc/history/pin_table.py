@@ -43,6 +43,9 @@ class _Pins(Table[Pins]):
     def load(self, state: State, head: Head) -> Loader:
         return _PinsLoader(state[self])
 
+    def forget(self, state: State, key: bytes) -> None:
+        state[self].forget(key)
+
     def for_backup(self, state: State) -> Pins:
         return Pins()
 

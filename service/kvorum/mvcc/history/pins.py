@@ -23,7 +23,7 @@ from kvorum.mvcc.commands import PinChangeset
 from kvorum.mvcc.hashing import PRIME, combine
 from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.history.net_changes import (
-    Histories,
+    HistoryReads,
     NetChange,
     NetChanges,
     absence_of,
@@ -118,7 +118,7 @@ class Pins:
         return False
 
     def execute(
-        self, command: PinChangeset, histories: Histories, now_ms: int, bytes_max: int
+        self, command: PinChangeset, histories: HistoryReads, now_ms: int, bytes_max: int
     ) -> Generator[None, None, Status]:
         """Apply a command in short steps. The pins change only in the last one."""
         number = command.changeset
@@ -169,7 +169,7 @@ def _fit(sizes_bytes: Sequence[int], bytes_max: int) -> bool:
     return len(sizes_bytes) <= PINS_MAX and sum(sizes_bytes) - max(sizes_bytes) <= bytes_max
 
 
-def _pin_of(changeset: NetChanges, histories: Histories) -> Generator[None, None, Pin]:
+def _pin_of(changeset: NetChanges, histories: HistoryReads) -> Generator[None, None, Pin]:
     changes: list[NetChange] = []
     size_bytes = digest = paused_bytes = 0
     for change in changeset.changes:
@@ -183,7 +183,7 @@ def _pin_of(changeset: NetChanges, histories: Histories) -> Generator[None, None
     return Pin(replace(changeset, changes=changes), size_bytes, digest % PRIME)
 
 
-def _after_expiry(change: NetChange, histories: Histories) -> NetChange:
+def _after_expiry(change: NetChange, histories: HistoryReads) -> NetChange:
     """Count a key as deleted by its changeset if that has given it a lease which has expired.
 
     The history shows that expiry now, but may have lost it when the revert reaches the key.

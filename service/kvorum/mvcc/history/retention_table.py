@@ -7,12 +7,11 @@ changesets. The histories are in the order of their prefixes.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
+from kvorum.mvcc.commands import RemoveRetention, SetRetention
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, RETENTION_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.head import Head, declarations_in
 from kvorum.mvcc.history.attribution_table import LabelBlock
 from kvorum.mvcc.history.changesets import PartialView, partial_digest
-from kvorum.mvcc.history.pin_table import PINS
 from kvorum.mvcc.history.prefix_history import PrefixHistory, PrefixHistoryView
 from kvorum.mvcc.history.retention import Retention, restored_retention
 from kvorum.mvcc.history.row_blocks import ChargedBlock, RetainedBlock, RowsLoader, row_blocks
@@ -65,7 +64,7 @@ class _Retention(Table[Retention]):
             PartialBlock: CHANGESETS_LEVEL,
         }
     )
-    commands = (SetRetention, RemoveRetention, ForgetKey)
+    commands = (SetRetention, RemoveRetention)
     hash_position = 10
 
     def create(self) -> Retention:
@@ -91,6 +90,9 @@ class _Retention(Table[Retention]):
             ).histories
         return loader
 
+    def forget(self, state: State, key: bytes) -> None:
+        state[self].forget(key)
+
     def for_backup(self, state: State) -> Retention:
         """Return the histories, or below format level 12 only their declarations."""
         verify_declarations(state[self])
@@ -104,7 +106,9 @@ class _Retention(Table[Retention]):
         declare_histories(state, state[self].declarations)
         return self.for_backup(state)
 
-    def execute(self, state: State, command: RetentionCommand, admit_budget: AdmitBudget) -> int:
+    def execute(
+        self, state: State, command: SetRetention | RemoveRetention, admit_budget: AdmitBudget
+    ) -> int:
         retention, store = state[self], state[STORE]
         if isinstance(command, SetRetention):
             if conflict := retention.conflict(command.prefix):
@@ -113,17 +117,12 @@ class _Retention(Table[Retention]):
             admit_budget(retention.growth_bytes(declaration), NO_ROOM_FOR_BUDGET_MESSAGE)
             retention.declare(declaration, store.revision, state.time_ms)
             declare_histories(state, retention.declarations)
-        elif isinstance(command, RemoveRetention):
+        else:
             history = retention.named(command.prefix)
             if history is None:
                 raise CommandRejected(Status.KEY_NOT_FOUND, PREFIX_MISSING_MESSAGE)
             retention.remove(history)
             declare_histories(state, retention.declarations)
-        else:
-            retention.forget(command.key)
-            state[PINS].forget(command.key)
-            # Mirrors replace their copies after the change, and those events hold the value too.
-            store.compact(store.revision)
         return 0
 
     def upgrade(self, state: State, former_level: int) -> None:

@@ -66,6 +66,10 @@ class _Store(Table[Store]):
         may_be_empty = state.level >= BEGIN_LEVEL
         return StoreLoader(store, state[LEASES], head, first_may_be_empty=may_be_empty)
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Compact the whole history, because the records of mirrors have copies of the value."""
+        state[self].compact(state[self].revision)
+
     def drain(self, state: State) -> Iterator[None]:
         return state[self].drain()
 

@@ -66,6 +66,9 @@ class _Leases(Table[Leases]):
     def load(self, state: State, head: Head) -> Loader:
         return _LeasesLoader(state[self], head.lease_count)
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
     def drain(self, state: State) -> Iterator[None]:
         return state[self].drain()
 

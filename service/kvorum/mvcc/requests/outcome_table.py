@@ -68,6 +68,9 @@ class _Outcomes(Table[Outcomes]):
         state[self] = Outcomes(now_ms=head.time_ms, forgotten_index=head.forgotten_index)
         return _OutcomesLoader(state[self], head.outcome_count)
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: outcomes hold no records, only the results of counters until eviction."""
+
     def for_backup(self, state: State) -> Outcomes:
         """Return an empty table that treats all earlier outcomes as evicted."""
         return Outcomes(now_ms=state.time_ms, forgotten_index=state.applied_index)

@@ -150,7 +150,7 @@ class Outcomes:
         return outcomes
 
     def advance_time(self, stamp: Stamp) -> int:
-        """Advance the table's clock, ``now_ms``, to a new batch's log time, and return it.
+        """Advance the clock, ``now_ms``, to a new batch's log time, and return it.
 
         Call this before the batch's commands run.
         """

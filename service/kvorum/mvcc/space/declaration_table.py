@@ -70,6 +70,9 @@ class _Declarations(Table[Declarations]):
 
         return EachBlock(add)
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
     def for_new_cluster(self, state: State) -> Declarations:
         """Count the keys again, because a point-in-time restore does not maintain the sizes."""
         for declared in state[self].by_prefix.values():

@@ -55,6 +55,9 @@ class _Fullness(Table[Fullness]):
         state[self].is_full = head.is_full
         return EachBlock(add)
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
 
 class AlarmBlock(Row, frozen=True, tag=6):
     """The members that have an alarm, sorted. It is present only if there are any."""
@@ -78,6 +81,9 @@ class _Alarms(Table[set[int]]):
 
     def load(self, state: State, head: Head) -> Loader:
         return EachBlock(lambda block: state[self].update(block.members))
+
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
 
     def for_backup(self, state: State) -> set[int]:
         return set()

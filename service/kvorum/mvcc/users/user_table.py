@@ -67,6 +67,9 @@ class _Users(Table[AuthState]):
     def load(self, state: State, head: Head) -> Loader:
         return EachBlock(partial(_add, state[self]))
 
+    def forget(self, state: State, key: bytes) -> None:
+        """Do nothing: this table stores no values of keys."""
+
     def for_new_cluster(self, state: State) -> AuthState:
         drop_logins(state[self])
         return state[self]

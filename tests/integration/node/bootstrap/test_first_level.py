@@ -11,6 +11,7 @@ import pytest
 
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import COMMON_LEVEL, FIRST_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
 from kvorum.raft.messages import AppendEntries, Message
 from kvorum.raft.types import EntryKind, NodeId, Role
 from kvorum.restore.load import load_backup, new_restore_id, restore_backup
@@ -43,7 +44,7 @@ async def assert_writes_have_a_time(cluster: NodeCluster, request_id: str) -> No
     await cluster.level()
     for node in cluster.running.values():
         for outcome in outcomes:
-            assert node.machine._attributions.find(outcome.revision) is not None
+            assert node.machine.table(ATTRIBUTIONS).find(outcome.revision) is not None
 
 
 @in_virtual_time

@@ -19,6 +19,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     stamped,
 )
+from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EVERYTHING, EXPIRY, Author, AuthorKind
 from tests.support.mvcc.dated_log import (
     ADMIN_SOCKET,
@@ -108,7 +109,7 @@ def test_compaction_keeps_the_time_of_the_oldest_revision_and_frees_the_rest() -
         assert loaded(blocks_of(log.machine)).state_hash == log.machine.state_hash
     for _ in range(64):
         log.apply()
-    assert len(log.machine._attributions._authors) == 1
+    assert len(log.machine.table(ATTRIBUTIONS)._authors) == 1
     assert log.machine.history_of(EVERYTHING).oldest_unix_ms == times_ms[100]
 
 
@@ -121,6 +122,6 @@ def test_times_and_authors_are_hashed_but_change_no_outcome() -> None:
         outcomes.append(log.apply(Put(ANN + "id", b"a", b"1")))
     assert outcomes[0] == outcomes[1] == outcomes[2]
     assert logs[0].hashes[-1] == logs[2].hashes[-1] != logs[1].hashes[-1]
-    logs[2].machine._attributions._authors[-1] = BY_ROOT
+    logs[2].machine.table(ATTRIBUTIONS)._authors[-1] = BY_ROOT
     with pytest.raises(StateDamaged, match="times and authors"):
         list(logs[2].machine.freeze().verify_past())

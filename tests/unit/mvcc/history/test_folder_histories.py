@@ -24,7 +24,7 @@ from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.history.folder_chunks import sole_folder
 from kvorum.mvcc.history.folder_histories import fair_size
-from kvorum.mvcc.state_machine import HISTORY_STEP_MS
+from kvorum.mvcc.history.histories import HISTORY_STEP_MS
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import Event, Label, Outcome, Status, prefix_range
 from tests.support.mvcc.dated_log import NO_LIMITS, DatedLog, blocks_of, changes_of, loaded

@@ -12,7 +12,8 @@ from kvorum.mvcc.commands import (
     encode_command,
     stamped,
 )
-from kvorum.mvcc.state_machine import RECENT_STEP_MS, StateMachine
+from kvorum.mvcc.history.histories import RECENT_STEP_MS
+from kvorum.mvcc.state_machine import StateMachine
 
 STRICT = Stamp(1000, 100, 60, 1000, 3600, 10_000)
 RECENT = replace(STRICT, history_age_s_min=30, history_recent_bytes_max=50_000)

@@ -23,9 +23,10 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.history import history_sources, prefix_history
 from kvorum.mvcc.history.event_history import EVENT_BYTES, SEGMENT_BYTES
+from kvorum.mvcc.history.histories import HISTORY_STEP_MS
 from kvorum.mvcc.history.history_sources import PageLimits, PrefixSource, SharedSource
 from kvorum.mvcc.history.prefix_history import PrefixHistory
-from kvorum.mvcc.state_machine import HISTORY_STEP_MS, StateMachine
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
     EVERYTHING,

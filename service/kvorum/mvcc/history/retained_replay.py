@@ -1,63 +1,18 @@
-"""Retained histories in the change feed of continuous backups (format level 12).
+"""Continuing the retained histories of a full backup through the change feed (format level 12).
 
-A batch of :mod:`kvorum.mvcc.changes` already has every event, and a replay knows the record that
-each one replaces. While any prefix is declared, a batch therefore adds only the declarations, and
-the times, authors and changesets of its revisions. The replay builds the rows as a node does.
+The feed has every event, and the frames of :mod:`.retained_frames`. The replay builds the rows from
+them as a node does.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import batched, chain
+from collections.abc import Iterable
 
-from kvorum.mvcc.history.attribution import Attributions, Run
-from kvorum.mvcc.history.changesets import LabelRow
+from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.prefix_history import PrefixHistory
+from kvorum.mvcc.history.retained_frames import Authors, DeclarationsFrame, RetainedFrame
 from kvorum.mvcc.history.retention import Retention
-from kvorum.mvcc.space.declarations import Declarations
-from kvorum.mvcc.types import Event, RetentionDeclaration, Row, Start, StartReason, prefix_range
+from kvorum.mvcc.types import Event, RetentionDeclaration, Start, StartReason, prefix_range
 
-_FRAME_ROWS = 512
 _ERASURES = (StartReason.FORGET, StartReason.DECLARED)
-
-
-class DeclarationsFrame(Row, frozen=True, tag=19):
-    """The declarations after a batch, each with the start of its history.
-
-    The messages of the revisions after ``charged_after`` count toward their budgets. ``quotas``
-    has the prefixes that have one.
-    """
-
-    histories: Sequence[tuple[RetentionDeclaration, Start]]
-    charged_after: int
-    quotas: Sequence[tuple[bytes, int]] = ()
-
-
-class Authors(Row, frozen=True, tag=20):
-    """The runs of revisions with one time and author that cover a batch."""
-
-    rows: Sequence[Run]
-
-
-class Changesets(Row, frozen=True, tag=21):
-    """The labels of a batch's revisions."""
-
-    rows: Sequence[LabelRow]
-
-
-RetainedFrame = DeclarationsFrame | Authors | Changesets
-
-
-def retained_frames(
-    retention: Retention, declarations: Declarations, attributions: Attributions, after: int
-) -> Iterator[RetainedFrame]:
-    """Return the frames for the revisions after ``after``. Later changes do not affect them."""
-    quotas = declarations.quotas
-    if not retention.histories:
-        return iter([DeclarationsFrame((), attributions.charged_after, quotas)] if quotas else [])
-    histories = [(history.declaration, history.start) for history in retention.histories]
-    runs = batched(attributions.view(after + 1), _FRAME_ROWS, strict=False)
-    labels = batched(attributions.labels.view(after).rows, _FRAME_ROWS, strict=False)
-    declared = DeclarationsFrame(histories, attributions.charged_after, quotas)
-    return chain((declared,), map(Authors, runs), map(Changesets, labels))
 
 
 class RetainedReplay:
@@ -66,10 +21,7 @@ class RetainedReplay:
     For each batch, call :meth:`add_frame` and :meth:`add_event`, and then :meth:`end_batch`.
     """
 
-    def __init__(
-        self, histories: Iterable[PrefixHistory], quotas: Sequence[tuple[bytes, int]]
-    ) -> None:
-        self.quotas = quotas
+    def __init__(self, histories: Iterable[PrefixHistory]) -> None:
         self.retention = Retention([history.copy() for history in histories])
         self._start_batch()
 
@@ -102,16 +54,11 @@ class RetainedReplay:
         """Apply the current batch, which leads from ``begin`` to ``revision``.
 
         Unless ``is_whole``, the point to restore is before the batch's end. Its limits and starts
-        may then be the very accident that the restore is to undo, so only erasures, new
-        declarations and raised quotas are applied.
+        may then be the very accident that the restore is to undo, so only erasures and new
+        declarations are applied.
         """
         retention = self.retention
         declared = () if self._declared is None else self._declared.histories
-        quotas = {} if self._declared is None else dict(self._declared.quotas)
-        if not is_whole:
-            for prefix, quota_bytes in self.quotas:
-                quotas[prefix] = max(quota_bytes, quotas.get(prefix, 0))
-        self.quotas = sorted(quotas.items())
         prefixes = {declaration.prefix for declaration, _ in declared}
         for history in retention.histories:
             if is_whole and history.declaration.prefix not in prefixes:
