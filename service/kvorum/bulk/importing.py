@@ -9,13 +9,21 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
-from kvorum.bulk.deploys.merging import Deploy, StoreChange
+from kvorum.bulk.deploys.conflicts import StoreChange
+from kvorum.bulk.deploys.merging import Deploy, TakeBack
 from kvorum.bulk.formats.entries import Entry, InvalidEntry, Skipped
 from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.history.authors import last_changes
 from kvorum.bulk.history.past_states import OtherAuthors
-from kvorum.bulk.key_changes import KeyChange, SentKeys, count_of, is_equivalent
+from kvorum.bulk.key_changes import (
+    KeyChange,
+    Sameness,
+    SentKeys,
+    count_of,
+    is_equivalent,
+    is_equivalent_to_text,
+)
 from kvorum.bulk.planning.lookups import first_overlap
 from kvorum.bulk.planning.plain_text import as_stored, plain_types_of_entries
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
@@ -45,6 +53,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import ends_in_separator, printable
@@ -92,10 +101,13 @@ class ImportResult(NamedTuple):
     written: SentKeys | None = None
     revert_limits: RevertLimits | None = None  # of a dry run
     leased: Sequence[str] = ()  # keys that --replace has left alone, because they have a lease
+    blocked: Sequence[KeyChange] = ()  # those of them that the file has with another value
     rewritten: int = 0  # keys that a dry run would write with the value that they have
     kept: Sequence[StoreChange] | None = None  # of a merge
     # Take the import back inside this context, so that its file does not count as deployed.
-    taking_back: Callable[[ToolClient], AbstractContextManager[None]] = lambda _: nullcontext()
+    taking_back: Callable[[ToolClient], AbstractContextManager[TakeBack | None]] = lambda _: (
+        nullcontext()
+    )
 
 
 def _written(entries: Mapping[str, Entry]) -> Mapping[str, Entry]:
@@ -169,13 +181,12 @@ class FileImport:
         source = self._source
         options = self._options
         if options.replace and not ends_in_separator(source.folder):
+            effect = "--merge deletes" if options.merge else "--replace deletes all other"
             raise InvalidOption(
-                "--replace deletes all other keys that start with the prefix, so it requires a "
+                f"{effect} keys that start with the prefix, so it requires a "
                 "--prefix that ends in a separator, such as app/. If the file's keys have that "
                 "prefix already, use --only app/ instead"
             )
-        if options.merge and not options.replace:
-            raise InvalidOption("--merge requires --replace")
         if options.batch > OPERATIONS_MAX or options.parallel > PARALLEL_MAX:
             raise InvalidOption(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
@@ -206,7 +217,7 @@ class FileImport:
         stored = client.range(prefix=folder)
         left: Iterable[KeyValue]
         if self._options.replace:
-            left = [item for item in stored if item.lease or item.key in kept]
+            left = [item for item in stored if item.key in kept or self._stays(item, entries)]
             for item in left:
                 written.pop(item.key, None)
         else:
@@ -214,6 +225,19 @@ class FileImport:
         kinds = self._options.settings_types
         for warning in validate_each(kinds, folder, left, written.values(), client):
             self._reporter.warn(warning)
+
+    def _stays(self, item: KeyValue, entries: Mapping[str, Spooled]) -> bool:
+        """Return whether a replacement leaves a stored key as it is."""
+        entry = entries.get(item.key)
+        if not item.lease:
+            return self._same(item, entry)
+        return (
+            entry is None or self._options.merge or not has_own_ttl(item.key.encode(), item.lease)
+        )
+
+    @property
+    def _same(self) -> Sameness:
+        return is_equivalent_to_text if self._source.has_only_strings else is_equivalent
 
     def _why_unreadable(self) -> str:
         """Return why the stored keys cannot be read, or "" if they can."""
@@ -352,9 +376,17 @@ class FileImport:
         with self._connect() as client:
             scope = Scope(self._source.folder, is_prefix=True)
             reconciler = Reconciler(
-                client, scope, entries.values(), self._journal, same=is_equivalent, warn=self._warn
+                client,
+                scope,
+                entries.values(),
+                self._journal,
+                same=self._same,
+                ends_ttls=not options.merge,
+                warn=self._warn,
             )
-            deploy = Deploy(client, scope, entries, self._warn)
+            deploy = Deploy(
+                client, scope, entries, self._warn, has_only_strings=self._source.has_only_strings
+            )
             merged = deploy.plan_merge(reconciler, check) if options.merge else None
             if merged and options.settings_types:
                 self._validate_result(client, entries, kept={each.key for each in deploy.kept})
@@ -373,14 +405,16 @@ class FileImport:
                     self._sent.add(change.key)
             if not merged:  # A merge overwrites no change of another user.
                 changes = self._with_authors(client, scope, changes, set(replaced.writes))
+        blocked = [] if merged else reconciler.blocked
         return ImportResult(
-            len(entries),
+            len(entries) - len(blocked) - sum(each.key in entries for each in deploy.kept),
             self._skipped,
             replaced=replaced,
             changes=changes,
             deleted=count_of("deleted", changes),
             written=self._sent,
             leased=reconciler.leased,
+            blocked=blocked,
             kept=deploy.kept if merged else None,
             taking_back=deploy.taking_back,
         )

@@ -1,7 +1,7 @@
 """The difference between two states of keys, which imports, the history and rollbacks share."""
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Literal, NamedTuple, Protocol
 
 import msgspec
@@ -12,6 +12,8 @@ from kvorum.util.text import common_prefix
 
 NAMED_KEYS_MAX = 1000
 _STRING = re.compile(rb'"[^"\\]*+(?:\\.[^"\\]*+)*+"')
+
+NUMBER_OR_BOOLEAN = re.compile(rb"true|false|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?")
 
 type ChangeKind = Literal["added", "changed", "deleted"]
 KINDS: tuple[ChangeKind, ...] = ("added", "changed", "deleted")
@@ -31,12 +33,14 @@ class KeyChange(NamedTuple):
     """A key's value before and after a change. None means that the key does not exist.
 
     ``author`` is the client whose change this would replace, if that is not the caller.
+    ``ends_ttl`` means that the key has a TTL, which this removes. Its value may stay the same.
     """
 
     key: str
     old: Value | None
     new: Value | None
     author: str = ""
+    ends_ttl: bool = False
 
     @property
     def kind(self) -> ChangeKind:
@@ -72,6 +76,16 @@ def is_equivalent(old: Value | None, new: Value | None) -> bool:
     return old_raw == new_raw or without_layout(old_raw) == without_layout(new_raw)
 
 
+def is_equivalent_to_text(stored: Value | None, text: Value | None) -> bool:
+    """Compare a value with one from a format that has only strings, where "50" also means 50."""
+    if stored is None or text is None or stored.content_type != JSON_TYPE:
+        return is_same(stored, text)
+    literal = stored.raw.strip()
+    if NUMBER_OR_BOOLEAN.fullmatch(literal):
+        return text.raw == (b'"%s"' % literal if text.content_type == JSON_TYPE else literal)
+    return is_equivalent(stored, text)
+
+
 def without_layout(raw: bytes) -> bytes:
     r"""Remove the white space of JSON, and escapes such as ``\u00e9``. Numbers keep their text."""
     try:
@@ -86,14 +100,6 @@ def _without_escapes(string: re.Match[bytes]) -> bytes:
 
 
 type Sameness = Callable[[Value | None, Value | None], bool]
-
-
-def changes_between(
-    old: Mapping[str, Value], new: Mapping[str, Value], same: Sameness = is_same
-) -> list[KeyChange]:
-    """Return the changes that turn the keys ``old`` into the keys ``new``, in key order."""
-    pairs = (KeyChange(key, old.get(key), new.get(key)) for key in sorted({*old, *new}))
-    return [change for change in pairs if not same(change.old, change.new)]
 
 
 def count_of(kind: ChangeKind, changes: Iterable[KeyChange]) -> int:

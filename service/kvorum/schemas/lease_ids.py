@@ -22,6 +22,11 @@ def lease_number(lease: str) -> int:
     return int.from_bytes(sha256(lease.encode()).digest()[:8]) >> 1 or 1
 
 
+def has_own_ttl(key: bytes, lease: str) -> bool:
+    """Return whether a key was written with a TTL, unlike a lock or a key of a granted lease."""
+    return lease.startswith(IMPLICIT_PREFIX) and not is_lock_entry(key, lease)
+
+
 def is_lock_entry(key: bytes, lease: str) -> bool:
     """Return whether a key with this lease holds or waits for a lock or an election.
 

@@ -25,7 +25,7 @@ class Break(NamedTuple):
     rejects: Callable[[str, str, str, str], bool] = lambda *_cell: False
 
 
-BREAKS: tuple[Break, ...] = ()
+BREAKS: tuple[Break, ...] = (Break("Scripts that run `import --replace` or `--merge`"),)
 
 UNNOTICEABLE: tuple[str, ...] = ()
 """The beginnings of differences in the surface that no program of the manual can notice."""

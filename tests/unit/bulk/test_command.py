@@ -21,8 +21,9 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     first.headers["kvorum-changeset"] = "2"
     responses = iter(
         (
-            key_page([], revision=1),
             problem_response(404, "key-not-found", "the prefix has no base"),
+            key_page([], revision=1),
+            ok(verdicts=[]),
             ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
             ok(items=[]),  # the quotas of prefixes
             *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks

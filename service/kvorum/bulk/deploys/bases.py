@@ -15,6 +15,10 @@ If it stops before step 3, the next deploy finds out from the stored keys how fa
 A take-back is the same in reverse: it records the file as rejected, beside the earlier base, then
 reverts the keys, and then drops the file. Until then, only the keys that still have the file's
 value count as deployed.
+
+Step 1 also stops the take-back of any earlier change, because a node starts none once the base is
+newer than that change. A take-back that lands between a deploy's plan and its step 1 is in the
+history, where the deploy looks for it before it writes a key.
 """
 
 from collections.abc import Mapping
@@ -72,11 +76,14 @@ class StoredBase:
         self.key = DEPLOY_BASES + prefix
         self.client = client
         self._record: _Record | None = None
-        self._mod_revision = 0
+        self._found: _Record | None = None
+        self.mod_revision = 0
+        """That of the last read or write, or 0 if there is no base."""
         try:
             item = client.get(self.key)
-            self._mod_revision = item.mod_revision
+            self.mod_revision = item.mod_revision
             self._record = msgspec.json.decode(item.raw, type=_Record)
+            self._found = self._record
         except NotFound:
             return
         except msgspec.DecodeError:
@@ -92,7 +99,7 @@ class StoredBase:
     @property
     def guard(self) -> Comparison:
         """The condition that no other deploy has started since the last read or write."""
-        return key(self.key).mod_revision == self._mod_revision
+        return key(self.key).mod_revision == self.mod_revision
 
     @property
     def before_interruption(self) -> Digests | None:
@@ -124,6 +131,10 @@ class StoredBase:
         """Record that the keys of ``file`` are about to be reverted to those of ``base``."""
         return self._write(_Record(_packed(base or {}), _packed(file), is_rejected=True))
 
+    def cancel(self) -> bool:
+        """Put back the record that was read, because the deploy stops before its first key."""
+        return self._write(self._found)
+
     def set(self, base: Digests | None) -> bool:
         """Store a base, or delete it. This writes nothing if it is stored already."""
         record = None if base is None else _Record(_packed(base))
@@ -135,7 +146,7 @@ class StoredBase:
             done = self.client.txn(when=self.guard, then=operation)
         if done.succeeded:
             self._record = record
-            self._mod_revision = 0 if record is None else done.revision
+            self.mod_revision = 0 if record is None else done.revision
         return done.succeeded
 
 

@@ -2,60 +2,51 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple
 
+from kvorum.bulk.deploys import conflicts
 from kvorum.bulk.deploys.bases import KEYS_MAX, StoredBase
+from kvorum.bulk.deploys.conflicts import MergeConflict, StoreChange
+from kvorum.bulk.deploys.pending import has_take_back_after, is_accepted_at
 from kvorum.bulk.deploys.three_way import (
     Digests,
+    Merged,
     digests_of,
     merge,
     name_digest,
+    overlaps,
     value_digest,
     with_digest,
 )
+from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.history.authors import last_changes
-from kvorum.bulk.history.past_states import DatedChange
 from kvorum.bulk.key_changes import ChangeKind, KeyChange, Value, kind_of
 from kvorum.bulk.planning.reconciling import Plan, Reconciler
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import StepRejected
-from kvorum.client.errors import ClientError, Full, PermissionDenied, TooLarge
+from kvorum.client.errors import ClientError, Full, TooLarge
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison
+from kvorum.schemas.lease_ids import is_lock_entry
 from kvorum.util.text import counted
 
-_RESOLUTION = (
-    "Give each of these keys the same value in the file and in the store, and deploy again. To "
-    "overwrite all changes in the store, omit --merge."
-)
-_LEASE_RESOLUTION = (
-    "No deploy writes a key that has a lease or a TTL, so first put such a key without one."
-)
 
+@dataclass
+class TakeBack:
+    """The attempt to take a deploy back.
 
-class StoreChange(NamedTuple):
-    """How the store has changed a key, with its last change if the history has it."""
+    ``base_revision`` is that of the deploy's last write to its base, so a newer base is a later
+    deploy's. The caller sets ``is_declined`` if it has reverted nothing.
+    """
 
-    key: str
-    kind: ChangeKind
-    last: DatedChange | None
-    has_lease: bool
-
-
-class MergeConflict(StepRejected):
-    """The file and the store have both changed ``keys``, or a write has raced with the deploy."""
-
-    def __init__(self, summary: str, keys: Sequence[StoreChange] = ()) -> None:
-        hint = _RESOLUTION if keys else "Deploy again."
-        if any(change.has_lease for change in keys):
-            hint = f"{_LEASE_RESOLUTION} {hint}"
-        super().__init__(summary, hint=hint)
-        self.keys = keys
+    base_revision: int
+    is_overtaken: bool = False  # A later deploy is known to have started.
+    is_declined: bool = False
 
 
 class Deploy:
-    """The base of a prefix during one import with --replace."""
+    """The base of a prefix during one import with --replace or --merge."""
 
     def __init__(
         self,
@@ -63,21 +54,22 @@ class Deploy:
         scope: Scope,
         file: Mapping[str, Value],
         warn: Callable[[str], None],
+        *,
+        has_only_strings: bool,
     ) -> None:
+        """Read the base. That precedes every plan, so its guard fails if a plan is outdated."""
+        self._stored = StoredBase(client, scope.name)
         self._client = client
         self._scope = scope
         self._entries = file
         self._warn = warn
+        self._has_only_strings = has_only_strings
         self._base: Digests | None = None
         self._restored: Digests | None = None  # the base after a revert of this changeset
         self._deployed: Digests = {}  # the base after this deploy
         self._is_started = False
         self.kept: list[StoreChange] = []
         """The keys that a merge leaves as they are, although they differ from the file."""
-
-    @cached_property
-    def _stored(self) -> StoredBase:
-        return StoredBase(self._client, self._scope.name)
 
     @cached_property
     def _file(self) -> Digests:
@@ -90,26 +82,73 @@ class Deploy:
         if len(self._entries) > KEYS_MAX:
             count = len(self._entries)
             raise StepRejected(f"the file has {count:,} keys, and --merge takes {KEYS_MAX:,}")
-        stored = self._stored  # It is read first, so its guard fails if the plan is older.
         plan = reconciler.plan()
         check(plan)
-        self._base = stored.current(plan, self._file)
-        merged = merge(plan.changes, plan.leased_changes, self._base)
+        self._base = self._stored.current(plan, self._file)
+        merged = merge(
+            plan.changes,
+            plan.leased_changes,
+            self._base,
+            expired=self._expired(plan),
+            has_only_strings=self._has_only_strings,
+        )
+        self._check_not_all_deleted(merged, plan)
+        self._check_conflicts(merged, plan)
+        self._check_overlaps(merged, plan)
+        self.kept = self._described(merged.kept, plan)
+        self._deployed = self._file
+        return plan._replace(changes=merged.written)
+
+    def _expired(self, plan: Plan) -> set[str]:
+        """Return the missing keys of the base that the history shows to have expired.
+
+        If the last change of a missing key is a write, a take-back has put its TTL back too late.
+        """
+        base = self._base or {}
+        missing = {
+            change.key
+            for change in plan.changes
+            if change.old is None and name_digest(change.key) in base
+        }
+        return {
+            key
+            for key, last in last_changes(self._client, self._scope, missing).items()
+            if last.author == "expiry"
+            or (last.change.new is not None and last.revision <= plan.revision)
+        }
+
+    def _check_not_all_deleted(self, merged: Merged, plan: Plan) -> None:
+        base = self._base or {}
+        deleted = [change for change in (*merged.kept, *merged.conflicts) if change.old is None]
+        if deleted and not any(name_digest(key) in base for key in plan.mod_revisions):
+            raise conflicts.all_deleted(self._scope, self._described(deleted, plan))
+
+    def _check_conflicts(self, merged: Merged, plan: Plan) -> None:
         if merged.conflicts:
             keys = counted(len(merged.conflicts), "key")
             summary = f"both the file and the store have changed {keys} since the last deploy"
             if self._base is None:
                 summary = f"{self._scope} has no deploy yet, and differs from the file in {keys}"
-            raise MergeConflict(summary, self._described(merged.conflicts, plan))
-        self.kept = self._described(merged.kept, plan)
-        self._deployed = self._file
-        return plan._replace(changes=merged.written)
+            raise conflicts.differing(summary, self._described(merged.conflicts, plan))
+
+    def _check_overlaps(self, merged: Merged, plan: Plan) -> None:
+        """Raise if a key that stays only in the store overlaps with one of the file."""
+        extra = [
+            change
+            for change in (*merged.kept, *plan.leased_changes)
+            if change.new is None and not _is_lock(change)
+        ]
+        if not extra:
+            return
+        of_file = self._entries.keys() - {each.key for each in merged.kept if each.old is None}
+        if found := overlaps((change.key for change in extra), of_file, self._scope.name):
+            keys = self._described([change for change in extra if change.key in found], plan)
+            raise conflicts.overlapping([each._replace(overlaps=found[each.key]) for each in keys])
 
     def write_merge(self, reconciler: Reconciler, plan: Plan) -> int:
         """Write a merge, and return its last revision. Raises :class:`MergeConflict`."""
         if not plan.changes:
-            if not self._stored.set(self._deployed):
-                raise self._overtaken()
+            self._start_unchanged(reconciler, plan)
             return plan.revision
 
         def start() -> Comparison:
@@ -127,7 +166,7 @@ class Deploy:
         for change in written:
             with_digest(base, name_digest(change.key), value_digest(change.new))
         if not self._stored.set(base if written else self._base):
-            return self._overtaken()
+            return conflicts.overtaken(self._scope)
         now = reconciler.plan()
         planned = plan.changed_revisions
         raced = [
@@ -136,15 +175,13 @@ class Deploy:
             if change.key in planned and now.mod_revisions.get(change.key, 0) != planned[change.key]
         ]
         summary = f"another client has written below {self._scope} during this deploy"
-        return MergeConflict(summary, self._described(raced, now))
+        return conflicts.differing(summary, self._described(raced, now))
 
     def _described(self, differences: Sequence[KeyChange], plan: Plan) -> list[StoreChange]:
         found = last_changes(self._client, self._scope, {change.key for change in differences})
         leased = set(plan.leased)
         return [
-            StoreChange(
-                change.key, self._kind_of(change), found.get(change.key), change.key in leased
-            )
+            StoreChange(change, self._kind_of(change), found.get(change.key), change.key in leased)
             for change in differences
         ]
 
@@ -158,21 +195,27 @@ class Deploy:
     # --- Without --merge ---------------------------------------------------------------------
 
     def start_replacement(self, reconciler: Reconciler, plan: Plan) -> None:
-        """Prepare to renew the base, if the prefix has one."""
-        if self._is_started or not self._has_base():
+        """Prepare to renew the base. Call it for each plan, because a new one has new writes.
+
+        A prefix without a base gets one only if a take-back must be stopped.
+        """
+        stored = self._stored
+        had_base = stored.exists
+        if not had_base and is_accepted_at(self._client, self._scope, plan.revision):
             return
-        self._base = self._stored.current(plan, self._file)
+        if not self._is_started:
+            self._base = stored.current(plan, self._file)
         self._deployed = self._without_leased(plan)
         with suppress(Full, TooLarge):  # A replacement may be what makes room.
             if len(self._entries) <= KEYS_MAX:
-                if plan.changes:
-                    self._start(reconciler, plan)
-                elif not self._stored.set(self._deployed):
-                    raise self._overtaken()
+                start = self._start if plan.changes else self._start_unchanged
+                start(reconciler, plan)
                 return
-        if not self._stored.set(None):
-            raise self._overtaken()
-        self._warn(f"the new base of {self._scope} does not fit, so the next --merge has none")
+        self._is_started = False
+        if not stored.set(None):
+            raise conflicts.overtaken(self._scope)
+        if had_base:
+            self._warn(f"the new base of {self._scope} does not fit, so the next --merge has none")
 
     def _without_leased(self, plan: Plan) -> Digests:
         """Return the file, with the earlier base for the keys that the plan leaves alone."""
@@ -181,20 +224,27 @@ class Deploy:
             with_digest(deployed, name, base.get(name))
         return deployed
 
-    def _has_base(self) -> bool:
-        try:
-            return self._stored.exists
-        except PermissionDenied:  # A node of 0.15.0 does not know that the key is the prefix's.
-            return False
-
     # --- Both --------------------------------------------------------------------------------
 
+    def _start_unchanged(self, reconciler: Reconciler, plan: Plan) -> None:
+        """Start a deploy that writes no key. Unless a take-back may follow, it needs no record."""
+        if not is_accepted_at(self._client, self._scope, plan.revision):
+            self._start(reconciler, plan)
+        elif not self._stored.set(self._deployed):
+            raise conflicts.overtaken(self._scope)
+
     def _start(self, reconciler: Reconciler, plan: Plan) -> None:
+        """Record the deploy, which stops later take-backs, and check that none has come before."""
         stored = self._stored
-        self._restored = stored.before_interruption if reconciler.is_resumed else self._base
+        if not self._is_started:
+            self._restored = stored.before_interruption if reconciler.is_resumed else self._base
         if not stored.start(self._base, self._deployed, plan.revision):
-            raise self._overtaken()
+            raise conflicts.overtaken(self._scope)
         self._is_started = True
+        has_gap = stored.mod_revision > plan.revision + 1
+        if has_gap and has_take_back_after(self._client, self._scope, plan.revision):
+            stored.cancel()
+            raise MergeConflict(f"a change below {self._scope} was taken back during this deploy")
 
     def finish(self) -> None:
         """Make the file the base, once its keys are written."""
@@ -205,25 +255,30 @@ class Deploy:
                 self._warn(f"the next deploy must complete the base of {self._scope}: {error}")
 
     @contextmanager
-    def taking_back(self, client: ToolClient) -> Iterator[None]:
+    def taking_back(self, client: ToolClient) -> Iterator[TakeBack | None]:
         """Restore the earlier base, as far as the block reverts this deploy's keys."""
         if not self._is_started:
-            yield
+            yield None
             return
         stored = self._stored
         stored.client = client  # That of the import is closed.
+        is_recorded = None
         with suppress(ClientError):  # The keys matter more, and the next write can make up for it.
-            stored.start_take_back(self._restored, self._deployed)
-        yield
+            is_recorded = stored.start_take_back(self._restored, self._deployed)
+        attempt = TakeBack(stored.mod_revision, is_overtaken=is_recorded is False)
+        yield attempt
         try:
-            reason = "" if stored.set(self._restored) else self._overtaken().summary
+            is_set = stored.set(self._deployed if attempt.is_declined else self._restored)
+            reason = "" if is_set else conflicts.overtaken(self._scope).summary
         except ClientError as error:  # It must not hide that the keys were taken back.
             reason = str(error)
-        if reason:
+        # With the record, the next deploy finds out from the keys how far the take-back got.
+        if reason and not (is_recorded or attempt.is_declined):
             self._warn(
                 f"the rejected file may still be the base of {self._scope}, so that the next "
                 f"--merge keeps the restored values ({reason}). Deploy once without --merge"
             )
 
-    def _overtaken(self) -> MergeConflict:
-        return MergeConflict(f"another deploy to {self._scope} has started meanwhile")
+
+def _is_lock(change: KeyChange) -> bool:
+    return isinstance(change.old, Spooled) and is_lock_entry(change.key.encode(), change.old.lease)

@@ -9,17 +9,20 @@ as the base changed               kept
 changed     changed otherwise     conflict
 =========== ===================== ========
 
-A missing key is a value like any other. Files are compared by digests, so a base has neither names
+A missing key is a value like any other, unless it has expired. An expiry is nobody's change, so
+such a key counts as being as the base. Files are compared by digests, so a base has neither names
 nor values.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
+from functools import partial
 from hashlib import sha256
 from typing import NamedTuple
 
 import msgspec
 
-from kvorum.bulk.key_changes import KeyChange, Value, without_layout
+from kvorum.bulk.key_changes import NUMBER_OR_BOOLEAN, KeyChange, Value, without_layout
+from kvorum.bulk.planning.lookups import parents
 from kvorum.client.model import JSON_TYPE
 
 DIGEST_BYTES = 8
@@ -40,16 +43,27 @@ def value_digest(value: Value | None) -> bytes | None:
 
     A JSON string has the digest of its plain text, because an import can store it as either.
     """
+    return None if value is None else _digest(*_content_of(value))
+
+
+def _has_digest(value: Value | None, digest: bytes | None, *, has_only_strings: bool) -> bool:
+    """Compare a value with a digest. If a file has only strings, "50" is the same as 50."""
     if value is None:
-        return None
+        return digest is None
+    kind, content = _content_of(value)
+    if has_only_strings and NUMBER_OR_BOOLEAN.fullmatch(content):
+        return digest in (_digest(b"text", content), _digest(b"json", content))
+    return digest == _digest(kind, content)
+
+
+def _digest(kind: bytes, content: bytes) -> bytes:
+    return sha256(kind + content).digest()[:DIGEST_BYTES]
+
+
+def _content_of(value: Value) -> tuple[bytes, bytes]:
     raw = value.raw
-    if value.content_type != JSON_TYPE:
-        content = b"text" + raw
-    elif (text := _text_of(raw)) is not None:
-        content = b"text" + text
-    else:
-        content = b"json" + without_layout(raw)
-    return sha256(content).digest()[:DIGEST_BYTES]
+    text = _text_of(raw) if value.content_type == JSON_TYPE else raw
+    return (b"json", without_layout(raw)) if text is None else (b"text", text)
 
 
 def _text_of(raw: bytes) -> bytes | None:
@@ -82,7 +96,12 @@ class Merged(NamedTuple):
 
 
 def merge(
-    differences: Iterable[KeyChange], leased: Iterable[KeyChange], base: Digests | None
+    differences: Iterable[KeyChange],
+    leased: Iterable[KeyChange],
+    base: Digests | None,
+    *,
+    expired: Container[str],
+    has_only_strings: bool,
 ) -> Merged:
     """Decide on each difference. Those in ``leased`` have a lease, and are never written.
 
@@ -90,19 +109,21 @@ def merge(
     never counts as equal to the file, because it would lose the file's value with that lease.
     """
     merged = Merged([], [], [])
+    has_digest = partial(_has_digest, has_only_strings=has_only_strings)
     for change in differences:
         earlier = _base_of(change, base)
-        if value_digest(change.old) == earlier:
+        if change.key in expired or has_digest(change.old, earlier):
             merged.written.append(change)
-        elif value_digest(change.new) == earlier:
+        elif has_digest(change.new, earlier):
             merged.kept.append(change)
         else:
             merged.conflicts.append(change)
     for change in leased:
-        wanted = value_digest(change.new)
-        if wanted not in (None, _base_of(change, base)):
+        if change.new is None:
+            continue
+        if not has_digest(change.new, _base_of(change, base)):
             merged.conflicts.append(change)
-        elif wanted not in (None, value_digest(change.old)):
+        elif not has_digest(change.old, value_digest(change.new)):
             merged.kept.append(change)
     return merged
 
@@ -111,6 +132,21 @@ def _base_of(change: KeyChange, base: Digests | None) -> bytes | None:
     if base is None:
         return None if change.old is None else UNKNOWN
     return base.get(name_digest(change.key))
+
+
+def overlaps(of_store: Iterable[str], of_file: Iterable[str], prefix: str) -> dict[str, str]:
+    """Return the keys of the store that are a folder of a key of the file, or lie below one.
+
+    Each has one such key of the file. A key that ends in "/" marks a folder, and never counts.
+    """
+    names = {key for key in of_file if not key.endswith("/")}
+    children = {parent: key for key in sorted(names) for parent in parents(key, prefix)}
+    found = {}
+    for key in of_store:
+        above = (parent for parent in parents(key, prefix) if parent in names)
+        if not key.endswith("/") and (other := children.get(key) or next(above, None)):
+            found[key] = other
+    return found
 
 
 def after_interruption(

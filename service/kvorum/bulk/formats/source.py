@@ -201,6 +201,11 @@ class Source:
         return "+".join(parts)
 
     @property
+    def has_only_strings(self) -> bool:
+        """Whether its format cannot express a number or a boolean. Read it first."""
+        return self.form in ("env", "ini", "properties")
+
+    @property
     def may_be_cut(self) -> bool:
         """Whether it is a pipe in a format that is also valid without its end. Read it first."""
         if not self.is_stream or (self.is_document and self.form in ("json", "jsonl")):

@@ -52,20 +52,20 @@ def first_overlap(
     """
     if not entries:
         return None
-    children = {parent: key for key in entries for parent in _parents(key, prefix)}
+    children = {parent: key for key in entries for parent in parents(key, prefix)}
     names = [*entries, *children]
     end = max(f"{name}0" for name in names)  # "0" follows "/", so this includes the keys below.
     for item in client.range(start=min(names), end=end, keys_only=True):
         if item.key in entries or item.key.endswith("/"):
             continue
-        if parent := next((key for key in _parents(item.key, prefix) if key in entries), None):
+        if parent := next((key for key in parents(item.key, prefix) if key in entries), None):
             return item.key, parent
         if item.key in children and not _is_section(client, item.key):
             return item.key, children[item.key]
     return None
 
 
-def _parents(key: str, prefix: str) -> Iterator[str]:
+def parents(key: str, prefix: str) -> Iterator[str]:
     """Yield the parents of a key: ``app/a/b`` and ``app/a`` for ``app/a/b/c`` in ``app/``."""
     parent = key.rpartition("/")[0]
     while len(parent) > len(prefix):

@@ -11,17 +11,20 @@ from collections.abc import Callable, Iterator
 
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.history.past_states import OtherAuthors
-from kvorum.bulk.key_changes import KeyChange, Value, changes_between, is_equivalent
+from kvorum.bulk.key_changes import KeyChange, Value, is_equivalent
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, batches
+from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import get
+from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.util.reporting import Progress, ToolError
 
 _TABLES = """
 CREATE TABLE entries (key BLOB PRIMARY KEY, raw BLOB, type TEXT, line INTEGER);
 CREATE TABLE changes (
-    key TEXT, old_raw BLOB, old_type TEXT, new_raw BLOB, new_type TEXT, author TEXT
+    key TEXT, old_raw BLOB, old_type TEXT, new_raw BLOB, new_type TEXT, author TEXT,
+    ends_ttl INTEGER
 );
 """
 
@@ -58,24 +61,28 @@ class Preview:
         for batch in batches(enumerate(self._entries()), OPERATIONS_MAX):
             results = client.txn(then=[get(entry.key) for entry in batch.entries]).results
             stored = {item.key: item for result in results for item in result.items}
-            written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
             for item in stored.values():
                 self.revert_limits.add(item.key.encode(), item.lease)
-            self.rewritten += sum(
-                is_equivalent(stored.get(key), new) for key, new in written.items()
-            )
-            for change in accepted(changes_between(stored, written, is_equivalent)):
+            changes = []
+            for entry in batch.entries:
+                change = _change_of(entry, stored.get(entry.key))
+                if change.ends_ttl or not is_equivalent(change.old, change.new):
+                    changes.append(change)
+                elif not entry.is_delete:
+                    self.rewritten += 1
+            for change in accepted(changes):
                 author = "" if change.old is None else authors.of_value(stored[change.key])
-                row = (change.key, *_columns(change.old), *_columns(change.new), author)
-                self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?, ?)", row)
+                sides = (*_columns(change.old), *_columns(change.new))
+                row = (change.key, *sides, author, change.ends_ttl)
+                self._insert("INSERT INTO changes VALUES (?, ?, ?, ?, ?, ?, ?)", row)
             self._check_file()
             on_progress(batch.end)
 
     def __iter__(self) -> Iterator[KeyChange]:
         rows = self._database.execute("SELECT * FROM changes ORDER BY rowid")
-        for key, old_raw, old_type, new_raw, new_type, author in rows:
+        for key, old_raw, old_type, new_raw, new_type, author, ends_ttl in rows:
             old, new = _value(key, old_raw, old_type), _value(key, new_raw, new_type)
-            yield KeyChange(key, old, new, author)
+            yield KeyChange(key, old, new, author, bool(ends_ttl))
 
     def __bool__(self) -> bool:
         return any(True for _ in self)
@@ -96,6 +103,13 @@ class Preview:
     def _check_file(self) -> None:
         if self._failure:
             raise ToolError(f"a temporary file cannot be written ({self._failure}); set TMPDIR")
+
+
+def _change_of(entry: Entry, stored: KeyValue | None) -> KeyChange:
+    if entry.is_delete:
+        return KeyChange(entry.key, stored, None)
+    has_ttl = stored is not None and has_own_ttl(entry.key.encode(), stored.lease)
+    return KeyChange(entry.key, stored, entry, ends_ttl=has_ttl)
 
 
 def _columns(value: Value | None) -> tuple[bytes | None, str]:

@@ -51,6 +51,7 @@ from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, key, keys
+from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
@@ -125,7 +126,8 @@ class Plan(NamedTuple):
 class Reconciler:
     """Makes the keys of ``scope`` equal to ``wanted``, and records its writes in ``journal``.
 
-    A key is left alone if it has a lease, or is wanted with one. ``same`` compares two values.
+    A key is left alone if it has a lease, or is wanted with one. With ``ends_ttls``, a wanted key
+    that has its own TTL is written all the same. ``same`` compares two values.
     """
 
     def __init__(
@@ -136,6 +138,7 @@ class Reconciler:
         journal: Journal,
         *,
         same: Sameness = is_same,
+        ends_ttls: bool = False,
         warn: Callable[[str], None] = lambda _text: None,
     ) -> None:
         self._client = client
@@ -143,11 +146,14 @@ class Reconciler:
         self._wanted = {_exact_key(item): item for item in wanted}
         self._journal = journal
         self._same = same
+        self._ends_ttls = ends_ttls
         self._warn = warn
         self.revisions: list[int] = []
         """The revisions of its writes."""
         self.leased: list[str] = []
         """The keys that its last plan has left alone."""
+        self.blocked: list[KeyChange] = []
+        """Those of them that are wanted with another value."""
         self._written: list[Plan] = []
         self._overtaken_key: str | None = None  # It differed after the last batches.
         self._continued = 0
@@ -189,6 +195,11 @@ class Reconciler:
         pairs += [(None, wanted) for wanted in missing.values()]
         changes, leased = self._without_leased(pairs)
         self.leased = [change.key for change in leased]
+        self.blocked = [
+            change
+            for change in leased
+            if change.new is not None and not self._same(change.old, change.new)
+        ]
         revision = getattr(items, "revision", revision)
         return Plan(self.scope, revision, changes, leased, mod_revisions, first_keys)
 
@@ -211,7 +222,13 @@ class Reconciler:
         for old, new in pairs:
             items = [side for side in (old, new) if side is not None]
             name = items[0].key
-            if any(item.lease for item in items):
+            ends_ttl = (
+                self._ends_ttls
+                and old is not None
+                and new is not None
+                and has_own_ttl(name.encode(), old.lease)
+            )
+            if any(item.lease for item in items) and not ends_ttl:
                 leased.append(KeyChange(name, old, new))
             elif any(item.key_bytes for item in items):
                 raise StepRejected(
@@ -219,7 +236,7 @@ class Reconciler:
                     hint="Restore or delete it with etcdctl, and repeat this command.",
                 )
             else:
-                changes.append(KeyChange(name, old, new))
+                changes.append(KeyChange(name, old, new, ends_ttl=ends_ttl))
         by_key = attrgetter("key")
         return sorted(changes, key=by_key), sorted(leased, key=by_key)
 

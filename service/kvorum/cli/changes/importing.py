@@ -4,11 +4,16 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from kvorum.bulk.deploys.merging import MergeConflict
+from kvorum.bulk.deploys.conflicts import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
 from kvorum.bulk.settings_types.validating import load_type
-from kvorum.cli.changes.merges import conflict_failure, kept_lines, store_change_fields
+from kvorum.cli.changes.merges import (
+    blocked_failure,
+    conflict_failure,
+    kept_lines,
+    store_change_fields,
+)
 from kvorum.cli.changes.previews import (
     change_counts,
     change_fields,
@@ -21,7 +26,12 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.verdicts import check_deployed, check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
-from kvorum.cli.parsers.changes import ImportArguments, has_etcd_options, is_cluster_optional
+from kvorum.cli.parsers.changes import (
+    ImportArguments,
+    has_etcd_options,
+    is_cluster_optional,
+    replaces,
+)
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
@@ -96,7 +106,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
     options = ImportOptions(
         batch=arguments.batch,
         parallel=arguments.parallel,
-        replace=arguments.replace,
+        replace=replaces(arguments),
         merge=arguments.merge,
         dry_run=arguments.dry_run,
         again=arguments.again,
@@ -109,6 +119,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
     run = kind(arguments, console)
     run.reads_stream = source.is_transient
     connect = partial(_connect, arguments)
+    values = arguments.values if as_json else shows_values(arguments, console.stderr)
     with run.running(is_enabled=not options.dry_run):
         try:
             result = FileImport(
@@ -119,7 +130,8 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             hint = f"To keep their names, run: {command}"
             raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
         except MergeConflict as error:
-            raise conflict_failure(error, has_written=run.journal.may_have_changed) from error
+            has_written = run.journal.may_have_changed
+            raise conflict_failure(error, has_written=has_written, values=values) from error
         finally:
             reporter.finish()
         if not as_json:
@@ -127,6 +139,9 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
         _check_verdicts(result, source.folder, arguments, run)
+    if result.blocked:
+        console.flush()
+        raise blocked_failure(result.blocked, values=values)
     if result.failed:
         return Exit.FAILED
     return Exit.CONFLICT if arguments.exit_code and result.changes else Exit.DONE
@@ -137,7 +152,7 @@ def _print_undo(result: ImportResult, arguments: ImportArguments, run: MultiWrit
     console = run.console
     if run.as_json:
         console.say_lines(_json_lines(result, run.undo_fields(), arguments))
-    elif arguments.replace or console.stdout.isatty():
+    elif replaces(arguments) or console.stdout.isatty():
         console.say_lines(run.undo_lines())
     elif run.journal.writes > 1:
         console.flush()
@@ -209,7 +224,9 @@ def _json_lines(
     if result.replaced or any(undo.values()):
         fields |= undo
     if result.kept is not None:
-        fields["kept"] = [store_change_fields(change) for change in result.kept]
+        fields["kept"] = [
+            store_change_fields(each, values=arguments.values) for each in result.kept
+        ]
     if result.leased:
         fields["leased"] = result.leased
     if result.revert_limits:

@@ -66,7 +66,8 @@ def change_lines(changes: Iterable[KeyChange], *, values: bool) -> Iterator[str]
             first, *details = describe(change, values=values)
             verb = "deleted" if change.old is None else "changed"
             author = f"  ({verb} by {printable(change.author)})" if change.author else ""
-            lines[group] += [first + author, *details]
+            ttl = "  (ends its TTL)" if change.ends_ttl else ""
+            lines[group] += [first + ttl + author, *details]
     for group, sign in _SIGNS.items():
         yield from lines[group]
         if counts[group] > LISTED_MAX:
@@ -99,6 +100,19 @@ def describe(change: KeyChange, *, values: bool) -> list[str]:
         rest = counted(len(found) - DIFFERENCES_MAX, "more difference")
         lines.append(f"{ELLIPSIS} {rest}; --values -o json has both values")
     return [heading, *(f"    {line}" for line in lines)]
+
+
+def describe_sides(change: KeyChange) -> list[str]:
+    """Describe the stored value and the file's, and for long ones also where they differ."""
+    old, new = (None if side is None else _as_item(side) for side in (change.old, change.new))
+    names_types = old is not None and new is not None and old.content_type != new.content_type
+    lines = []
+    for place, side in (("store", old), ("file", new)):
+        text = "(missing)" if side is None else _start_of(value_text(side))
+        content_type = f" ({printable(side.content_type)})" if side and names_types else ""
+        lines.append(f"    in the {place}: {text}{content_type}")
+    _heading, *differences = describe(change, values=True)
+    return lines + differences
 
 
 def describe_unchanged(change: KeyChange, *, values: bool) -> str:
@@ -157,10 +171,15 @@ def change_fields(change: KeyChange, *, values: bool) -> dict[str, object]:
     fields: dict[str, object] = {"key": change.key, "change": change.kind}
     if change.author:
         fields["changedBy"] = change.author
-    if values:
-        for name, side in (("old", change.old), ("new", change.new)):
-            fields[name] = None if side is None else value_fields(_as_item(side))
-    return fields
+    if change.ends_ttl:
+        fields["endsTtl"] = True
+    return fields | side_fields(change) if values else fields
+
+
+def side_fields(change: KeyChange) -> dict[str, object]:
+    """Return the JSON fields with the two values of a change."""
+    sides = (("old", change.old), ("new", change.new))
+    return {name: None if side is None else value_fields(_as_item(side)) for name, side in sides}
 
 
 def _as_item(value: Value) -> KeyValue:

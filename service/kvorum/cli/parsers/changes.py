@@ -249,14 +249,15 @@ same command again: its position is saved in FILE.kvorum-import. It continues th
 skips what that has written, whatever other clients have done to those keys since.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
-others are deleted. Keys with a lease are left alone. This is one transaction if at most 511 keys
-differ, they fit in one request, and the prefix has at most 10,000 keys. If the file has an invalid
-line or no keys, nothing is changed. If its keys have the prefix already, as after `kvorum export
---prefix`, use --only instead of --prefix.
+others are deleted. A key of the file loses its TTL. Other keys with a TTL or a lease are left
+alone, and the exit code is 4 if the file has another value for one. This is one transaction if at
+most 511 keys differ, they fit in one request, and the prefix has at most 10,000 keys. If the file
+has an invalid line or no keys, nothing is changed. If its keys have the prefix already, as after
+`kvorum export --prefix`, use --only instead of --prefix.
 
-With --replace --merge, write only what the file has changed since the last deploy to the prefix.
-Keys that were changed only in the store are kept (!). If both have changed a key, nothing is
-written, and the exit code is 4.
+--merge is a --replace that writes only what the file has changed since the last deploy to the
+prefix, and the keys that have expired. Keys that were changed only in the store are kept (!). If
+both have changed a key, nothing is written, and the exit code is 4.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
 cluster or credentials, a plain --dry-run and one with --type only check the file.
@@ -273,7 +274,7 @@ examples:
   kvorum import settings.env --prefix app/
   kvorum import .env.example --expand --prefix app/
   kvorum import app.yaml --flatten          # db: {port: 5432} becomes db/port
-  kvorum import app.yaml --flatten --prefix app/ --replace --merge
+  kvorum import app.yaml --flatten --prefix app/ --merge
   kvorum import exported.jsonl --only app/ --replace
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only show the changes
@@ -417,7 +418,7 @@ class ImportArguments(MigrationArguments, ValuesArguments):
         "or delete the keys that already exist in kvorum",
     )
     merge = flag(
-        "--merge", "with --replace: keep what was changed in the store since the last deploy"
+        "--merge", "as --replace, but keep what was changed in the store since the last deploy"
     )
     document = optional(
         "--document N",
@@ -448,9 +449,14 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     )
 
 
+def replaces(arguments: ImportArguments) -> bool:
+    """Return whether an import has --replace, which --merge implies."""
+    return arguments.replace or arguments.merge
+
+
 def is_cluster_optional(arguments: ImportArguments) -> bool:
     """Return whether an import checks only its file if it cannot use a cluster."""
-    is_only_comparison = arguments.replace and not arguments.type
+    is_only_comparison = replaces(arguments) and not arguments.type
     return arguments.dry_run and not (arguments.etcd or arguments.exit_code or is_only_comparison)
 
 

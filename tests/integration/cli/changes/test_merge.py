@@ -1,4 +1,4 @@
-"""`kvorum import --replace --merge`, and what a plain --replace names, against a real node."""
+"""`kvorum import --merge`, and what a plain --replace names, against a real node."""
 
 import json
 import random
@@ -23,6 +23,7 @@ from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, Ran, Terminal, pasted
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
+from tests.support.wait import eventually
 
 type Values = dict[str, object]
 
@@ -37,12 +38,21 @@ class Team:
     file: Path
 
     def replace(self, values: Values, *options: str, code: int | None = 0) -> Ran:
-        self.file.write_text(json.dumps(values))
-        words = ("import", str(self.file), "--prefix", self.prefix, "--replace", *options)
-        return self.kvorum(*words, code=code)
+        return self.load("app.json", json.dumps(values), "--replace", *options, code=code)
 
     def merge(self, values: Values, *options: str, code: int | None = 0) -> Ran:
-        return self.replace(values, "--merge", *options, code=code)
+        return self.load("app.json", json.dumps(values), "--merge", *options, code=code)
+
+    def load(self, name: str, text: str, *options: str, code: int | None = 0) -> Ran:
+        file = self.file.with_name(name)
+        file.write_text(text)
+        return self.kvorum("import", str(file), "--prefix", self.prefix, *options, code=code)
+
+    def expire(self, *names: str) -> None:
+        """Override keys with a TTL, and wait for its end."""
+        for name in names:
+            self.client.put(self.prefix + name, "override", ttl_s=1)
+        eventually("the expiry", lambda: not self.stored.keys() & set(names))
 
     def edit(self, name: str, value: object, message: str = "") -> None:
         """Write a key by hand, or delete it if the value is None."""
@@ -190,15 +200,153 @@ def test_a_value_that_only_a_lease_holds_is_not_deployed(team: Team) -> None:
     team.merge({"a": 1, "b": 2})
 
 
+def test_a_key_that_has_expired_gets_the_files_value(team: Team) -> None:
+    team.merge({"same": 1, "changed": 1, "dropped": 1, "deleted": 1, "revoked": 1, "other": 1})
+    team.expire("same", "changed", "dropped")
+    team.client.put(f"{team.prefix}deleted", 2, ttl_s=600)
+    team.edit("deleted", None)
+    lease = team.client.leases.grant(600).id
+    team.client.put(f"{team.prefix}revoked", 2, lease=lease)
+    team.client.leases.revoke(lease)
+    file: Values = {"same": 1, "changed": 2, "deleted": 1, "revoked": 1, "other": 1}
+    result = team.merge(file, "-o", "json").json
+    assert team.stored == {"same": 1, "changed": 2, "other": 1}
+    assert [each["change"] for each in result["kept"]] == ["deleted", "deleted"]
+
+
+def test_a_prefix_whose_keys_have_all_expired_is_written_again(team: Team) -> None:
+    team.merge({"a": 1})
+    team.expire("a")
+    team.merge({"a": 1})
+    assert team.stored == {"a": 1}
+
+
+def test_an_expiry_that_the_history_has_lost_counts_as_a_delete(team: Team) -> None:
+    team.merge({"a": 1, "b": 1})
+    team.expire("a")
+    team.edit("b", 1)
+    team.kvorum("compact", "--keep", "1")
+    assert "a: kept, because it was deleted since\n" in team.merge({"a": 1, "b": 1}).out
+
+
+@pytest.mark.parametrize("file", [{"a": 1, "b": 1}, {"a": 2, "b": 1}, {"a": 1, "new": 1}])
+def test_a_prefix_that_was_deleted_is_a_conflict(team: Team, file: Values) -> None:
+    team.merge({"a": 1, "b": 1})
+    team.kvorum("del", "--prefix", team.prefix)
+    team.edit("extra", 1)
+    assert "omit --merge" in team.merge(file, code=Exit.CONFLICT).err
+    assert team.stored == {"extra": 1}
+    team.replace(file)
+    team.merge(file)
+
+
+@pytest.mark.parametrize(
+    ("by_hand", "of_file", "ttl_s"),
+    [("cache", "cache/a/b", None), ("cache/a/b", "cache", None), ("cache", "cache/a", 600)],
+)
+def test_a_name_that_would_be_a_key_and_a_folder_is_a_conflict(
+    team: Team, by_hand: str, of_file: str, ttl_s: int | None
+) -> None:
+    team.merge({"a": 1})
+    team.client.put(team.prefix + by_hand, 5, ttl_s=ttl_s)
+    file: Values = {"a": 2, of_file: 1}
+    assert f"the file has {team.prefix}{of_file}" in team.merge(file, code=Exit.CONFLICT).err
+    [conflict] = json.loads(team.merge(file, "-o", "json", code=Exit.CONFLICT).err)["conflicts"]
+    assert conflict["overlaps"] == team.prefix + of_file
+    assert team.stored == {"a": 1, by_hand: 5}
+
+
+def test_a_file_may_turn_its_own_key_into_a_folder(team: Team) -> None:
+    team.merge({"cache": 1, "job": 1})
+    lease = team.client.leases.grant(600).id
+    team.client.put(f"{team.prefix}job/{lease}", 0, lease=lease)
+    team.edit("cache-size", 1)
+    team.edit("job/", 1)
+    team.merge({"cache/size": 1, "job": 1})
+    assert team.stored["cache/size"] == 1
+
+
+def test_a_conflict_shows_both_values_only_on_request(team: Team) -> None:
+    team.merge({"a": 1, "b": 1, "c": 1})
+    team.edit("a", 987)
+    team.edit("b", None)
+    file: Values = {"a": "987", "b": 2, "c": 1}
+    for options in ((), ("-o", "json")):
+        assert "987" not in team.merge(file, *options, code=4).err.replace(team.prefix, "")
+    lines = [line.strip() for line in team.merge(file, "--values", code=4).err.splitlines()]
+    assert lines[2:4] == ["in the store: 987", 'in the file: "987"']
+    assert lines[5:7] == ["in the store: (missing)", "in the file: 2"]
+    first, _ = json.loads(team.merge(file, "--values", "-o", "json", code=4).err)["conflicts"]
+    assert (first["old"]["value"], first["new"]["value"]) == (987, "987")
+
+
+@pytest.mark.parametrize(
+    ("name", "options"),
+    [("a.env", ()), ("a.env", ("--raw",)), ("a.properties", ()), ("a.ini", ())],
+)
+def test_a_format_with_only_strings_equals_numbers_and_booleans(
+    team: Team, name: str, options: tuple[str, ...]
+) -> None:
+    heading, folder = ("[s]\n", "s/") if name == "a.ini" else ("", "")
+
+    def load(limit: str, *more: str, code: int = 0) -> None:
+        team.load(name, f"{heading}limit={limit}\nopen=false\n", *options, *more, code=code)
+
+    load("5", "--merge")
+    team.edit(f"{folder}limit", 50)
+    team.edit(f"{folder}open", False)
+    load("50.0", "--merge", code=Exit.CONFLICT)
+    load("50", "--merge")
+    load("50", "--replace", "--dry-run", "--exit-code")
+    load("50", "--replace")
+    assert team.stored == {f"{folder}limit": 50, f"{folder}open": False}
+    load("60", "--merge")
+    assert team.stored[f"{folder}limit"] in ("60", b"60")
+
+
+def test_kept_keys_do_not_count_as_imported(team: Team) -> None:
+    file: Values = {"changed": 1, "deleted": 1, "same": 1}
+    team.merge(file)
+    for name, value in (("changed", 2), ("deleted", None), ("added", 1)):
+        team.edit(name, value)
+    assert team.merge(file).lines[-1].startswith("imported 1 key ")
+    assert team.merge(file, "--dry-run", "-o", "json").json["imported"] == 1
+
+
+@pytest.mark.parametrize("value", [1, 2])
+def test_a_replacement_ends_the_ttl_of_a_key_that_it_names(team: Team, value: int) -> None:
+    team.client.put(f"{team.prefix}a", value, ttl_s=600)
+    team.client.put(f"{team.prefix}worker", 1, ttl_s=600)
+    for options in ((), ("--replace",)):
+        drift = team.load("a.json", '{"a": 1}', *options, "--dry-run", "--exit-code", code=4)
+        assert drift.lines[0] == f"~ {team.prefix}a  (ends its TTL)"
+    result = team.replace({"a": 1}, "-o", "json").json
+    assert (result["changes"][0]["endsTtl"], result["leased"]) == (True, [f"{team.prefix}worker"])
+    assert (team.stored, team.client.get(f"{team.prefix}a").lease) == ({"a": 1, "worker": 1}, "")
+    team.kvorum(*pasted(result["undo"]))
+    assert team.client.get(f"{team.prefix}a").lease
+
+
+def test_a_replacement_fails_if_a_granted_lease_holds_another_value(team: Team) -> None:
+    team.client.put(f"{team.prefix}a", 1, lease=team.client.leases.grant(600).id)
+    team.replace({"a": 1, "b": 1})
+    file: Values = {"a": 2, "b": 2}
+    team.replace(file, "--dry-run", code=Exit.CONFLICT)
+    ran = team.replace(file, "-o", "json", code=Exit.CONFLICT)
+    assert [each["key"] for each in json.loads(ran.err)["conflicts"]] == [f"{team.prefix}a"]
+    assert (ran.json["imported"], team.stored) == (1, {"a": 1, "b": 2})
+    assert f"! {team.prefix}a\n" in team.replace(file, "--dry-run", "--exit-code", code=4).err
+
+
 @pytest.mark.parametrize("other", [1, 2])
 def test_a_key_that_a_replacement_leaves_alone_does_not_count_as_deployed(
     team: Team, other: int
 ) -> None:
     team.merge({"a": 1})
-    team.client.put(f"{team.prefix}b", 1, ttl_s=600)
+    team.client.put(f"{team.prefix}b", 1, lease=team.client.leases.grant(600).id)
     file: Values = {"a": other, "b": 2}
-    team.replace(file)
-    team.edit("b", None)  # as when it expires
+    team.replace(file, code=Exit.CONFLICT)
+    team.edit("b", None)
     team.merge(file)
     assert team.stored == file
 
@@ -285,6 +433,12 @@ def test_a_type_validates_the_merged_keys(team: Team) -> None:
     assert team.stored == {"low": 2, "high": 3}
 
 
+def test_a_type_validates_the_value_that_replaces_one_with_a_ttl(team: Team) -> None:
+    options = ("--type", f"{__name__}:Bounds")
+    team.client.put(f"{team.prefix}high", 9, ttl_s=600)
+    assert "invalid" in team.replace({"low": 5, "high": 3}, *options, code=Exit.FAILED).err
+
+
 @pytest.mark.parametrize("options", [(), ("--replace",), ("--replace", "--merge")])
 def test_the_layout_of_json_is_no_change(team: Team, options: tuple[str, ...]) -> None:
     team.merge({"a": [1.5, {"b": "é é"}]})
@@ -303,8 +457,8 @@ def test_the_layout_of_json_is_no_change(team: Team, options: tuple[str, ...]) -
     team.kvorum(*words, code=Exit.CONFLICT)
 
 
-def test_merge_requires_replace(nobody: CommandLine) -> None:
-    assert "requires --replace" in nobody("import", "a.json", "--merge", code=Exit.USAGE).err
+def test_merge_requires_a_prefix(nobody: CommandLine) -> None:
+    assert "--merge deletes keys" in nobody("import", "a.json", "--merge", code=Exit.USAGE).err
 
 
 def test_the_base_has_the_permissions_of_its_prefix_and_authors_are_named(tmp_path: Path) -> None:
@@ -403,17 +557,22 @@ class Model:
         base = self.settled_base()
         if any(self.ttls[name] and file[name] not in (None, base[name]) for name in NAMES):
             return None
+        of_base = [name for name in NAMES if base[name] is not None]
+        if not any(self.stored[name] for name in of_base) and any(map(file.get, of_base)):
+            return None
         changed = [name for name in self.differing(file) if file[name] != base[name]]
         return changed if all(self.stored[name] == base[name] for name in changed) else None
 
     def differing(self, file: Values) -> list[str]:
         return [name for name in NAMES if file[name] != self.stored[name] and not self.ttls[name]]
 
+    def replaced(self, file: Values) -> list[str]:
+        return self.differing(file) + [name for name in NAMES if self.ttls[name] and file[name]]
+
     def finish(self, file: Values, written: list[str]) -> None:
-        base = self.settled_base()
-        left_alone = {name: base[name] for name in NAMES if self.ttls[name] and file[name]}
         self.stored |= {name: file[name] for name in written}
-        self.base, self.unfinished = file | left_alone, None
+        self.ttls |= dict.fromkeys(written, 0)
+        self.base, self.unfinished = dict(file), None
 
 
 def present(values: Values) -> Values:
@@ -462,7 +621,7 @@ def deploy(
     team: Team, model: Model, step: str, file: Values, chance: random.Random
 ) -> Changeset | None:
     """Run one kind of deploy on the node and the model. Describe its changeset if it finishes."""
-    written = model.differing(file) if step == "replace" else model.plan(file)
+    written = model.replaced(file) if step == "replace" else model.plan(file)
     if written is None:
         team.merge(present(file), code=Exit.CONFLICT)
     elif step == "take back" and written:

@@ -91,7 +91,7 @@ class TestReplace:
     def test_only_the_differences_are_written_at_one_revision(
         self, load: Load, client: Client, own: str
     ) -> None:
-        client.put(f"{own}leased", 1, ttl_s=600)
+        client.put(f"{own}leased", 2, lease=client.leases.grant(600).id)
         client.put(f"{own}session", 1, ttl_s=600)
         client.put(f"{own[:-1]}0", "a neighbour")
         load("same: 1\nchanged: 1\ngone: 1")
@@ -102,7 +102,7 @@ class TestReplace:
         assert f"leaving alone 2 keys with a lease, such as {own}leased" in previewed
         result = json.loads(load(text, "--replace", "-o", "json").out)
         assert (result["deleted"], result["revision"]) == (1, before.mod_revision + 1)
-        assert stored(client, own) == {"same": 1, "changed": 2, "new": 3, "leased": 1, "session": 1}
+        assert stored(client, own) == {"same": 1, "changed": 2, "new": 3, "leased": 2, "session": 1}
         assert result["leased"] == [f"{own}leased", f"{own}session"]
         assert client.get(f"{own}same").mod_revision == before.mod_revision
         assert client.get(f"{own}leased").lease
