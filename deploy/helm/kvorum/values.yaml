@@ -318,7 +318,8 @@ ingress:
   className: ""
   # -- Annotations for the Ingress. The commented examples are for ingress-nginx: watches send a
   # heartbeat every 15 seconds, and values can be up to 1.5 MiB. nginx retries some writes: see
-  # "Retries and Idempotency-Key" in docs/reference/rest.md.
+  # "Retries and Idempotency-Key" in docs/reference/rest.md. For keys above 2 KiB, set the
+  # controller's large-client-header-buffers to "4 128k".
   annotations: {}
     # nginx.ingress.kubernetes.io/proxy-buffering: "off"
     # nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
@@ -456,7 +457,8 @@ auth:
   # -- Applications by user name. Each has readWrite and read (key prefixes), locks, quota
   # (prefixes, each with its greatest size), retention (prefixes that keep their history, each with
   # age and bytes), and a credential: serviceAccount (NAMESPACE/NAME), subject (of auth.oidc.issuer)
-  # or existingSecret (with the key `password`). A Job applies them as root after every install and
+  # or existingSecret (with the key `password`). With `existing: true` and no credential, an entry
+  # only adds a role to another file's user. A Job applies them as root after every install and
   # upgrade. Removing the value removes them all; with Argo CD or `helm template`, set `{}` instead.
   # See docs/how-to/connect-an-application.md.
   applications: null

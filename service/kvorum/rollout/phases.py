@@ -40,7 +40,6 @@ _UNREACHED_S = 15.0
 """How long to wait for an unavailable cluster. An election takes a second or two."""
 
 _STEADY_S = 2.0
-_GUIDE = 'See "Secure a running release" in the chart\'s README'
 
 
 class NodeSet(Struct, frozen=True):
@@ -176,17 +175,16 @@ def lockout(running: Mapping[str, str], required: Collection[str]) -> str:
         return (
             "this release is open, and auth.enabled=true, the default, would lock out its clients. "
             "Nothing was changed. To keep it open, set auth.enabled=false. To secure it, first "
-            "upgrade with auth.stage=optional,auth.peers=optional. In both cases, add host names "
-            "that the chart does not know, such as a load balancer's, to config.ALLOWED_HOSTS. "
-            f"{_GUIDE}"
+            "upgrade with auth.stage=optional,auth.peers=optional. "
+            'See "Secure a running release" in the chart\'s README'
         )
     usual = "required" if running.get("PEER_TLS_CERT_FILE") else "off"
     peer_tls = running.get("PEER_TLS_MODE", "").strip().lower() or usual
     if "peer-tls" in required and peer_tls == "off":
         return (
-            "the running pods have no peer TLS, so tls.peers=required, the default, would "
-            "disconnect new pods from them. Nothing was changed. Upgrade with tls.peers=optional, "
-            "then with tls.peers=required"
+            "the running pods have no peer TLS, so requiring it would disconnect new pods from "
+            "them. Nothing was changed. Upgrade with tls.peers=optional, then with "
+            "tls.peers=required"
         )
     is_known = running.get("CLUSTER_SECRET_FILE") or peer_tls == "required"
     if "secret" in required and not is_known:

@@ -20,6 +20,7 @@ KINDS = {
     },
     "apps/v1": {"StatefulSet": "statefulsets"},
     "cert-manager.io/v1": {"Certificate": "certificates"},
+    "external-secrets.io/v1": {"ExternalSecret": "externalsecrets"},
     "batch/v1": {"CronJob": "cronjobs", "Job": "jobs"},
     "networking.k8s.io/v1": {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies"},
     "rbac.authorization.k8s.io/v1": {"Role": "roles", "RoleBinding": "rolebindings"},

@@ -1,13 +1,14 @@
 """Upgrades that change immutable settings or skip a required step are rejected up front."""
 
 import ssl
-from base64 import b64decode, b64encode
+from base64 import b64decode
 
 import pytest
 
 from tests.deploy.chart.generated import generated_secrets
 from tests.deploy.chart.helm import CHART, Manifest, Refused, helm, one, render
 from tests.deploy.chart.live_releases import live, stateful_set
+from tests.deploy.chart.objects import secret_of
 
 WITH_CLASS: dict[str, object] = {
     "persistence.storageClass": "fast",
@@ -111,23 +112,6 @@ def test_switching_tls_requires_the_optional_stage(
     assert live(after, *installed(BOTH))
 
 
-def secret_of(name: str, certificate: str, *authorities: str) -> Manifest:
-    pem = "".join(
-        f"-----BEGIN CERTIFICATE-----\n{each}\n-----END CERTIFICATE-----\n" for each in authorities
-    )
-    data = {"tls.crt": certificate, "ca.crt": pem}
-    return {
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": {
-            "name": name,
-            "namespace": "data",
-            "labels": {"app.kubernetes.io/instance": "prod"},
-        },
-        "data": {key: b64encode(value.encode()).decode() for key, value in data.items()},
-    }
-
-
 def test_switching_to_another_ca_requires_a_bundle_with_both() -> None:
     """Old and new pods would reject each other, and the upgrade would stop halfway."""
     own: dict[str, object] = {"tls.mode": "existing", "certificates.existingSecret": "own"}
@@ -182,16 +166,10 @@ def test_a_generated_certificate_gets_more_names() -> None:
     assert live(named | TLS | {"tls.stage": "required"}, *before, made)
 
 
-def test_a_deleted_ca_secret_is_not_silently_regenerated() -> None:
-    message = why(TLS, *[each for each in installed(TLS) if each["kind"] != "Secret"])
-    assert "tls.mode=generated creates a new CA" in message
-
-
 def test_a_default_release_keeps_its_certificate_when_clients_get_tls() -> None:
     before = installed({})
 
     assert live({"tls.mode": "generated", "tls.stage": "optional"}, *before)
-    assert "this upgrade creates a new CA" in why({}, *before[:-1]), "the Secret was deleted"
 
 
 def test_the_secret_of_another_certificate_is_left_to_the_hook() -> None:

@@ -10,6 +10,7 @@ from tests.deploy.chart.helm import (
     render,
 )
 from tests.deploy.chart.live_releases import differences, live, stateful_set
+from tests.deploy.chart.objects import claims
 
 
 def scaling(before: int, after: int) -> set[str]:
@@ -36,19 +37,6 @@ def test_scaling_restarts_no_pod_without_cluster_access(before: int, after: int)
     assert one(new, "ConfigMap", "prod-kvorum")["data"]["WAIT_FOR_ALL_NODES"] == "true"
     assert differences(old, new) == scaling(before, after)
     assert stateful_set(old)["spec"]["template"] == stateful_set(new)["spec"]["template"]
-
-
-def claims(count: int) -> list[Manifest]:
-    """Return the PVCs that a release of ``count`` nodes leaves behind."""
-    labels = {"app.kubernetes.io/instance": "prod"}
-    return [
-        {
-            "apiVersion": "v1",
-            "kind": "PersistentVolumeClaim",
-            "metadata": {"name": f"data-prod-kvorum-{n}", "namespace": "data", "labels": labels},
-        }
-        for n in range(count)
-    ]
 
 
 def test_an_install_over_retained_pvcs_needs_the_same_replica_count() -> None:

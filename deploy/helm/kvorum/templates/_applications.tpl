@@ -84,6 +84,10 @@ projected:
 {{- end -}}
 {{- end -}}
 {{- $subject := $application.subject | default "" -}}
+{{- if and $application.existing (or $application.serviceAccount $subject $application.existingSecret) -}}
+{{- $problems = append $problems (printf
+  "auth.applications.%s is an existing user, which keeps its credentials. Remove serviceAccount, subject and existingSecret" $name) -}}
+{{- end -}}
 {{- if contains "*" $subject -}}
 {{- $problems = append $problems (printf "auth.applications.%s.subject is not a pattern. Give the exact sub claim" $name) -}}
 {{- else if and $account (hasPrefix "system:serviceaccount:" $subject) -}}

@@ -83,7 +83,9 @@ keep running.
 {{- range $sets -}}
 {{- $claims := .volumeClaimTemplates -}}
 {{- if ne (empty $claims) (not $.Values.persistence.enabled) -}}
-{{- $problems = append $problems "persistence.enabled cannot be changed after installation. Install a new release from a backup" -}}
+{{- $problems = append $problems (printf
+  "persistence.enabled cannot be changed after installation. Set it to %t, or install a new release from a backup"
+  (not $.Values.persistence.enabled)) -}}
 {{- else if $claims -}}
 {{- $changes = concat $changes (include "kvorum.claimChanges" (list $.Values.persistence (first $claims)) | fromYamlArray) -}}
 {{- end -}}
@@ -116,17 +118,21 @@ cluster access, the pre-upgrade hook checks the step to peer TLS (service/kvorum
 */}}
 {{- define "kvorum.tlsSteps" -}}
 {{- $problems := list -}}
+{{- $peers := include "kvorum.hasOwnPeerCertificate" . | empty | ternary "tls.peers" "config.PEER_TLS_MODE" -}}
+{{- $public := empty .Values.tls.publicAuthority | ternary "" " and without tls.publicAuthority" -}}
 {{- $steps := dict
   "off" (cat
     "requiring TLS in one step would reject existing clients."
     "Upgrade with tls.stage=optional, switch the clients to https://, then upgrade with tls.stage=required")
   "required" (cat
     "disabling TLS in one step would reject existing clients."
-    "Upgrade with tls.stage=optional, switch the clients to http://, then upgrade with tls.mode=off")
-  "PEER_off" (cat
-    "the running pods have no peer TLS, so tls.peers=required, the default, would disconnect new pods from them."
-    "Upgrade with tls.peers=optional, then with tls.peers=required")
-  "PEER_required" "disabling peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=off"
+    "Upgrade with the previous tls.mode and tls.stage=optional, switch the clients to http://, then upgrade with tls.mode=off")
+  "PEER_off" (printf (cat
+    "the running pods have no peer TLS, so requiring it would disconnect new pods from them."
+    "Upgrade with %s=optional, then with %s=required") $peers $peers)
+  "PEER_required" (printf (cat
+    "disabling peer TLS in one step would disconnect new pods from old ones."
+    "Upgrade with %s=optional%s, then with %s=off") $peers $public $peers)
 -}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .) -}}
 {{- $live := .data | default dict -}}
@@ -154,15 +160,11 @@ pre-upgrade hook checks that (service/kvorum/rollout/phases.py).
 {{- $peers := include "kvorum.peerStage" $ -}}
 {{- $isOpen := not (hasKey $live "AUTH_SETUP_DIR") -}}
 {{- $file := get $live "CLUSTER_SECRET_FILE" -}}
-{{- $choice := cat
-  "To keep it open, set auth.enabled=false. To secure it, first upgrade with auth.stage=optional,auth.peers=optional."
-  "In both cases, add host names that the chart does not know, such as a load balancer's, to config.ALLOWED_HOSTS."
-  "See \"Secure a running release\" in the chart's README" -}}
 {{- if and $isOpen (eq $stage "required") -}}
-{{- $problems = append $problems (cat "this release is open, and auth.enabled=true, the default, would lock out its clients." $choice) -}}
-{{- else if and $isOpen (eq $stage "off") (not (hasKey $live "ALLOW_ANONYMOUS")) (ne (toString $.Values.auth.stage) "required") -}}
 {{- $problems = append $problems (cat
-  "this release is open, and --reuse-values cannot show whether you chose that. Use --reset-then-reuse-values." $choice) -}}
+  "this release is open, and auth.enabled=true, the default, would lock out its clients."
+  "To keep it open, set auth.enabled=false. To secure it, first upgrade with auth.stage=optional,auth.peers=optional."
+  "See \"Secure a running release\" in the chart's README") -}}
 {{- else if ne (include "kvorum.tlsModeOf" (list $live "PEER_")) "required" -}}
 {{- if and (eq $peers "required") (not $file) -}}
 {{- $problems = append $problems (cat
@@ -171,84 +173,9 @@ pre-upgrade hook checks that (service/kvorum/rollout/phases.py).
 {{- else if and (eq $peers "off") (eq $file (printf "%s/required" (include "kvorum.peersDirectory" $))) -}}
 {{- $problems = append $problems (cat
   "the running pods require the chart's peer secret, so they would reject new pods without it."
-  "First upgrade with auth.enabled=true,auth.peers=optional") -}}
+  "First upgrade with auth.enabled=true,auth.peers=optional, and without a CLUSTER_SECRET_FILE of your own") -}}
 {{- end -}}
 {{- end -}}
-{{- end -}}
-{{- toYaml $problems -}}
-{{- end -}}
-
-{{/* The name of the certificate Secret that the running pods mount, or empty. */}}
-{{- define "kvorum.liveCertificateSecret" -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "kvorum.fullname" .) -}}
-{{- range dig "spec" "template" "spec" "volumes" list $set -}}
-{{- if eq .name "tls" -}}{{- dig "secret" "secretName" "" . -}}{{- end -}}
-{{- end -}}
-{{- end -}}
-
-{{/* The CA certificates in a Secret's data, as a sorted list. */}}
-{{- define "kvorum.authoritiesOf" -}}
-{{- $pem := index . "ca.crt" | default "" | b64dec | nospace -}}
-{{- regexFindAll "BEGINCERTIFICATE-+[^-]+" $pem -1 | uniq | sortAlpha | toYaml -}}
-{{- end -}}
-
-{{/*
-The tls.mode that created a Secret, judging by its labels and annotations. Empty if a user created
-it.
-*/}}
-{{- define "kvorum.makerOf" -}}
-{{- if dig "metadata" "annotations" "cert-manager.io/certificate-name" "" . -}}cert-manager
-{{- else if eq "node" (dig "metadata" "labels" "app.kubernetes.io/component" "" .) -}}generated
-{{- end -}}
-{{- end -}}
-
-{{/*
-Reject a CA change while TLS is required: old and new pods would reject each other's certificates,
-and the pre-upgrade hook those of all pods. A template cannot check who signed a certificate, but a
-CA that the chart generated cannot have signed any other.
-*/}}
-{{- define "kvorum.authorityProblems" -}}
-{{- $problems := list -}}
-{{- $mode := include "kvorum.certificateSource" . -}}
-{{- $from := include "kvorum.liveCertificateSecret" . -}}
-{{- $to := include "kvorum.certificateSecret" . -}}
-{{- $next := lookup "v1" "Secret" .Release.Namespace $to -}}
-{{- $maker := include "kvorum.makerOf" $next -}}
-{{- /* The hook reports the Secret of any other Certificate, which must not be deleted. */ -}}
-{{- $certificate := dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next -}}
-{{- $isTaken := and (eq $mode "generated") (eq $certificate (include "kvorum.fullname" .)) -}}
-{{- $isNewCa := or $isTaken (and (eq $mode "generated") (not $next)) (and (eq $mode "cert-manager") (eq $maker "generated")) -}}
-{{- $live := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.fullname" .)) -}}
-{{- $settings := include "kvorum.configData" . | fromYaml -}}
-{{- $isRequired := false -}}
-{{- range $prefix := list "" "PEER_" -}}
-{{- $modes := list (include "kvorum.tlsModeOf" (list $live $prefix)) (include "kvorum.tlsModeOf" (list $settings $prefix)) -}}
-{{- $isRequired = or $isRequired (and (has "required" $modes) (not (has "off" $modes))) -}}
-{{- end -}}
-{{- if and $from $isRequired (not .Values.tls.publicAuthority) -}}
-{{- $old := dig "data" dict (lookup "v1" "Secret" .Release.Namespace $from) -}}
-{{- $new := dig "data" dict $next -}}
-{{- $known := include "kvorum.authoritiesOf" $old -}}
-{{- $wanted := include "kvorum.authoritiesOf" $new -}}
-{{- $way := "upgrade with tls.stage=optional,tls.peers=optional first and set them back to required afterwards (see docs/how-to/kubernetes.md)" -}}
-{{- if $isNewCa -}}
-{{- $problems = append $problems (printf (cat
-  "%s creates a new CA that the running pods do not trust, so old and new pods would reject each other."
-  "Keep the current tls.mode and the Secret %s, or %s")
-  (eq $mode (include "kvorum.tlsMode" .) | ternary (print "tls.mode=" $mode) "this upgrade") $from $way) -}}
-{{- else if and (ne $known "[]") (ne $wanted "[]") (ne $known $wanted) (ne (index $old "tls.crt") (index $new "tls.crt")) -}}
-{{- $problems = append $problems (printf (cat
-  "the Secret %s has a different certificate and ca.crt from %s, which the pods use now,"
-  "so old and new pods would reject each other."
-  "Put both CAs into ca.crt of both Secrets and wait until all pods have loaded it, or %s")
-  $to $from $way) -}}
-{{- end -}}
-{{- else if $isTaken -}}
-{{- $problems = append $problems (printf (cat
-  "the chart generates the Secret %s, but cert-manager already manages it."
-  "Delete it together with its Certificate, or cert-manager recreates it:"
-  "kubectl -n %s delete certificate/%s secret/%s")
-  $to .Release.Namespace $certificate $to) -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

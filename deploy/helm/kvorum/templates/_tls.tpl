@@ -10,11 +10,16 @@
 {{- .Values.tls.mode | default "off" -}}
 {{- end -}}
 
-{{/* tls.peers, or "off" if the values give the nodes a PEER_TLS_CERT_FILE of their own. */}}
-{{- define "kvorum.peerTls" -}}
+{{/* "true" if the values give the nodes a PEER_TLS_CERT_FILE of their own, otherwise empty. */}}
+{{- define "kvorum.hasOwnPeerCertificate" -}}
 {{- $isOwn := get (.Values.config | default dict) "PEER_TLS_CERT_FILE" -}}
 {{- range .Values.extraEnv }}{{ if eq .name "PEER_TLS_CERT_FILE" }}{{ $isOwn = true }}{{ end }}{{ end -}}
-{{- empty $isOwn | ternary (.Values.tls.peers | default "off") "off" -}}
+{{- if $isOwn }}true{{ end -}}
+{{- end -}}
+
+{{/* tls.peers, or "off" with such a file. YAML reads an unquoted off as false. */}}
+{{- define "kvorum.peerTls" -}}
+{{- include "kvorum.hasOwnPeerCertificate" . | empty | ternary (.Values.tls.peers | default "off") "off" -}}
 {{- end -}}
 
 {{/* Where the nodes' certificate comes from: generated, cert-manager or existing. Empty if they need none. */}}

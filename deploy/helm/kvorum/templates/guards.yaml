@@ -24,12 +24,12 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- if and .members (ne .members $pattern) }}
 {{- $problems = append $problems (printf (cat
   "clusterDomain would change the member addresses to %s from %s, and no node would start."
-  "To use another domain, install a new release from a backup")
-  $pattern .members) }}
+  "Set clusterDomain=%s. To use another domain, install a new release from a backup")
+  $pattern .members (regexReplaceAll "^([^.]+[.]){3}svc[.]|:8001$" .members "")) }}
 {{- end }}
 {{- end }}
 {{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authSteps"
-  "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.bootstrapProblems" }}
+  "kvorum.authorityProblems" "kvorum.pullSecretProblems" "kvorum.applicationProblems" "kvorum.bootstrapProblems" }}
 {{- $problems = concat $problems (include $found $ | fromYamlArray) }}
 {{- end }}
 

@@ -1,19 +1,7 @@
-{{- $args := list }}
+{{- $args := include "kvorum.secretsArguments" . | fromYamlArray }}
 {{- $names := list }}
-{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
-{{- $names = append $names (include "kvorum.usersSecret" .) }}
-{{- $args = concat $args (list "--users" (include "kvorum.usersSecret" .)) }}
-{{- end }}
-{{- if ne (include "kvorum.peerStage" .) "off" }}
-{{- $args = concat $args (list "--peers" (include "kvorum.peersSecret" .)) }}
-{{- end }}
-{{- if eq (include "kvorum.certificateSource" .) "generated" }}
-{{- $names = append $names (include "kvorum.certificateSecret" .) }}
-{{- $args = concat $args (list "--tls" (include "kvorum.certificateSecret" .)) }}
-{{- range concat (include "kvorum.certificateNames" . | fromYamlArray) (list "127.0.0.1" "::1") }}
-{{- $args = concat $args (list "--host" .) }}
-{{- end }}
-{{- end }}
+{{- if has "--users" $args }}{{ $names = append $names (include "kvorum.usersSecret" .) }}{{ end }}
+{{- if has "--tls" $args }}{{ $names = append $names (include "kvorum.certificateSecret" .) }}{{ end }}
 {{- /* Helm owns these Secrets if chart 0.14.0 or older installed the release. Helm 3 cannot roll back from a revision that lacks them. */}}
 {{- range $name := $names }}
 {{- $kept := lookup "v1" "Secret" $.Release.Namespace $name }}
@@ -102,10 +90,28 @@ spec:
 {{- $spec := print (include "kvorum.podBasics" .) (include "kvorum.placement" .) | fromYaml }}
 {{- $_ := set $spec "automountServiceAccountToken" true }}
 {{- /* Kubernetes gives the other pods the pull secrets of their account, unless they name some. */}}
-{{- with .Values.imagePullSecrets | default (include "kvorum.accountPullSecrets" . | fromYamlArray) }}
-{{- $_ := set $spec "imagePullSecrets" (uniq .) }}
+{{- with include "kvorum.pullSecrets" . | fromYamlArray }}
+{{- $_ := set $spec "imagePullSecrets" . }}
 {{- end }}
 {{- $spec = merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $name "containers" (list $container)) }}
 {{- include "kvorum.hookJob" (dict "root" . "name" "secrets" "component" "secrets"
   "hook" $events "weight" -10 "timeoutSeconds" 260 "backoffLimit" 3 "spec" $spec) }}
 {{- end }}
+
+{{/* The arguments of `kvorum rollout secrets` that name the Secrets, as a YAML list. Empty if the chart generates none. */}}
+{{- define "kvorum.secretsArguments" -}}
+{{- $args := list -}}
+{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) -}}
+{{- $args = concat $args (list "--users" (include "kvorum.usersSecret" .)) -}}
+{{- end -}}
+{{- if ne (include "kvorum.peerStage" .) "off" -}}
+{{- $args = concat $args (list "--peers" (include "kvorum.peersSecret" .)) -}}
+{{- end -}}
+{{- if eq (include "kvorum.certificateSource" .) "generated" -}}
+{{- $args = concat $args (list "--tls" (include "kvorum.certificateSecret" .)) -}}
+{{- range concat (include "kvorum.certificateNames" . | fromYamlArray) (list "127.0.0.1" "::1") -}}
+{{- $args = concat $args (list "--host" .) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $args -}}
+{{- end -}}
