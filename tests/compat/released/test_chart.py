@@ -12,7 +12,6 @@ from tests.deploy.chart.helm import (
     CHART,
     NAMESPACE,
     Manifest,
-    Refused,
     helm,
     manifests,
     one,
@@ -32,17 +31,17 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tree / "deploy" / "helm" / "kvorum"
 
 
-def render(chart: Path, values: Path, *more: str) -> dict[str, Manifest]:
+def render(chart: Path, values: Path) -> dict[str, Manifest]:
     """Render a chart. Hooks keep their released names only without a suffix."""
     options = [f"--namespace={NAMESPACE}", f"--values={values}", "--set=hookSuffix="]
-    text = helm("template", "prod", str(chart), *options, *more)
+    text = helm("template", "prod", str(chart), *options)
     return {f"{each['kind']}/{each['metadata']['name']}": each for each in manifests(text)}
 
 
 @pytest.mark.parametrize("name", ["even", "full", "single", "volume-backup"])
 def test_an_upgrade_finds_everything_where_it_was(released: Path, name: str) -> None:
     values = released / "ci" / f"{name}-values.yaml"
-    then, now = render(released, values), render(CHART, values, "--set=exposeWithoutTls=true")
+    then, now = render(released, values), render(CHART, values)
     own = {kind for kind, each in then.items() if each["metadata"]["namespace"] == NAMESPACE}
     assert own <= now.keys(), "what is in a namespace for monitoring may be recreated"
     for kind, manifest in then.items():
@@ -70,25 +69,9 @@ def running(released: Path, values: dict[str, object]) -> Manifest:
 
 
 @pytest.mark.parametrize("values", [{}, {"auth.enabled": False}, {"tls.mode": "generated"}])
-def test_a_release_gets_peer_tls_in_two_steps(
+def test_a_release_is_upgraded_in_one_step(
     released: Path, reusing: Path, values: dict[str, object]
 ) -> None:
-    settings = running(released, values)
-    with pytest.raises(Refused, match=r"Upgrade with tls\.peers=optional"):
-        live(values, settings)
-
-    for stage in ("optional", "required"):
-        step = values | {"tls.peers": stage}
-        reused, reset = (
-            one(live(step, settings, chart=chart), "ConfigMap", "prod-kvorum")
-            for chart in (reusing, CHART)
-        )
-        assert (reused, reset["data"]["PEER_TLS_MODE"]) == (reset, stage)
-        settings = reset
-
-
-def test_a_release_with_peer_tls_is_upgraded_in_one_step(released: Path, reusing: Path) -> None:
-    values: dict[str, object] = {"tls.mode": "generated", "tls.peers": "required"}
     settings = running(released, values)
     reused, reset = (live(values, settings, chart=chart) for chart in (reusing, CHART))
 

@@ -6,7 +6,6 @@ from functools import cache
 import yaml
 
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.mvcc.users.auth import MONITOR
 from tests.compat.released.kept import unpack_documents, unpack_program
 from tests.deploy.kind.real import cluster
 from tests.deploy.kind.real.cluster import STATE, create, get, kubectl, run_documented, wait_for
@@ -19,7 +18,6 @@ from tests.deploy.kind.real.release import (
     Shop,
     helm,
     helm_error,
-    kvorum,
     pod_uids,
     pods,
     secret_data,
@@ -101,19 +99,13 @@ def upgrade_secured(image):
 
 
 def upgrade_default(image):
-    """Upgrade a release with default values by the changelog's steps, which end with peer TLS."""
+    """Upgrade a release with default values."""
     _, shop = _install_last_release(image)
     secrets, old, first = secret_data(), _versions(), shop.writes()[-1]
-    _assert_stops(_PEER_STEPS, *OWN_VALUES)
-    log = _log_of_failing_offline_hook()
-    assert _PEER_STEPS in log, log
-    yield "an upgrade in one step stopped, also without cluster access"
-
-    yield from _enable_peer_tls(shop)
-    assert secret_data().items() > secrets.items(), "the credentials have changed"
+    helm(*_UPGRADE, *OWN_VALUES)
+    assert secret_data() == secrets, "the credentials have changed"
     assert not _versions() & old
     wait_for("the new format", lambda: wait_until_healthy()["store"]["formatLevel"] == NEWEST_LEVEL)
-    wait_for("the role for metrics", lambda: MONITOR in kvorum("user", "get", "prometheus"))
     assert not shop.is_served_anonymously()
     helm("test", "kvorum", TIMEOUT)
     start_s, end_s = shop.longest_pause(first)
@@ -121,6 +113,11 @@ def upgrade_default(image):
 
 
 def _enable_peer_tls(shop):
+    _assert_stops(_PEER_STEPS, *OWN_VALUES)
+    log = _log_of_failing_offline_hook()
+    assert _PEER_STEPS in log, log
+    yield "requiring peer TLS in one step stopped, also without cluster access"
+
     for stage, options in (("optional", ["--set=tls.peers=optional"]), ("required", [])):
         helm(*_UPGRADE, *OWN_VALUES, *options)
         wait_until_healthy()
@@ -130,8 +127,9 @@ def _enable_peer_tls(shop):
 
 
 def upgrade_open(image):
-    """Upgrade an open release, and keep it open. Then secure it as the README says."""
-    release, shop = _install_last_release(image, auth={"enabled": False})
+    """Upgrade an open release without TLS, and keep it open. Then secure it as the README says."""
+    release, shop = _install_last_release(image, auth={"enabled": False}, tls={"peers": "off"})
+    release.set(tls={})
     yield from _enable_peer_tls(shop)
     assert shop.is_served_anonymously()
 
