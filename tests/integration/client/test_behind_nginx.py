@@ -3,13 +3,15 @@
 import asyncio
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
+from urllib.parse import quote
 
+import httpx
 import pytest
 
 from kvorum.client import AsyncClient, PermissionDenied
-from tests.support.net.nginx import running_nginx
+from tests.support.net.nginx import HOST, nginx, running_nginx
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
 
@@ -65,6 +67,25 @@ async def test_each_call_gets_its_own_result(
         (key, each.revision, 1) for key, each in zip(keys, written, strict=True)
     ]
     assert (joined_requests(one_node) > before) == is_joined
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    with closing(NodeProcess(tmp_path)) as process:
+        yield process
+
+
+def test_the_manuals_configuration_passes_the_longest_keys(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    node.start(ALLOW_ANONYMOUS="true", ALLOWED_HOSTS=HOST)
+    key = "ü" * 2048
+    with nginx(node.environ["REST_ADDRESS"], tmp_path) as url:
+        local = url.replace(HOST, "127.0.0.1")
+        with httpx.Client(base_url=local, headers={"host": HOST}, verify=False) as proxy:
+            assert proxy.put(f"/key/{quote(key)}", json={"value": 1}).is_success
+            assert proxy.get(f"/key/{quote(key)}").json()["value"] == 1
+            assert proxy.get("/keys", params={"start": key, "end": "ý" * 2048}).is_success
 
 
 async def test_a_forwarded_anonymous_caller_is_denied_each_call(
