@@ -14,7 +14,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from kvorum.cli.declarations import duration_s
-from kvorum.cli.keys.txn import TxnSyntaxError, parse_txn
+from kvorum.cli.keys.txn_syntax import TxnSyntaxError, parse_txn
 from kvorum.cli.parsers.times import time_ms
 from kvorum.util.sizes import parse_duration_ms, parse_size, size_text
 

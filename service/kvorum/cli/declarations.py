@@ -175,7 +175,12 @@ def number(what: str, low: int = 1, high: int = 2**63 - 1) -> Callable[[str], in
 
 
 def may_have_star(text: str) -> str:
-    """Accept a ``*`` in a PREFIX that names an existing declaration. REST can create those."""
+    """Accept a ``*`` in a PREFIX that is only read, or that names an existing declaration."""
+    return text
+
+
+def prefix_to_read(text: str) -> str:
+    """Accept a PREFIX that is empty or has a ``*``. The command must then check that it matches."""
     return text
 
 

@@ -38,6 +38,7 @@ _EXIT_KINDS: dict[int, str] = {
     Exit.UNAVAILABLE: "unavailable",
     Exit.UNKNOWN: "unknown",
     Exit.REJECTED: "rejected",
+    Exit.INCOMPLETE: "incomplete",
     Exit.INTERRUPTED: "interrupted",
 }
 """The JSON ``kind`` of an error that does not come from the client, by exit code."""

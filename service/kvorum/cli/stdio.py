@@ -31,6 +31,8 @@ class Exit(IntEnum):
     """The write may or may not have been applied."""
     REJECTED = 7
     """The write was applied and stays, but an application rejects the resulting settings."""
+    INCOMPLETE = 8
+    """The transaction was applied, but the output lacks some of the keys that it has read."""
     INTERRUPTED = 130
 
 
@@ -40,6 +42,7 @@ exit codes:
   1  failed, in whole or in part      5  cluster unavailable; nothing was changed
   2  invalid usage                    6  outcome unknown; the write may have been applied
   3  key, lease or name not found     7  applied, but an application rejects its settings
+                                      8  applied, but a listing of `txn` is incomplete
                                     130  interrupted by Ctrl-C
 """
 

@@ -15,12 +15,12 @@ An exception's class does not show where it came from, so this module reads its 
 
 import signal
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from inspect import getargvalues
 from itertools import pairwise
 from traceback import walk_tb
-from types import CodeType, FrameType
+from types import CodeType, FrameType, TracebackType
 from typing import Any
 
 _SOCKET_TIMEOUTS = (
@@ -59,13 +59,19 @@ def raise_interruption(error: BaseException) -> None:
         cause = _wrapped_by(cause)
 
 
-@contextmanager
-def suppress_failures(*kinds: type[Exception]) -> Iterator[None]:
+class suppress_failures(suppress):  # noqa: N801 - it is used like its base
     """Suppress exceptions of these classes, except those of a signal handler or gevent timer."""
-    try:
-        yield
-    except kinds as error:
-        raise_interruption(error)
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> bool:
+        is_suppressed = super().__exit__(kind, error, trace)
+        if is_suppressed and error is not None:
+            raise_interruption(error)
+        return is_suppressed
 
 
 def returned_value(end: StopIteration) -> Any:

@@ -205,7 +205,7 @@ class TestIni:
         ("text", "line", "expected"),
         [
             ("[w]\ncount = 4   ; one for each core", 2, {"w/count": "4"}),
-            ("a = ; none\nb = x;y ; z\nc = it's ; it's", 1, {"a": "", "b": "x;y", "c": "it's"}),
+            ("a = ; none\nb = x;y\xa0; z\nc = it's ; it's", 1, {"a": "", "b": "x;y", "c": "it's"}),
             ("a =\n  1 ; one\n  2\nb = 'x ; y' ; z", 1, {"a": "\n1\n2", "b": "x ; y"}),
             ('a = 1\nb = 2\na = "3"\na = 1', 3, {"a": ["1", "3", "1"], "b": "2"}),
             ("hosts[] = a\nhosts[] = b\nports[] = 1", 2, {"hosts": ["a", "b"], "ports": ["1"]}),

@@ -137,9 +137,8 @@ def test_the_error_of_an_address_has_no_password(address: str) -> None:
 @pytest.mark.parametrize(
     "command",
     [
-        *("ls", "du", "retention set", "import a.json --only", "import a.json --prefix"),
-        *(f"{name} --prefix" for name in ("get", "ls", "del", "watch", "history", "export")),
-        "rollback --to 1 --prefix",
+        *("retention set", "import a.json --only", "import a.json --prefix"),
+        *("del --prefix", "rollback --to 1 --prefix"),
     ],
 )
 def test_a_prefix_is_not_a_pattern(

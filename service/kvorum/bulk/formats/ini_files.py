@@ -36,7 +36,7 @@ _NAME_WITH_COLON = re.compile(
 _QUOTED = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]+[;#].*)?""")
 _POSSIBLE_COMMENT = re.compile(r"""[ \t][;#]|^;|^#\s|^("[^"]*"|'[^']*')[;#]""")
 """PHP, Git and MySQL end a value here, but configparser and .NET do not."""
-_QUOTES_OR_COMMENT = re.compile(r"""("[^"]*"|(?<!\w)'[^']*')|(?<=[ \t]);.*""")
+_QUOTES_OR_COMMENT = re.compile(r"""("[^"]*"|(?<!\w)'[^']*')|(?<=[^\S\n]);.*""")
 _ESCAPE_IN_QUOTES = re.compile(r'"[^"]*?\\[\\"]')
 """PHP and Git decode these escapes, but .NET and Windows do not."""
 _OTHER_QUOTES = re.compile(r"(?:\"{3}|'{3}).|`[^`]*`\Z", re.DOTALL)

@@ -22,6 +22,7 @@ from kvorum.bulk.recovery.merging import Merge, exact_key
 from kvorum.bulk.selection import Scope
 from kvorum.cli.changes.previews import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.errors import as_failure
+from kvorum.cli.keys.starred_prefixes import check_starred, reject_starred
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.backups import BackupSelection
 from kvorum.cli.parsers.changes import EXPORT_FORMATS, Everything, ExportArguments, has_etcd_options
@@ -53,8 +54,7 @@ def run_export(arguments: ExportArguments, console: Console) -> int:
     if arguments.source is not None and (arguments.etcd or arguments.revision):
         raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")
     if arguments.etcd:
-        if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
-            raise InvalidOption("--prefix is empty; omit it to copy all keys")
+        _check_copied_prefix(arguments)
         return run_to_etcd(arguments.etcd, arguments, console)
     if arguments.once or arguments.replace or has_etcd_options(arguments):
         raise InvalidOption("--once, --replace and the --etcd-… options require --to-etcd")
@@ -102,6 +102,14 @@ def _marking_failure(file: str, console: Console) -> AbstractContextManager[None
     return marking_failure(write) if is_piped else nullcontext()
 
 
+def _check_copied_prefix(arguments: ExportArguments) -> None:
+    if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
+        raise InvalidOption("--prefix is empty; omit it to copy all keys")
+    if "*" in arguments.prefix and not arguments.replace:  # --replace rejects every *.
+        with connect(arguments.connection, options_of(arguments.connection)) as client:
+            check_starred(client, arguments.prefix)
+
+
 def _check_comparison(arguments: ExportArguments, form: str) -> None:
     if arguments.source is None and arguments.changes:
         raise InvalidOption("--changes requires --from")
@@ -125,8 +133,10 @@ def _export_backup(
     else:
         scope = Scope(arguments.prefix, is_prefix=True)
         with connect(arguments.connection, options_of(arguments.connection)) as client:
-            client.count(prefix=arguments.prefix)  # Fail now, and not after loading the source.
+            stored = client.count(prefix=arguments.prefix)  # It fails before the source is loaded.
             keys = keys_of(selection, arguments.prefix, console, as_json=as_json)
+            if not stored and next(iter(keys), None) is None:
+                reject_starred(arguments.prefix)
             cluster = cluster_side(client, scope, export.reporter, _page_timeout_s(arguments))
         merge = Merge(source_side(keys, scope), cluster)
         source_notes = []
@@ -166,6 +176,8 @@ def _export_changes(
 def _export(
     export: FileExport, listing: Listing, arguments: ExportArguments, console: Console
 ) -> int:
+    if not listing.total:
+        reject_starred(export.prefix)
     revision = export.run(listing, partial(_write, export, arguments.file, console))
     _print_result(export, revision, arguments, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE

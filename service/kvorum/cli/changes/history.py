@@ -20,6 +20,7 @@ from kvorum.bulk.key_changes import KINDS
 from kvorum.bulk.selection import Scope, Selection, Span
 from kvorum.cli.changes.previews import change_fields, describe, describe_unchanged, shows_values
 from kvorum.cli.keys.commands import own_ranges, prefix_hint
+from kvorum.cli.keys.starred_prefixes import check_starred
 from kvorum.cli.output import columns, counted, json_block_from_list, printable, shortened
 from kvorum.cli.parsers.changes import HistoryArguments
 from kvorum.cli.parsers.common import CommandArguments
@@ -126,6 +127,7 @@ class _SearchProgress(ExitStack):
 @with_client
 def run_history(client: ToolClient, arguments: HistoryArguments, console: Console) -> None:
     scope, filters = _scope_of(arguments), _filters_of(arguments)
+    check_starred(client, arguments.prefix, reads_history=True)
     is_parsed = arguments.output == "json" and not console.stderr.isatty()
     with _SearchProgress(console, is_shown=not is_parsed) as searching:
         history = ChangeHistory(client, scope, time.time, filters, searching.on_page)

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from kvorum.bulk.caller import AFTER_ALL, end_of_prefix, readable_spans
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.encodings import StoredEncodings
+from kvorum.cli.keys.starred_prefixes import check_starred
 from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
 from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.output import (
@@ -287,6 +288,7 @@ def _get_range(client: ToolClient, arguments: GetArguments, console: Console) ->
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
         raise InvalidOption("-o raw requires a single KEY")
+    check_starred(client, arguments.prefix, revision=arguments.revision, stale=arguments.stale)
     items = client.range(
         prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
     )
@@ -325,6 +327,13 @@ def run_ls(client: ToolClient, arguments: ListArguments, console: Console) -> No
     prefix = _listed_prefix(arguments)
     if prefix is not None and (arguments.start, arguments.end) != (None, None):
         raise InvalidOption("give either a PREFIX or --start and --end, not both")
+    check_starred(
+        client,
+        prefix,
+        revision=arguments.revision,
+        stale=arguments.stale,
+        has_range=not arguments.folders,
+    )
     if arguments.folders:
         show_level(client, arguments, console)
         return
@@ -424,7 +433,9 @@ def run_watch(client: ToolClient, arguments: WatchArguments, console: Console) -
     if sum(choice is not None for choice in choices) != 1:
         raise InvalidOption("give exactly one of: KEY, --prefix, or --start and --end")
     with graceful_termination():
-        if arguments.from_revision is None:
+        is_resumed = arguments.from_revision is not None
+        check_starred(client, arguments.prefix, has_range=True, reads_history=is_resumed)
+        if not is_resumed:
             _reject_pattern(client, arguments)
         for revision, event in islice(_events(client, arguments), arguments.changes):
             _show(revision, event, arguments, console)

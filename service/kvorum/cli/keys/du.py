@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from kvorum.bulk.caller import end_of_prefix
 from kvorum.cli.keys.commands import own_ranges
+from kvorum.cli.keys.starred_prefixes import check_starred
 from kvorum.cli.output import columns, point_text, printable, printable_key
 from kvorum.cli.parsers.keys import DuArguments
 from kvorum.cli.session import with_client
@@ -38,6 +39,9 @@ class _Usage(Struct):
 
 @with_client
 def run_du(client: ToolClient, arguments: DuArguments, console: Console) -> None:
+    check_starred(
+        client, arguments.prefix, stale=arguments.stale, reads_history=not arguments.stale
+    )
     try:
         usage = _measure(client, arguments, prefix=arguments.prefix)
     except PermissionDenied as denied:

@@ -3,6 +3,7 @@
 from msgspec import to_builtins
 
 from kvorum.cli.errors import CommandFailed
+from kvorum.cli.keys.starred_prefixes import reject_starred
 from kvorum.cli.output import Result, columns, json_line, printable
 from kvorum.cli.parsers.leases import ListLocksArguments, ReleaseLockArguments
 from kvorum.cli.session import with_client
@@ -15,7 +16,9 @@ _HEADINGS = ("NAME", "KIND", "TOKEN", "LEASE", "WAITING", "HOLDER")
 
 @with_client
 def run_list(client: ToolClient, arguments: ListLocksArguments, console: Console) -> None:
-    queues = client.holders.list(arguments.prefix)
+    queues = list(client.holders.list(arguments.prefix))
+    if not queues:
+        reject_starred(arguments.prefix)
     match arguments.output:
         case "json":
             for queue in queues:

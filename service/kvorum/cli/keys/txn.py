@@ -1,330 +1,39 @@
-"""The `kvorum txn` command and the parser for its line-based syntax."""
+"""The `kvorum txn` command."""
 
-import json
-import re
-from argparse import ArgumentTypeError
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from io import StringIO
-from pathlib import Path
 from typing import Any
 
 import msgspec
-from msgspec import Raw
 
 from kvorum.bulk.formats.entries import Unreadable
-from kvorum.cli.declarations import duration_s
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.encodings import StoredEncodings
-from kvorum.cli.keys.values import Value, json_or_string, read_file, read_stdin, text_of
+from kvorum.cli.keys.starred_prefixes import check_starred
+from kvorum.cli.keys.txn_syntax import (
+    TXN_BYTES_MAX,
+    Encode,
+    Fields,
+    TxnSyntaxError,
+    delete_problem,
+    parse_txn,
+)
+from kvorum.cli.keys.values import read_file, read_stdin, text_of
 from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.keys import TxnArguments
 from kvorum.cli.session import note_replay, with_client
-from kvorum.cli.shell_commands import pattern_problem, prefix_problem
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError
-from kvorum.client.model import JSON_TYPE, OpResult, TxnResult
+from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Write, delete_range
-from kvorum.util.reporting import InvalidOption, ToolError
-from kvorum.util.saved_text import STANDARD_INPUT, with_home
-from kvorum.util.text import json_text
+from kvorum.util.reporting import InvalidOption
+from kvorum.util.saved_text import STANDARD_INPUT
 lazy from kvorum.bulk.formats.json_files import check_document
 
-# --- Line-based syntax -----------------------------------------------------------------------
-#
-# The parser converts the syntax described in `kvorum txn --help` to the body of `POST /txn`. A key
-# or ID is a word without spaces, or a JSON string. A value is the rest of the line: JSON if it is
-# valid, otherwise a string. JSON followed by more text, and a compared string followed by a comment
-# or another condition, are rejected, because they would silently become one string. So are other
-# quotes that seem to be meant as delimiters. No error quotes a line, which may hold a secret.
-
-type Fields = dict[str, Any]
-type Encode = Callable[[str, Value], Value]
-"""Returns a value in the encoding of a key."""
-
-TXN_BYTES_MAX = 16 << 20
-"""The longest transaction, including its files. A node accepts at most 15 MiB."""
-_STATEMENTS_MAX = 3 * 512
-"""A node accepts 512 comparisons, and 512 operations in each branch."""
-
-_TARGETS = {
-    "value": "value",
-    "version": "version",
-    "create-revision": "createRevision",
-    "mod-revision": "modRevision",
-    "lease": "lease",
-}
-_LIVES: dict[str, Callable[[str], object]] = {"ttl": duration_s, "lease": str}
-"""The options of `put`, with their parsers."""
-_OPERATORS = ("=", "!=", "<", ">")
-_A_WORD = r'("(?:[^"\\]|\\.)*+"|\S+)'
-_WORD = re.compile(rf"\s*{_A_WORD}\s*")
-_LAST_OPTION = re.compile(rf"(?:^|\s)--(ttl|lease)(?:(?:\s+|=){_A_WORD})?$")
-_NOTE = r"\s\#"
-_CONDITION = (
-    rf"\sand\s+(?:(?:{'|'.join(_TARGETS)})\s+)?{_A_WORD}\s+(?:(?:!=|[=<>])\s|exists$|missing$)"
-)
-_MORE_THAN_TEXT = re.compile(f"{_NOTE}|{_CONDITION}")
-_QUOTES = tuple("\"'`\u2018\u2019\u201c\u201d\u201e")
-"""The quotes of JSON and shells, and those that word processors substitute for them."""
-_QUOTE_IT = 'write it as one, such as "a b"'
-
-
-class TxnSyntaxError(ValueError):
-    """A syntax error in a transaction. The message has the line number."""
-
-
-class _Line:
-    """A tokenizer for one line. ``rest`` is the text not yet consumed."""
-
-    def __init__(self, text: str) -> None:
-        self.rest = text.strip()
-
-    def word(self, what: str) -> str:
-        """Consume the next word or JSON string. ``what`` names it in the error if it is missing."""
-        found = _WORD.match(self.rest)
-        if found is None:
-            raise ValueError(f"{what} is missing")
-        self.rest = self.rest[found.end() :]
-        word = found[1]
-        if word.startswith('"'):
-            return msgspec.json.decode(word, type=str)
-        if word.startswith(_QUOTES) or word.endswith(_QUOTES):
-            raise ValueError(f"{what} has quotes, but is not a JSON string; {_QUOTE_IT}")
-        return word
-
-    def options(self, **known: Callable[[str], Any]) -> Fields:
-        """Consume the line's leading ``--name value`` options, and return their parsed values.
-
-        ``known`` maps option names to parsers. An option whose parser is ``bool`` takes no value.
-        """
-        found: Fields = {}
-        while self.rest.startswith("--"):
-            name = self.word("an option").removeprefix("--")
-            if name not in known:
-                allowed = ", ".join(f"--{option}" for option in known)
-                raise ValueError(f"unknown option --{name}; allowed here: {allowed or 'none'}")
-            _set(found, name, known[name] is bool or known[name](self.word(f"--{name}")))
-        return found
-
-    def options_at_end(self, found: Fields, **known: Callable[[str], object]) -> None:
-        """Add the options that follow the value, unless they are part of a valid JSON value."""
-        while not _is_json(self.rest) and (option := _LAST_OPTION.search(self.rest)):
-            self.rest = self.rest[: option.start()].rstrip()
-            name = option[1]
-            _set(found, name, known[name](_Line(option[2] or "").word(f"--{name}")))
-
-    def value(self) -> Value:
-        """Consume the rest of the line as a value."""
-        if not self.rest:
-            raise ValueError("the value is missing")
-        if _starts_with_json(self.rest):
-            raise ValueError(
-                "unexpected text after the value; quote a value with spaces as a JSON string"
-            )
-        text, self.rest = self.rest, ""
-        if _has_stray_quotes(text):
-            raise ValueError(f"the value has quotes, but is not a JSON string; {_QUOTE_IT}")
-        return json_or_string(text, "write it as a JSON string")
-
-    def end(self) -> None:
-        if self.rest:
-            raise ValueError("unexpected text at the end of the line")
-
-
-def _set(options: Fields, name: str, value: object) -> None:
-    if name in options or value == "":
-        raise ValueError(f"--{name} must be given once, and must not be empty")
-    options[name] = value
-
-
-def _is_json(text: str) -> bool:
-    with suppress(ValueError):
-        return bool(json_text(text))
-    return False
-
-
-def _has_stray_quotes(value: str) -> bool:
-    """Return whether a value that is not JSON starts with a quote, or leaves a double quote open.
-
-    A single quote elsewhere is usually an apostrophe.
-    """
-    is_unclosed = value.replace('\\"', "").count('"') % 2 == 1
-    return (value.startswith(_QUOTES) or is_unclosed) and not _is_json(value)
-
-
-def _starts_with_json(text: str) -> bool:
-    """Return whether ``text`` starts with a JSON value followed by whitespace.
-
-    This holds for ``5 and b = 9``, but not for ``2026-01-01 10:00``.
-    """
-    with suppress(ValueError, RecursionError):
-        _, end = json.JSONDecoder().raw_decode(text)
-        json_text(text[:end])  # rejects NaN
-        return text[end : end + 1].isspace()
-    return False
-
-
-def parse_txn(text: str, encode: Encode = lambda _key, value: value) -> Fields:
-    """Parse the line-based syntax into a `POST /txn` body. Raises :class:`TxnSyntaxError`."""
-    txn: Fields = {"compare": [], "then": [], "else": []}
-    branch = "then"
-    for number, written in enumerate(StringIO(text, newline=None), 1):
-        line = _Line(written)
-        if not line.rest or line.rest.startswith("#"):
-            continue
-        try:
-            branch = _read(line, txn, branch)
-            line.end()
-            if sum(map(len, txn.values())) > _STATEMENTS_MAX:
-                raise ValueError(f"it exceeds the limit of {_STATEMENTS_MAX:,} statements")  # noqa: TRY301
-        except (ValueError, ArgumentTypeError, msgspec.DecodeError) as error:
-            raise TxnSyntaxError(f"line {number}: {error}") from error
-    if not txn["compare"] and not txn["then"]:
-        raise TxnSyntaxError("the transaction is empty; see `kvorum txn --help` for the syntax")
-    if txn["else"] and not txn["compare"]:
-        raise TxnSyntaxError("`else` without an `if`")
-    puts = (step["put"] for step in (*txn["then"], *txn["else"]) if "put" in step)
-    _resolve_values([*txn["compare"], *puts], encode)
-    return txn
-
-
-def _resolve_values(statements: Sequence[Fields], encode: Encode) -> None:
-    """Replace each file with its bytes, and each value with the fields of `POST /txn`."""
-    bytes_left = TXN_BYTES_MAX
-    for fields in statements:
-        given = fields["value"]
-        if isinstance(given, Path):
-            del fields["value"]
-            fields["valueBase64"] = raw = read_file(given, TXN_BYTES_MAX)
-            bytes_left -= len(raw)
-            if not raw.strip():
-                raise TxnSyntaxError(f'{printable(str(given))} is blank; for no text, write ""')
-            if bytes_left < 0:
-                raise TxnSyntaxError(f"its files exceed the limit of {TXN_BYTES_MAX >> 20} MiB")
-        elif isinstance(given, Value):
-            value = encode(fields["key"], given)
-            if value.content_type == JSON_TYPE:
-                fields["value"] = Raw(value.raw)
-                continue
-            del fields["value"]
-            fields["valueBase64"] = value.raw
-            if "target" not in fields:
-                fields["contentType"] = value.content_type
-
-
-def _read(line: _Line, txn: Fields, branch: str) -> str:
-    """Parse one line into ``txn``, and return the branch ("then" or "else") for the next line."""
-    match line.word("a word"):
-        case "if" | "and" if not txn["then"] and branch == "then":
-            txn["compare"].append(_compare(line))
-        case "if" | "and":
-            raise ValueError("conditions must come before operations")
-        case "then" if branch == "then" and not txn["then"]:
-            pass
-        case "else" if branch == "then":
-            return "else"
-        case "put":
-            txn[branch].append({"put": _put(line)})
-        case "delete":
-            txn[branch].append({"delete": _delete(line)})
-        case "get":
-            txn[branch].append({"get": _get(line)})
-        case _:
-            raise ValueError("expected if, then, else, put, delete or get, in that order")
-    return branch
-
-
-def _compare(line: _Line) -> Fields:
-    first = line.word("a condition")
-    if first in _TARGETS and not _is_condition(line.rest):
-        return _comparison(line, line.word("the key"), _TARGETS[first])
-    if line.rest in ("exists", "missing"):
-        exists = line.word("") == "exists"
-        return {"key": first, "target": "exists", "op": "=", "value": exists}
-    return _comparison(line, first, "value")
-
-
-def _is_condition(rest: str) -> bool:
-    """Return whether ``rest`` is "exists" or "missing", or starts with a comparison operator.
-
-    If so, the preceding word is a key: `if version = 3` compares the key "version".
-    """
-    return rest in ("exists", "missing") or (rest.split() or [""])[0] in _OPERATORS
-
-
-def _comparison(line: _Line, key: str, target: str) -> Fields:
-    operator = line.word("=, !=, < or >")
-    if operator not in _OPERATORS:
-        raise ValueError("expected =, !=, < or > after the key")
-    value: object
-    match target:
-        case "value":
-            value = _compared(line)
-        case "lease":
-            value = line.word("the lease ID")
-        case _:
-            value = _whole(line.word("a number"))
-    return {"key": key, "target": target, "op": operator, "value": value}
-
-
-def _compared(line: _Line) -> Value:
-    value = line.value()
-    if value.text and _MORE_THAN_TEXT.search(value.text):
-        raise ValueError(
-            "unexpected text after the value; put each condition and comment on its own line, or "
-            "quote the value as a JSON string"
-        )
-    return value
-
-
-def _put(line: _Line) -> Fields:
-    """Parse a `put` statement. Its options may precede the key or follow the value."""
-    options = line.options(**_LIVES)
-    key = line.word("the key")
-    line.options_at_end(options, **_LIVES)
-    put: Fields = {"key": key}
-    if line.rest.startswith("--file "):
-        put["value"] = Path(line.options(file=with_home)["file"])
-    else:
-        put["value"] = line.value()
-    if "ttl" in options:
-        put["ttlSeconds"] = options["ttl"]
-    return put | ({"lease": options["lease"]} if "lease" in options else {})
-
-
-def _delete(line: _Line) -> Fields:
-    options = line.options(prefix=bool, all=bool)
-    selector = options if "all" in options else _selector(line, options)
-    if options.keys() == {"prefix", "all"}:
-        raise ValueError("--all cannot be combined with --prefix")
-    if problem := prefix_problem(selector.get("prefix", "")):
-        raise ValueError(problem)
-    return selector
-
-
-def _get(line: _Line) -> Fields:
-    """Parse a `get` statement. Its options may precede the key, and --limit may follow it."""
-    options = line.options(prefix=bool, limit=_whole)
-    selector = _selector(line, options)
-    for name, value in line.options(limit=_whole).items():
-        _set(options, name, value)
-    return selector | ({"limit": options["limit"]} if "limit" in options else {})
-
-
-def _selector(line: _Line, options: Fields) -> Fields:
-    return {"prefix" if options.get("prefix") else "key": line.word("the key")}
-
-
-def _whole(text: str) -> int:
-    if not (text.isascii() and text.isdigit()):
-        raise ValueError("expected a non-negative integer")
-    return int(text)
-
-
-# --- The command -----------------------------------------------------------------------------
+LISTED_KEYS_MAX = 10_000
+"""A node rejects a branch if the limits of its gets add up to more."""
 
 
 class _Wire(msgspec.Struct, forbid_unknown_fields=True):
@@ -340,11 +49,14 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
+    for operation in (*then, *otherwise):
+        if isinstance(operation, Get) and isinstance(read := operation.fields.get("prefix"), str):
+            check_starred(client, read)
     changeset = client.changeset(arguments.message)  # It has no number if no key changes.
     done = client.txn(
         when=when,
-        then=then,
-        otherwise=otherwise,
+        then=_with_shared_limits(then),
+        otherwise=_with_shared_limits(otherwise),
         request_id=arguments.request_id,
         changeset=changeset,
     )
@@ -356,7 +68,9 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
     check_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=changeset.number)
     if missing:
-        raise ToolError(missing)
+        ran = "then" if done.succeeded else "else"
+        hint = f"Its `{ran}` branch has run, so do not repeat it. List the keys with `kvorum ls`."
+        raise CommandFailed(Exit.INCOMPLETE, missing, hint=hint, succeeded=done.succeeded)
     return Exit.DONE if done.succeeded else Exit.CONFLICT
 
 
@@ -393,23 +107,37 @@ def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Ope
     return [_BUILDERS[kind](inner) for fields in given for kind, inner in fields.items()]
 
 
-def _checked_get(fields: Mapping[str, object]) -> Get:
-    prefix = msgspec.json.decode(msgspec.json.encode(fields.get("prefix")))
-    if isinstance(prefix, str) and "*" in prefix:
-        raise InvalidOption(f"invalid transaction: {pattern_problem(prefix)}")
-    return Get(fields)
+def _plain(fields: Mapping[str, object]) -> Fields:
+    """Decode the fields that the JSON syntax leaves encoded."""
+    return msgspec.json.decode(msgspec.json.encode(fields), type=dict[str, Any])
+
+
+def _with_shared_limits(branch: Sequence[Operation]) -> list[Operation]:
+    """Give each listing without a limit an equal share of what the other gets leave to list."""
+    gets = [operation.fields for operation in branch if isinstance(operation, Get)]
+    limits = [1 if "key" in get else get.get("limit") for get in gets]
+    taken = sum(limit for limit in limits if isinstance(limit, int))  # The node rejects others.
+    share = max(1, (LISTED_KEYS_MAX - taken) // max(1, limits.count(None)))
+    return [
+        Get({**operation.fields, "limit": share}) if _is_unlimited(operation) else operation
+        for operation in branch
+    ]
+
+
+def _is_unlimited(operation: Operation) -> bool:
+    return isinstance(operation, Get) and operation.fields.keys().isdisjoint(("key", "limit"))
 
 
 def _checked_delete(fields: Mapping[str, object]) -> Delete:
     """Build a delete, which is checked here because not every release of a node checks it."""
-    plain = msgspec.json.decode(msgspec.json.encode(fields))
+    plain = _plain(fields)
     for name in ("prefix", "start", "end"):
         if plain.get(name) == "":
             raise InvalidOption(
                 f"invalid transaction: the {name} of a delete is empty. To delete every key, "
                 'write `delete --all`, or "all": true in JSON'
             )
-    if isinstance(prefix := plain.get("prefix"), str) and (problem := prefix_problem(prefix)):
+    if isinstance(prefix := plain.get("prefix"), str) and (problem := delete_problem(prefix)):
         raise InvalidOption(f"invalid transaction: {problem}")
     if plain.get("all") is True and plain.keys() <= {"all", "limit"}:
         del plain["all"]
@@ -420,7 +148,7 @@ def _checked_delete(fields: Mapping[str, object]) -> Delete:
 _BUILDERS: Mapping[str, Callable[[Mapping[str, object]], Operation]] = {
     "put": Put,
     "delete": _checked_delete,
-    "get": _checked_get,
+    "get": lambda fields: Get(_plain(fields)),
 }
 
 
@@ -438,10 +166,10 @@ def _show(
         else:
             console.warn(f"kvorum: {unavailable}")
     pairs = list(zip(operations, results, strict=False))
-    if any(_ends_before_limit(operation, result) for operation, result in pairs):
+    if any(_is_cut(operation, result) for operation, result in pairs):
         missing = (
-            "the transaction was applied, but a get has stopped before its limit, because the "
-            "values exceed about 8 MiB: list the keys outside the transaction"
+            "the transaction was applied, but a get has not listed all of its keys: the gets of a "
+            f"branch share {LISTED_KEYS_MAX:,} keys, and about 8 MiB of values"
         )
     replayed = note_replay(arguments, console, is_replay=done.replayed)
     if arguments.output == "json":
@@ -462,12 +190,11 @@ def _show(
     return missing
 
 
-def _ends_before_limit(operation: Operation, result: OpResult) -> bool:
-    """Return whether a listing has been cut by its size. One without a limit has no result."""
+def _is_cut(operation: Operation, result: OpResult) -> bool:
+    """Return whether a listing has ended early, for another reason than the user's own limit."""
     if not (isinstance(operation, Get) and result.more):
         return False
-    limit = msgspec.json.decode(msgspec.json.encode(operation.fields["limit"]))
-    return limit is None or len(result.items) < limit
+    return len(result.items) != operation.fields.get("limit")
 
 
 def _result_fields(operation: Operation, result: OpResult) -> dict[str, object]:

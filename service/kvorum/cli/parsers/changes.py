@@ -8,9 +8,9 @@ from kvorum.cli.declarations import (
     Argument,
     Inherited,
     flag,
-    may_be_empty,
     number,
     optional,
+    prefix_to_read,
     repeated,
     required,
 )
@@ -26,6 +26,7 @@ from kvorum.cli.parsers.keys import (
     START_HELP,
 )
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, is_whole_second, time_ms
+from kvorum.cli.shell_commands import pattern_problem
 from kvorum.util.addresses import split_address
 from kvorum.util.shell import option_text
 
@@ -154,7 +155,7 @@ class ValuesArguments(ClientArguments):
 )
 class HistoryArguments(ValuesArguments):
     key = optional("KEY")
-    prefix = optional("--prefix PREFIX", PREFIX_HELP, type=may_be_empty)
+    prefix = optional("--prefix PREFIX", PREFIX_HELP, type=prefix_to_read)
     changesets = flag("--changesets", "list one line for each changeset")
     changeset = optional(
         "--changeset N", "list only the changes of changeset N", type=number("changeset")
@@ -224,6 +225,13 @@ class Everything(str):
     """
 
     __slots__ = ()
+
+
+def _imported_prefix(text: str) -> str:
+    if "*" in text:
+        way = "If the keys contain the *, omit the option, and import them by their full names"
+        raise ArgumentTypeError(f"{pattern_problem(text)}. {way}")
+    return text
 
 
 IMPORT = """\
@@ -403,8 +411,15 @@ class ImportArguments(MigrationArguments, ValuesArguments):
         "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes"
     )
     _migration = Inherited(MigrationArguments)
-    only = optional("--only PREFIX", "import only keys that already start with PREFIX")
-    prefix = optional("--prefix PREFIX", "prepend PREFIX, such as app/, to each key", default="")
+    only = optional(
+        "--only PREFIX", "import only keys that already start with PREFIX", type=_imported_prefix
+    )
+    prefix = optional(
+        "--prefix PREFIX",
+        "prepend PREFIX, such as app/, to each key",
+        type=_imported_prefix,
+        default="",
+    )
     expand = flag(
         "--expand", "replace ${NAME} and $NAME in an env file with the values of its earlier lines"
     )
@@ -474,7 +489,7 @@ class ExportArguments(MigrationArguments, ValuesArguments, PointArguments):
     prefix: Argument[str] = optional(
         "--prefix PREFIX",
         "export only keys that start with PREFIX",
-        type=may_be_empty,
+        type=prefix_to_read,
         default=Everything(),
     )
     strip = flag("--strip", "remove PREFIX from the keys")

@@ -25,7 +25,7 @@ from itertools import islice
 from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.credentials import Connection, ConnectionOptions
-from kvorum.cli.declarations import Argument, declare, may_be_empty, may_have_star
+from kvorum.cli.declarations import Argument, declare, may_be_empty, may_have_star, prefix_to_read
 from kvorum.cli.errors import report_failure
 from kvorum.cli.shell_commands import Invocation, pattern_problem
 from kvorum.cli.stdio import EXIT_CODES, Console
@@ -176,7 +176,8 @@ class CommandParser(_QuickParser):
 
     It rejects what a script's mistake usually looks like: an empty argument, unless its type is
     :func:`may_be_empty`, a PREFIX with ``*``, unless its type is :func:`may_have_star`, and an
-    option with two different values. The errors show no value, which can be a secret.
+    option with two different values. :func:`prefix_to_read` allows the first two. The errors show
+    no value, which can be a secret.
 
     The result's ``given_arguments`` lists the arguments before and after the subcommands, in order.
     """
@@ -224,7 +225,7 @@ class CommandParser(_QuickParser):
     def _get_values(self, action: Action, arg_strings: list[str]) -> Any:
         """Convert the words of an argument, and record it."""
         is_command = isinstance(action, _SubParsersAction)
-        if "" in arg_strings and not (is_command or action.type is may_be_empty):
+        if "" in arg_strings and not (is_command or action.type in (may_be_empty, prefix_to_read)):
             raise ArgumentError(action, "must not be empty; is a shell variable unset?")
         value = super()._get_values(action, arg_strings)
         if isinstance(action, _StoreAction | _AppendAction):
@@ -236,11 +237,13 @@ class CommandParser(_QuickParser):
 
     def _get_value(self, action: Action, arg_string: str) -> Any:
         """Convert an argument to its type, after expanding ``~`` if it is a path."""
-        if action.metavar == "PREFIX" and "*" in arg_string and action.type is not may_have_star:
+        is_path = action.metavar in _PATHS
+        value = super()._get_value(action, with_home(arg_string) if is_path else arg_string)
+        takes_star = action.type in (may_have_star, prefix_to_read)
+        if action.metavar == "PREFIX" and "*" in arg_string and not takes_star:
             has_range = "--start" in self._option_string_actions
             raise ArgumentError(action, pattern_problem(arg_string, has_range=has_range))
-        is_path = action.metavar in _PATHS
-        return super()._get_value(action, with_home(arg_string) if is_path else arg_string)
+        return value
 
     def _check_value(self, action: Action, value: Any) -> None:
         """Validate an argument against its choices, suggesting a match for a mistyped command."""

@@ -10,6 +10,7 @@ from kvorum.cli.declarations import (
     number,
     optional,
     path,
+    prefix_to_read,
     repeated,
     required,
 )
@@ -116,7 +117,9 @@ input, either as the JSON body of `POST /txn` or with one statement per line:
     get KEY
 
 If a condition is false, the `else` branch runs and the exit code is 4. `get` reads the state
-before the transaction's writes.
+before the transaction's writes. A branch lists at most 10,000 keys and about 8 MiB, and the gets
+without --limit get equal shares of those keys. If that cuts a listing, the branch has still run,
+and the exit code is 8.
 
 VALUE is the rest of the line, as JSON or plain text. Use a JSON string for a key that contains
 spaces, and for values such as "5 apples" or "a # b". Other quotes around a key or a value are
@@ -223,7 +226,7 @@ class GetArguments(ClientArguments):
     prefix = optional(
         "--prefix PREFIX",
         "print all keys that start with PREFIX, with their values",
-        type=may_be_empty,
+        type=prefix_to_read,
     )
     revision = _AT_REVISION
     stale = _STALE
@@ -231,8 +234,8 @@ class GetArguments(ClientArguments):
 
 @COMMANDS.add("ls", "list keys", LS, ".keys.commands:run_ls")
 class ListArguments(ClientArguments):
-    prefix = optional("PREFIX", _LISTED_HELP, type=may_be_empty)
-    same_prefix = optional("--prefix PREFIX", "same as the PREFIX argument", type=may_be_empty)
+    prefix = optional("PREFIX", _LISTED_HELP, type=prefix_to_read)
+    same_prefix = optional("--prefix PREFIX", "same as the PREFIX argument", type=prefix_to_read)
     start = optional("--start KEY", START_HELP, type=may_be_empty)
     end = END
     limit = optional("--limit N", "list at most N keys", type=COUNT)
@@ -246,7 +249,7 @@ class ListArguments(ClientArguments):
 
 @COMMANDS.add("du", "show storage use by folder", DU, ".keys.du:run_du")
 class DuArguments(ClientArguments):
-    prefix = optional("PREFIX", _LISTED_HELP, type=may_be_empty, default="")
+    prefix = optional("PREFIX", _LISTED_HELP, type=prefix_to_read, default="")
     limit = optional(
         "--limit N", "show the N largest (default: 20)", type=number("limit", high=1000), default=20
     )
@@ -256,7 +259,7 @@ class DuArguments(ClientArguments):
 @COMMANDS.add("watch", "print changes as they happen", WATCH, ".keys.commands:run_watch")
 class WatchArguments(ClientArguments):
     key = optional("KEY")
-    prefix = optional("--prefix PREFIX", PREFIX_HELP, type=may_be_empty)
+    prefix = optional("--prefix PREFIX", PREFIX_HELP, type=prefix_to_read)
     start = optional("--start KEY", START_HELP, type=may_be_empty)
     end = END
     from_revision = optional(

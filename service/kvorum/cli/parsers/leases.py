@@ -7,6 +7,7 @@ from kvorum.cli.declarations import (
     duration_s,
     flag,
     may_be_empty,
+    may_have_star,
     number,
     optional,
     required,
@@ -221,7 +222,9 @@ _locks = COMMANDS.group("locks", "list and release what other clients hold", LOC
 
 @_locks.add("list", "list holders", LIST_LOCKS, ".keys.holders:run_list")
 class ListLocksArguments(ClientArguments):
-    prefix = optional("PREFIX", "list only the names that start with PREFIX", default="")
+    prefix = optional(
+        "PREFIX", "list only the names that start with PREFIX", type=may_have_star, default=""
+    )
 
 
 @_locks.add("release", "release an acquisition", RELEASE_LOCK, ".keys.holders:run_release")

@@ -227,6 +227,45 @@ def test_a_transaction_has_no_patterns(kvorum: CommandLine, line: str) -> None:
         assert "not a pattern" in kvorum("txn", stdin=text.encode(), code=2).err
 
 
+READERS = [
+    *("get --prefix", "ls", "ls --count", "ls --folders", "du", "history --prefix"),
+    *("export --prefix", "watch --changes 1 --from-revision {} --prefix"),
+]
+
+
+@pytest.mark.parametrize("command", READERS)
+def test_a_command_that_reads_takes_a_star_literally(
+    kvorum: CommandLine, own: str, command: str
+) -> None:
+    kvorum("put", f"{own}other/read", "1")
+    command = command.format(kvorum("put", f"{own}*/read", "1", "-o", "raw").out.strip())
+    found = kvorum(*command.split(), f"{own}*/").out
+    assert found == "1\n" if "--count" in command else f"{own}*/" in found
+    assert "other" not in found
+    missed = kvorum(*command.split(), f"{own}other/*", code=2)
+    assert (missed.out, "not a pattern: remove the *" in missed.err) == ("", True)
+
+
+def test_a_pattern_that_matches_nothing_writes_nothing(
+    kvorum: CommandLine, own: str, tmp_path: Path
+) -> None:
+    kvorum("export", str(tmp_path / "a.json"), "--prefix", f"{own}*/", code=2)
+    assert not (tmp_path / "a.json").exists()
+    text = f"get --prefix {own}*/\nput {own}done 1".encode()
+    kvorum("txn", stdin=text, code=2)
+    kvorum("get", f"{own}done", code=3)
+    kvorum("locks", "list", f"{own}*", code=2)
+    kvorum("put", f"{own}*/a", "1")
+    assert f"{own}*/a = 1" in kvorum("txn", stdin=text).lines
+
+
+def test_a_deleted_key_with_a_star_has_a_history(kvorum: CommandLine, own: str) -> None:
+    revision = kvorum("put", f"{own}*/a", "1", "-o", "raw").out.strip()
+    kvorum("del", f"{own}*/a")
+    assert f"{own}*/a" in kvorum("history", "--prefix", f"{own}*/").out
+    assert f"{own}*/a" in kvorum("ls", f"{own}*/", "--revision", revision).out
+
+
 def test_a_grant_with_a_star_can_only_be_revoked(kvorum: CommandLine, node: NodeProcess) -> None:
     with Client(node.url) as client:
         client.users.roles.add("starred")

@@ -79,7 +79,7 @@ def test_a_replay_after_compaction_has_no_results(kvorum: CommandLine, own: str)
     assert kvorum(*once, stdin=text).json == first
     kvorum("put", own + "a", "2")
     kvorum("compact", "--keep", "1")
-    again = kvorum(*once, stdin=text, code=1)
+    again = kvorum(*once, stdin=text, code=8)
     assert again.json == first | {"results": []}
     assert "its results were compacted" in again.err
 
@@ -117,16 +117,35 @@ def test_a_listing_is_cut_only_by_a_given_limit(kvorum: CommandLine, own: str) -
     assert len(kvorum("txn", "-o", "raw", stdin=listing.encode()).lines) == 100
     kvorum("put", f"{own}100", "1")
     for text in (listing, json.dumps({"then": [{"get": {"prefix": own}}]})):
-        cut = kvorum("txn", "-o", "raw", stdin=text.encode(), code=1)
-        assert (cut.out, "was applied" in cut.err, "give it a limit" in cut.err) == ("", True, True)
+        assert len(kvorum("txn", "-o", "raw", stdin=text.encode()).lines) == 101
     for limit, count in ((100, 100), (1000, 101)):
         text = f"{listing} --limit {limit}"
         assert len(kvorum("txn", "-o", "raw", stdin=text.encode()).lines) == count
 
 
+@pytest.mark.parametrize("branch", ["then", "else"])
+def test_listings_share_what_their_branch_may_list(
+    kvorum: CommandLine, own: str, branch: str
+) -> None:
+    kvorum("txn", stdin="".join(f"put {own}a/{number} 1\n" for number in range(3)).encode())
+
+    def text(other_limit: int) -> bytes:
+        condition = f"if {own}a/0 {'exists' if branch == 'then' else 'missing'}\n{branch}\n"
+        others = f"get {own}none\nget --prefix {own}none/ --limit {other_limit}\n"
+        listings = f"get --prefix {own}a/\n" * 2
+        return f"{condition}{others}{listings}put {own}limit {other_limit}".encode()
+
+    whole = kvorum("txn", "-o", "raw", stdin=text(9993), code=0 if branch == "then" else 4)
+    assert len(whole.lines) == 6
+    cut = kvorum("txn", "-o", "raw", stdin=text(9994), code=8)
+    assert len(cut.lines) == 4
+    assert f"`{branch}` branch has run" in cut.err
+    assert kvorum("get", f"{own}limit").lines == ["9994"]
+
+
 def test_a_listing_that_its_size_cuts_before_its_limit_fails(kvorum: CommandLine, own: str) -> None:
     for number in range(10):
         kvorum("put", f"{own}{number}", "x" * (1 << 20))
-    cut = kvorum("txn", "-o", "raw", stdin=f"get --prefix {own} --limit 50".encode(), code=1)
-    assert "stopped before its limit" in cut.err
+    cut = kvorum("txn", "-o", "raw", stdin=f"get --prefix {own} --limit 50".encode(), code=8)
+    assert "has not listed all of its keys" in cut.err
     kvorum("del", "--prefix", own)

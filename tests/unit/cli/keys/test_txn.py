@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from kvorum.cli.keys.txn import TxnSyntaxError, parse_txn
+from kvorum.cli.keys.txn_syntax import TxnSyntaxError, parse_txn
 
 
 def parsed(text: str) -> object:
