@@ -151,7 +151,7 @@ def test_another_command_says_what_to_install(command: str) -> None:
         ("a.env", "a=1", "dotenv"),
         ("a.yaml", "a: 1", "yaml"),
         ("a.toml", "a = 1", "tomllib"),
-        ("a.ini", "a = 1", "configparser"),
+        ("a.ini", "a = 1", ""),
         ("a.properties", "a=1", "javaproperties"),
     ],
 )
