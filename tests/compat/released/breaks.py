@@ -25,7 +25,11 @@ class Break(NamedTuple):
     rejects: Callable[[str, str, str, str], bool] = lambda *_cell: False
 
 
-BREAKS: tuple[Break, ...] = (Break("Scripts that run `import --replace` or `--merge`"),)
+BREAKS: tuple[Break, ...] = (
+    Break("Scripts that run `import --replace` or `--merge`"),
+    Break("Programs that pass a strict pydantic type to `value` or `update`"),
+    Break("Imports of INI files with an ambiguous line"),
+)
 
 UNNOTICEABLE: tuple[str, ...] = ()
 """The beginnings of differences in the surface that no program of the manual can notice."""
