@@ -453,7 +453,7 @@ class FileImport:
                 revision = deploy.write_merge(reconciler, merged)
             else:
                 revision = replace(reconciler, prepare)
-        deploy.finish()
+        deploy.finish(revision)
         if not self._source.is_transient and self._state_file.exists():
             self._remove_state()
         return revision

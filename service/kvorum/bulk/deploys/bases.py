@@ -14,7 +14,7 @@ If it stops before step 3, the next deploy finds out from the stored keys how fa
 
 A take-back is the same in reverse: it records the file as rejected, beside the earlier base, then
 reverts the keys, and then drops the file. Until then, only the keys that still have the file's
-value count as deployed.
+value count as deployed, unless another client has written that value again.
 
 Step 1 also stops the take-back of any earlier change, because a node starts none once the base is
 newer than that change. A take-back that lands between a deploy's plan and its step 1 is in the
@@ -50,7 +50,8 @@ KEYS_MAX = 20_000
 class _Record(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Packed digests. A deploy of ``unfinished`` has started after ``started_revision``.
 
-    If that file ``is_rejected``, its take-back has started instead.
+    If that file ``is_rejected``, its take-back has started instead, and its own last write was at
+    that revision. 0 means that this is unknown.
     """
 
     base: bytes
@@ -114,22 +115,21 @@ class StoredBase:
         stored = dict(file)
         for change in (*plan.changes, *plan.leased_changes):
             with_digest(stored, name_digest(change.key), value_digest(change.old))
-        touched = (
-            []
-            if record.is_rejected
-            else _written_after(plan.mod_revisions, record.started_revision)
-        )
-        return after_interruption(
-            _unpacked(record.base), _unpacked(record.unfinished), stored, touched
-        )
+        base, unfinished = _unpacked(record.base), _unpacked(record.unfinished)
+        touched = _written_after(plan.mod_revisions, record.started_revision)
+        if not record.is_rejected:
+            return after_interruption(base, unfinished, stored, touched)
+        for name in touched if record.started_revision else ():
+            with_digest(unfinished, name, base.get(name))
+        return after_interruption(base, unfinished, stored, ())
 
     def start(self, base: Digests | None, file: Digests, revision: int) -> bool:
         """Record that ``file`` is about to be written to the keys as of ``revision``."""
         return self._write(_Record(_packed(base or {}), _packed(file), revision))
 
-    def start_take_back(self, base: Digests | None, file: Digests) -> bool:
-        """Record that the keys of ``file`` are about to be reverted to those of ``base``."""
-        return self._write(_Record(_packed(base or {}), _packed(file), is_rejected=True))
+    def start_take_back(self, base: Digests | None, file: Digests, revision: int) -> bool:
+        """Record that ``file``, written up to ``revision``, is about to be reverted to ``base``."""
+        return self._write(_Record(_packed(base or {}), _packed(file), revision, is_rejected=True))
 
     def cancel(self) -> bool:
         """Put back the record that was read, because the deploy stops before its first key."""

@@ -68,6 +68,7 @@ class Deploy:
         self._restored: Digests | None = None  # the base after a revert of this changeset
         self._deployed: Digests = {}  # the base after this deploy
         self._is_started = False
+        self._last_revision = 0
         self.kept: list[StoreChange] = []
         """The keys that a merge leaves as they are, although they differ from the file."""
 
@@ -210,8 +211,10 @@ class Deploy:
             if len(self._entries) <= KEYS_MAX:
                 start = self._start if plan.changes else self._start_unchanged
                 start(reconciler, plan)
+                reconciler.conditions = [stored.guard]
                 return
         self._is_started = False
+        reconciler.conditions = []
         if not stored.set(None):
             raise conflicts.overtaken(self._scope)
         if had_base:
@@ -246,8 +249,9 @@ class Deploy:
             stored.cancel()
             raise MergeConflict(f"a change below {self._scope} was taken back during this deploy")
 
-    def finish(self) -> None:
-        """Make the file the base, once its keys are written."""
+    def finish(self, revision: int) -> None:
+        """Make the file the base, once its keys are written up to ``revision``."""
+        self._last_revision = revision
         if self._is_started:
             try:
                 self._stored.set(self._deployed)  # If this fails, a later deploy has taken over.
@@ -264,7 +268,9 @@ class Deploy:
         stored.client = client  # That of the import is closed.
         is_recorded = None
         with suppress(ClientError):  # The keys matter more, and the next write can make up for it.
-            is_recorded = stored.start_take_back(self._restored, self._deployed)
+            is_recorded = stored.start_take_back(
+                self._restored, self._deployed, self._last_revision
+            )
         attempt = TakeBack(stored.mod_revision, is_overtaken=is_recorded is False)
         yield attempt
         try:

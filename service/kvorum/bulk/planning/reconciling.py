@@ -154,6 +154,8 @@ class Reconciler:
         """The keys that its last plan has left alone."""
         self.blocked: list[KeyChange] = []
         """Those of them that are wanted with another value."""
+        self.conditions: list[Comparison] = []
+        """What a plan of one transaction also requires. They displace the last keys' guards."""
         self._written: list[Plan] = []
         self._overtaken_key: str | None = None  # It differed after the last batches.
         self._continued = 0
@@ -318,11 +320,10 @@ class Reconciler:
         if has_unguarded and self.count() != plan.stored:
             return None
         operations = [change.operation for change in changes]
+        guards = [*self.conditions, *plan.guards][:OPERATIONS_MAX]
         try:
             with self._journal.sending(changes=len(changes)):
-                done = self._client.txn(
-                    when=plan.guards, then=operations, changeset=self._changeset
-                )
+                done = self._client.txn(when=guards, then=operations, changeset=self._changeset)
                 if done.succeeded:
                     self._record(changes, done.revision)
         except TooLarge as error:

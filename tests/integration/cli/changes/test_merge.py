@@ -372,6 +372,26 @@ def test_of_two_deploys_at_once_only_one_writes(team: Team, write: int) -> None:
     assert team.stored == {"a": 1, "b": 2}
 
 
+def test_a_replacement_does_not_write_after_a_later_deploy_has_started(team: Team) -> None:
+    team.merge({"a": 1})
+    with before_write(2, lambda: team.merge({"a": 1})):
+        assert "another deploy" in team.replace({"a": 2}, code=Exit.CONFLICT).err
+    assert team.stored == {"a": 1}
+
+
+def test_an_equal_write_is_kept_although_a_take_back_is_unfinished(team: Team) -> None:
+    team.merge({"on": True, "rate": 1})
+
+    def turn_off_and_stop() -> None:
+        team.edit("on", False)
+        kill()
+
+    with before_write(5, turn_off_and_stop), pytest.raises(Killed):
+        team.take_back({"on": False, "rate": -1})
+    team.merge({"on": True, "rate": 2})
+    assert team.stored == {"on": False, "rate": 2}
+
+
 def test_a_large_deploy_that_is_interrupted_finishes_in_one_changeset(team: Team) -> None:
     file: Values = {f"k{number}": 1 for number in range(600)}
     with before_write(3, kill), pytest.raises(Killed):
