@@ -2062,6 +2062,197 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
         '507':
           $ref: '#/components/responses/Full'
+  /changesets/{number}/take-back:
+    get:
+      tags:
+      - keys
+      summary: Preview the take-back of a changeset
+      description: Returns whether it has been taken back, or else whether it would be now.
+      operationId: previewTakeBack
+      parameters:
+      - name: number
+        in: path
+        required: true
+        description: The changeset.
+        example: '46'
+        schema:
+          type: string
+          pattern: ^[1-9][0-9]{0,18}$
+      - name: deployRevision
+        in: query
+        required: false
+        description: 'For a deploy: the revision at which it has last written its base.'
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          default: 0
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: What a take-back would decide now.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/TakeBackPreview'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                decision: {}
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '410':
+          $ref: '#/components/responses/Compacted'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    post:
+      tags:
+      - keys
+      summary: Take back a changeset that an application rejects
+      description: 'Call it once a verdict rejects settings that include your write. The node reverts
+        the changeset if that has caused the rejection, the application still rejects its settings, and
+        no later deploy of its keys has started. It keeps every key that was written since.
+
+
+        Permissions and pages are those of a revert. Send `X-Kvorum-Changeset` with the pages after the
+        first write, so that the take-back finishes. The node chooses its message.'
+      operationId: takeBackChangeset
+      parameters:
+      - name: number
+        in: path
+        required: true
+        description: The changeset.
+        example: '46'
+        schema:
+          type: string
+          pattern: ^[1-9][0-9]{0,18}$
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous response.
+        schema:
+          type: string
+      - name: deployRevision
+        in: query
+        required: false
+        description: 'For a deploy: the revision at which it has last written its base.'
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          default: 0
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: X-Kvorum-Changeset
+        in: header
+        required: false
+        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
+          that one, or gets 409 if another user started it.'
+        schema:
+          type: string
+          pattern: ^[0-9]{1,18}$
+      - name: X-Kvorum-Message
+        in: header
+        required: false
+        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
+          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
+        schema:
+          type: string
+      responses:
+        '200':
+          description: A page of a take-back. If that is declined, the page is empty and has no `cursor`.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/TakeBackAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                changeset: 46
+                message: deploy 1a2b
+                timeMs: 1795444269000
+                author: user
+                user: ann
+                keys: 1200
+                items:
+                - key: colour
+                  action: restore
+                unchanged: 0
+                changed: 512
+                revision: 42
+                decision: {}
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+            Kvorum-Changeset:
+              description: The changeset that the write is in. Present if the request named a changeset
+                or a message, and the write changed a key.
+              schema:
+                type: integer
+                format: int64
+              example: 46
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '410':
+          $ref: '#/components/responses/Compacted'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '422':
+          $ref: '#/components/responses/RequestIdReused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
   /usage:
     get:
       tags:
@@ -12046,6 +12237,181 @@ components:
       - oldValue
       - newValue
       additionalProperties: false
+    TakeBackDecision:
+      title: TakeBackDecision
+      description: Whether a changeset is taken back. Once a step has written, all fields are empty.
+      type: object
+      properties:
+        declined:
+          $ref: '#/components/schemas/TakeBackDecisionDeclined'
+          description: 'Why the changeset stays: no application rejects its keys now, another write may
+            be the cause, or a later deploy of its keys has started.'
+        rejections:
+          $ref: '#/components/schemas/TakeBackDecisionRejections'
+          description: The rejections that the changeset has caused.
+        takenBackBy:
+          $ref: '#/components/schemas/TakeBackDecisionTakenBackBy'
+          description: The changeset of an earlier take-back of it, or 0.
+      required: []
+    TakeBackDecisionDeclined:
+      description: 'Why the changeset stays: no application rejects its keys now, another write may be
+        the cause, or a later deploy of its keys has started.'
+      anyOf:
+      - enum:
+        - laterDeploy
+        - notRejected
+        - otherCause
+      - type: 'null'
+      default: null
+    TakeBackDecisionRejections:
+      description: The rejections that the changeset has caused.
+      type: array
+      items:
+        $ref: '#/components/schemas/Verdict'
+      default: []
+    TakeBackDecisionTakenBackBy:
+      description: The changeset of an earlier take-back of it, or 0.
+      type: integer
+      default: 0
+      format: int64
+    TakeBackPreview:
+      title: TakeBackPreview
+      description: What a take-back would decide now.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        decision:
+          $ref: '#/components/schemas/TakeBackDecision'
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - decision
+    TakeBackAnswer:
+      title: TakeBackAnswer
+      description: A page of a take-back. If that is declined, the page is empty and has no `cursor`.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        changeset:
+          description: The changeset that is reverted.
+          examples:
+          - 46
+          type: integer
+          format: int64
+        message:
+          description: The message of the changeset, if it has one.
+          examples:
+          - deploy 1a2b
+          anyOf:
+          - type: string
+          - type: 'null'
+        timeMs:
+          description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
+            is older than the history, or was made below format level 10.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        author:
+          description: '`user`, `admin` (a node''s admin socket), `anonymous`, or `expiry` (of a lease
+            or a TTL). Null if `timeMs` is.'
+          examples:
+          - user
+          anyOf:
+          - type: string
+          - type: 'null'
+        user:
+          description: The name of the user, if `author` is `user`.
+          examples:
+          - ann
+          anyOf:
+          - type: string
+          - type: 'null'
+        keys:
+          description: The number of keys in the whole changeset.
+          examples:
+          - 1200
+          type: integer
+          format: int64
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/RevertedKey'
+        unchanged:
+          description: The keys of this page that need no revert.
+          examples:
+          - 0
+          type: integer
+          format: int64
+        changed:
+          description: The keys that this request has written.
+          examples:
+          - 512
+          type: integer
+          format: int64
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        cursor:
+          description: Start of the next page, if any.
+          examples:
+          - 0.6b
+          type: string
+        revertCursor:
+          description: 'In a preview: the `cursor` for the first POST. The revert then keeps every key
+            that is written after the preview.'
+          examples:
+          - '52.'
+          type: string
+        decision:
+          $ref: '#/components/schemas/TakeBackDecision'
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - changeset
+      - message
+      - timeMs
+      - author
+      - user
+      - keys
+      - items
+      - unchanged
+      - changed
+      - revision
+      - decision
     TokenBody:
       title: TokenBody
       description: A new API token. `user` defaults to the caller.

@@ -11,6 +11,8 @@ event loop.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     Access,
@@ -148,6 +150,21 @@ class TxnReadPermissions(Permissions):
         for keys in self._keys:
             self._permissions.check_keys(Access.READ, keys)
         self._permissions.check_command(command)
+
+
+class NodeComparePermissions(Permissions):
+    """Permissions that skip the first ``count`` comparisons of a ``Txn``, which are the node's."""
+
+    __slots__ = ("_count", "_permissions")
+
+    def __init__(self, permissions: Permissions, count: int) -> None:
+        super().__init__(permissions.prefix, permissions.user, permissions.via)
+        self._permissions = permissions
+        self._count = count
+
+    def check_command(self, command: Command) -> None:
+        assert isinstance(command, Txn), "only a transaction has comparisons"
+        self._permissions.check_command(replace(command, compares=command.compares[self._count :]))
 
 
 _READ: Final = Access.READ

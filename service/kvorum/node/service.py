@@ -22,6 +22,7 @@ from kvorum.node.kv.locks import LockService
 from kvorum.node.kv.quotas import QuotaAdmin
 from kvorum.node.kv.retention import RetentionAdmin
 from kvorum.node.kv.reverts import Reverts
+from kvorum.node.kv.take_backs import TakeBacks
 from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import ReadWriteService
@@ -120,6 +121,10 @@ class KvService(ReadWriteService):
     @property
     def reverts(self) -> Reverts:
         return Reverts(self._context, self._permissions, self, self._held_changesets)
+
+    @property
+    def take_backs(self) -> TakeBacks:
+        return TakeBacks(self._context, self._permissions, self, self._held_changesets)
 
     @property
     def overviews(self) -> Overviews:

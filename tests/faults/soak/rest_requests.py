@@ -139,6 +139,8 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest(f"GET /history/keys?prefix=r/&revision={page['revision']}&limit=3")
     mistake = await rest(f"PUT /key/reverted/{unique}", {"value": 1})
     await rest(f"GET /changesets/{mistake['revision']}/revert?values=true")
+    await rest(f"GET /changesets/{mistake['revision']}/take-back")
+    await rest(f"POST /changesets/{mistake['revision']}/take-back")
     await rest(f"POST /changesets/{mistake['revision']}/revert")
     await rest("GET /usage?prefix=r/")
     await rest("GET /verdicts?prefix=r/")

@@ -383,6 +383,7 @@ MEANINGS: dict[str, Check] = {
     "listTokens query.user": as_if_omitted,
     "list* query.cursor": as_if_omitted,
     "*[Rr]evert* query.cursor": as_if_omitted,
+    "takeBackChangeset query.cursor": as_if_omitted,
     "list* query.after": as_if_omitted,
     "watchKeys header.Last-Event-ID": as_if_omitted,
     # Others.

@@ -109,6 +109,8 @@ ROWS = (
     Row("GET", "/history/keys?prefix=k&revision=1", (READ, prefix_range(b"k"))),
     Row("GET", "/changesets/{number}/revert", (BOTH, KEY)),
     Row("POST", "/changesets/{number}/revert", (BOTH, KEY)),
+    Row("GET", "/changesets/{number}/take-back", (BOTH, KEY)),
+    Row("POST", "/changesets/{number}/take-back", (BOTH, KEY)),
     Row("GET", "/usage?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/history?key=k", (READ, KEY)),
     Row("DELETE", "/keys?start=k&end=k%00", (WRITE, KEY)),

@@ -524,7 +524,7 @@ groups:
         expr: |
           histogram_quantile(0.99,
             sum by (namespace, job, route, method, le) (rate(
-              kvorum_http_request_duration_seconds_bucket{route=~"/batch|/changesets/{number}/revert|/increment/{key}|/key/{key}|/keys|/txn"}[5m]
+              kvorum_http_request_duration_seconds_bucket{route=~"/batch|/changesets/{number}/revert|/changesets/{number}/take-back|/increment/{key}|/key/{key}|/keys|/txn"}[5m]
             ) or rate(
               kvorum_grpc_request_duration_seconds_bucket{method=~"etcdserverpb.KV/.+"}[5m]
             ))

@@ -80,9 +80,16 @@ class RevertPage(Struct, frozen=True):
 
 
 class RevertPlanner:
-    """Plans the reverts of one caller. It writes nothing."""
+    """Plans the reverts of one caller. It writes nothing.
 
-    def __init__(self, context: NodeContext, permissions: Permissions) -> None:
+    With ``by_revision``, it keeps each key that another changeset has written since the reverted
+    one did, whatever its value.
+    """
+
+    def __init__(
+        self, context: NodeContext, permissions: Permissions, *, by_revision: bool = False
+    ) -> None:
+        self._by_revision = by_revision
         self._machine = context.machine
         self._checks = WriteChecks(context.options)
         self._quota_bytes = context.options.quota_bytes
@@ -151,13 +158,26 @@ class RevertPlanner:
                 lease = EarlierLease.USABLE  # It may have ended since.
             else:
                 lease = self._earlier_lease(changeset, change, state)
-            action = decide(change, state, lease, start.seen_revision)
+            seen_revision = start.seen_revision
+            if self._by_revision:
+                seen_revision = self._last_own_revision(changeset, key, state)
+            action = decide(change, state, lease, seen_revision)
             if action is not None:
                 restored = None if action is RevertAction.DELETE else change.before
                 attribution = self._last_author(key) if action is RevertAction.KEEP else None
                 items.append(RevertItem(key, action, current, restored, attribution))
         rest = RevertPosition(next_key, start.seen_revision) if next_key else None
         return RevertPage(changeset, items, len(changes) - len(items), rest)
+
+    def _last_own_revision(self, changeset: NetChanges, key: bytes, state: Record | Absence) -> int:
+        """Return a revision after which every write of a key is that of another changeset."""
+        written = state.mod_revision if isinstance(state, Record) else state.revision
+        if changeset.number < written < changeset.last_revision:  # between two of its transactions
+            history = self._machine.history_of(single_key(key))
+            is_known = written > history.oldest_revision
+            if is_known and history.labels.find(written).changeset != changeset.number:
+                return written - 1
+        return changeset.last_revision
 
     def ended_ttls(self, written: Sequence[RevertItem]) -> list[RevivedLease]:
         """Return the implicit leases that the restored keys need, and that no longer exist."""

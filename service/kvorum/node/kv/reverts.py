@@ -15,6 +15,7 @@ Any node can continue from a position, or start over.
 """
 
 import logging
+from collections.abc import Sequence
 from typing import Final
 
 from kvorum.errors import (
@@ -61,7 +62,7 @@ class Reverts:
     For the first page, both methods raise ``PermissionDenied`` unless the caller may read and write
     all keys of the changeset. They raise ``Compacted`` if it is neither pinned nor wholly in the
     history, ``InvalidRequest`` if there is no such changeset, and ``Full`` if a quota has no room
-    for the revert.
+    for the revert. ``by_revision`` is described at ``RevertPlanner``.
     """
 
     def __init__(
@@ -70,12 +71,14 @@ class Reverts:
         permissions: Permissions,
         kv: ReadWriteService,
         held: HeldChangesets,
+        *,
+        by_revision: bool = False,
     ) -> None:
         self._machine = context.machine
         self._events = context.metrics.store.reverts
         self._permissions = permissions
         self._kv = kv
-        self._planner = RevertPlanner(context, permissions)
+        self._planner = RevertPlanner(context, permissions, by_revision=by_revision)
         self._pins = RevertPins(context, kv, held)
 
     async def preview(self, number: int, start: RevertPosition) -> RevertPage:
@@ -92,11 +95,17 @@ class Reverts:
         return RevertPage(changeset, page.items, page.unchanged, page.rest, None, confirmation)
 
     async def step(
-        self, request_id: str, number: int, start: RevertPosition, label: Label | None
+        self,
+        request_id: str,
+        number: int,
+        start: RevertPosition,
+        label: Label | None,
+        conditions: Sequence[Compare] = (),
     ) -> RevertPage:
         """Revert one page. The outcome is unsuccessful only if repeating the step cannot help.
 
-        Raises ``Overloaded`` if the changeset needs a pin, and there is no room for it.
+        The step loses its race unless ``conditions`` hold. The caller need not be allowed to read
+        their keys. Raises ``Overloaded`` if the changeset needs a pin, and there is no room for it.
         """
         await self._kv.find_changeset(number)
         label = label or Label()
@@ -117,7 +126,9 @@ class Reverts:
                 await self._planner.check_all(changeset)
         if not start.key:
             self._report("started", changeset)
-        page = await self._write_page(request_id, changeset, start, label, None)
+        page = await self._write_page(
+            request_id, changeset, start, label, None, conditions=conditions
+        )
         if page.rest is None and (page.outcome is None or page.outcome.success):
             self._report("finished", changeset)
             await self._pins.unpin(number)
@@ -156,6 +167,8 @@ class Reverts:
         start: RevertPosition,
         label: Label,
         earlier: Outcome | None,
+        *,
+        conditions: Sequence[Compare] = (),
     ) -> RevertPage:
         """``earlier`` is the outcome of an earlier attempt of the request."""
         machine = self._machine
@@ -170,6 +183,7 @@ class Reverts:
                 [_guard_of(item) for item in written],
                 [_write_of(item) for item in written],
                 revived=self._planner.ended_ttls(written),
+                node_compares=conditions,
             )
             outcome = await self._kv.propose(transaction, label, is_derived=True)
         elif earlier is not None:

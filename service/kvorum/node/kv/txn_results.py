@@ -40,6 +40,7 @@ class Transaction(Struct, frozen=True):
     then: Sequence[TxnOp]
     orelse: Sequence[TxnOp] = ()
     revived: Sequence[RevivedLease] = ()  # Only a revert has these; see ``RevertTxn``.
+    node_compares: Sequence[Compare] = ()  # The node's own, which need no permission.
 
 
 class Deleted(Struct, frozen=True, gc=False):

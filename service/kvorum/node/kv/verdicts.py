@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range, single_key
 from kvorum.node.kv.recent_changesets import RecentChangesets, find_changesets
 from kvorum.schemas.verdicts import (
     COPY,
@@ -32,6 +32,7 @@ from kvorum.util.text import printable
 
 _STEP_KEYS = 256
 _STEP_BYTES = 1 << 20
+_EARLIER_VERDICTS_MAX = 200
 REJECTIONS_MAX = 256
 """The most pairs of a prefix and an application that have a gauge."""
 _SAMPLED_STEPS_MAX = 512
@@ -53,7 +54,49 @@ async def find_verdicts(
     machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
 ) -> list[Verdict]:
     """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once."""
-    found = [stored async for stored in _stored_verdicts(machine, keys, may_read)]
+    found = [(name, stored) async for _, name, stored in _stored_verdicts(machine, keys, may_read)]
+    return await _reports(machine, found, may_read)
+
+
+async def find_first_rejections(
+    machine: StateMachine,
+    revision: int,
+    is_selected: Callable[[str], bool],
+    may_read: Callable[[KeyRange], bool],
+) -> list[Verdict]:
+    """Return a verdict of each record that rejects a selected prefix now.
+
+    It is the record's first rejection at or after ``revision``, or else its newest. Later ones
+    include further writes, which hide the cause. The caller must be allowed to read a key of each
+    prefix.
+    """
+    found = []
+    async for key, name, stored in _stored_verdicts(machine, EVERYTHING, lambda _: True):
+        if stored.problems and is_selected(name.prefix):
+            found.append((name, _first_rejection(machine, key, stored, revision)))
+            await asyncio.sleep(0)
+    return await _reports(machine, found, may_read)
+
+
+def _first_rejection(
+    machine: StateMachine, key: bytes, newest: StoredVerdict, revision: int
+) -> StoredVerdict:
+    first = newest
+    for change in machine.history_of(single_key(key)).changes_of_key(0, _EARLIER_VERDICTS_MAX):
+        stored = None if change.record is None else _decoded(change.record)
+        if stored is None or not stored.problems or stored.revision < revision:
+            break
+        if stored.valid_revision != newest.valid_revision:
+            break
+        first = stored
+    return first
+
+
+async def _reports(
+    machine: StateMachine,
+    found: list[tuple[RecordName, StoredVerdict]],
+    may_read: Callable[[KeyRange], bool],
+) -> list[Verdict]:
     summaries: dict[str, _Summary] = {}
     recent: dict[tuple[str, int, int], RecentChangesets] = {}
     verdicts = []
@@ -79,8 +122,8 @@ async def find_verdicts(
 
 async def _stored_verdicts(
     machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
-) -> AsyncIterator[tuple[RecordName, StoredVerdict]]:
-    async for key, record in _scan(machine, prefix_range(RECORDS.encode())):
+) -> AsyncIterator[tuple[bytes, RecordName, StoredVerdict]]:
+    async for key, record in scan(machine, prefix_range(RECORDS.encode())):
         if (name := parse_verdict_key(key.decode(errors="replace"))) is None:
             continue
         settings = prefix_range(name.prefix.encode())
@@ -89,7 +132,7 @@ async def _stored_verdicts(
             continue
         if (stored := _decoded(record)) is not None:
             is_abandoned = _age_ms(machine, record) > PENDING_S_MAX * 1000
-            yield name, replace(stored, pending_revision=0) if is_abandoned else stored
+            yield key, name, replace(stored, pending_revision=0) if is_abandoned else stored
 
 
 def _age_ms(machine: StateMachine, record: Record) -> int:
@@ -161,14 +204,15 @@ def _report(
 async def _summarize(machine: StateMachine, prefix: str) -> _Summary:
     newest_revision = 0
     key_count = 0
-    async for key, record in _scan(machine, prefix_range(prefix.encode())):
+    async for key, record in scan(machine, prefix_range(prefix.encode())):
         if not is_record(key.decode(errors="replace")):
             newest_revision = max(newest_revision, record.mod_revision)
             key_count += 1
     return _Summary(newest_revision, key_count)
 
 
-async def _scan(machine: StateMachine, keys: KeyRange) -> AsyncIterator[tuple[bytes, Record]]:
+async def scan(machine: StateMachine, keys: KeyRange) -> AsyncIterator[tuple[bytes, Record]]:
+    """Yield the records of a range, and let other tasks run between its steps."""
     for number, step in enumerate(_steps(machine, keys)):
         if number:
             await asyncio.sleep(0)

@@ -64,7 +64,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.requests.fingerprints import fingerprint_of, outline_of
 from kvorum.mvcc.types import Label, Outcome, Record, Repeated
-from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
+from kvorum.node.access import NodeComparePermissions, Permissions, TxnReadPermissions, weight_of
 from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
@@ -188,6 +188,8 @@ class WriteChecks:
                 self.check_key(compare.key, operand)
             else:
                 self.check_key(compare.key)
+        if request.node_compares:
+            compares = [*request.node_compares, *compares]
         branches = self._writes(then), self._writes(orelse)
         if request.revived:
             revived = tuple(request.revived)
@@ -282,6 +284,14 @@ _UNIT_WEIGHT: Final = frozenset(
 """Commands whose cost does not depend on the contents of the store."""
 
 
+def _permissions_for(txn: Transaction, permissions: Permissions) -> Permissions:
+    """Adapt the caller's permissions to where a transaction differs from its command."""
+    if txn.node_compares:
+        permissions = NodeComparePermissions(permissions, len(txn.node_compares))
+    reads = [op.range for op in (*txn.then, *txn.orelse) if isinstance(op, Get)]
+    return TxnReadPermissions(permissions, reads) if reads else permissions
+
+
 def _labelled(command: PlainCommand, label: Label) -> InChangeset:
     assert isinstance(command, ChangesetWrite), "only writes of keys are in changesets"
     return InChangeset(command, label)
@@ -344,9 +354,7 @@ class ReadWriteService(ReadService):
             command = request
         elif isinstance(request, Transaction):
             txn, command = request, self._checks.txn(request)
-            reads = [op.range for op in (*request.then, *request.orelse) if isinstance(op, Get)]
-            if reads:
-                permissions = TxnReadPermissions(permissions, reads)
+            permissions = _permissions_for(request, permissions)
         else:
             self._checks.check(request)
             command = request

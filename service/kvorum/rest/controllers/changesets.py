@@ -1,13 +1,15 @@
-"""The controller that reverts a changeset."""
+"""The controller that reverts a changeset, or takes it back."""
 
 import re
 from typing import Annotated
 
 from litestar import Controller, get, post
 from msgspec import UNSET, UnsetType
+from msgspec.structs import asdict
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import Record
+from kvorum.net.asgi import Headers
 from kvorum.node.api import KvService, RevertAction, RevertItem, RevertPage, RevertPosition
 from kvorum.rest import schemas
 from kvorum.rest.controllers.key_history import (
@@ -38,6 +40,7 @@ from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_text, key_value, to_base64
 from kvorum.rest.openapi import READ_ERRORS, changeset_route, errors
 from kvorum.rest.schemas import common_fields, doc
+from kvorum.schemas.take_backs import TakeBackDecision
 
 _NUMBER = "[1-9][0-9]{0,18}"
 _CURSOR = re.compile(r"([0-9]{1,19})\.((?:[0-9a-f]{2})*)")
@@ -54,6 +57,15 @@ _ACTIONS = {
 
 Number = Annotated[str, in_path("number", "The changeset.", "46", pattern=f"^{_NUMBER}$")]
 RevertCursor = Annotated[str | None, in_query("The `cursor` of the previous response.")]
+DeployRevision = Annotated[
+    int,
+    in_query(
+        "For a deploy: the revision at which it has last written its base.",
+        "deployRevision",
+        ge=0,
+        le=REVISION_MAX,
+    ),
+]
 WithValues = Annotated[bool, in_query("Include `old` and `new` for the keys that would change.")]
 
 
@@ -111,11 +123,27 @@ class RevertResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
     ] = UNSET
 
 
+class TakeBackResponse(RevertResponse, frozen=True, kw_only=True):
+    """A page of a take-back. If that is declined, the page is empty and has no `cursor`."""
+
+    decision: TakeBackDecision
+
+
+class TakeBackPreview(schemas.IdentifiedResponse, frozen=True, kw_only=True):
+    """What a take-back would decide now."""
+
+    decision: TakeBackDecision
+
+
 class ChangesetController(Controller):
-    path = "/changesets/{number:str}/revert"
+    path = "/changesets/{number:str}"
     tags = ("keys",)
 
-    @get(operation_id="previewRevert", responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS))
+    @get(
+        "/revert",
+        operation_id="previewRevert",
+        responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS),
+    )
     async def preview_revert(
         self,
         kv: Kv,
@@ -132,9 +160,13 @@ class ChangesetController(Controller):
         changeset = _parse_number(number)
         page = await kv.reverts.preview(changeset, _position(cursor))
         items = [_item(item, (preview or 0) if values else None) for item in page.items]
-        return _response(kv, request_id, changeset, page, items)
+        return _response(kv, request_id, page, items)
 
-    @post(operation_id="revertChangeset", **changeset_route(COMPACTED, CONFLICT, FULL, TOO_LARGE))
+    @post(
+        "/revert",
+        operation_id="revertChangeset",
+        **changeset_route(COMPACTED, CONFLICT, FULL, TOO_LARGE),
+    )
     async def revert(
         self,
         kv: Kv,
@@ -155,12 +187,66 @@ class ChangesetController(Controller):
         """
         changeset = _parse_number(number)
         page = await kv.reverts.step(request_id, changeset, _position(cursor), label)
-        outcome = page.outcome
-        if outcome is not None and not outcome.success:
-            raise command_error(outcome)
-        items = [_item(item, None) for item in page.items]
-        body = _response(kv, request_id, changeset, page, items)
-        return Response(body, () if outcome is None else replay_headers(outcome))
+        return Response(_step_body(kv, request_id, page), _step_headers(page))
+
+    @get(
+        "/take-back",
+        operation_id="previewTakeBack",
+        responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS),
+    )
+    async def preview_take_back(
+        self, kv: Kv, request_id: RequestId, number: Number, deploy_revision: DeployRevision = 0
+    ) -> TakeBackPreview:
+        """Preview the take-back of a changeset.
+
+        Returns whether it has been taken back, or else whether it would be now.
+        """
+        decision = await kv.take_backs.preview(_parse_number(number), deploy_revision)
+        return TakeBackPreview(**common_fields(kv, request_id), decision=decision)
+
+    @post(
+        "/take-back",
+        operation_id="takeBackChangeset",
+        **changeset_route(COMPACTED, CONFLICT, FULL, TOO_LARGE),
+    )
+    async def take_back(
+        self,
+        kv: Kv,
+        request_id: RequestId,
+        label: WriteLabel,
+        number: Number,
+        cursor: RevertCursor = None,
+        deploy_revision: DeployRevision = 0,
+    ) -> Response[TakeBackResponse]:
+        """Take back a changeset that an application rejects.
+
+        Call it once a verdict rejects settings that include your write. The node reverts the
+        changeset if that has caused the rejection, the application still rejects its settings, and
+        no later deploy of its keys has started. It keeps every key that was written since.
+
+        Permissions and pages are those of a revert. Send `X-Kvorum-Changeset` with the pages after
+        the first write, so that the take-back finishes. The node chooses its message.
+        """
+        changeset = _parse_number(number)
+        own = 0 if label is None else label.changeset
+        step = await kv.take_backs.step(
+            request_id, changeset, _position(cursor), own, deploy_revision
+        )
+        body = TakeBackResponse(
+            **asdict(_step_body(kv, request_id, step.page)), decision=step.decision
+        )
+        return Response(body, _step_headers(step.page))
+
+
+def _step_body(kv: KvService, request_id: str, page: RevertPage) -> RevertResponse:
+    """Return the response to a step, or raise the error of its transaction."""
+    if page.outcome is not None and not page.outcome.success:
+        raise command_error(page.outcome)
+    return _response(kv, request_id, page, [_item(item, None) for item in page.items])
+
+
+def _step_headers(page: RevertPage) -> Headers:
+    return () if page.outcome is None else replay_headers(page.outcome)
 
 
 def _parse_number(text: str) -> int:
@@ -183,12 +269,12 @@ def _cursor(position: RevertPosition | None) -> str | UnsetType:
 
 
 def _response(
-    kv: KvService, request_id: str, number: int, page: RevertPage, items: list[RevertedKey]
+    kv: KvService, request_id: str, page: RevertPage, items: list[RevertedKey]
 ) -> RevertResponse:
     outcome = page.outcome
     return RevertResponse(
         **common_fields(kv, request_id),
-        changeset=number,
+        changeset=page.changeset.number,
         message=page.changeset.message or None,
         **attribution_fields(page.changeset.attribution),
         keys=len(page.changeset.changes),

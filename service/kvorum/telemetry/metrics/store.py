@@ -103,9 +103,10 @@ class StoreMetrics(SampledTopic[StoreSample]):
             "Reverts that this node has started, finished, or rejected because the history lacks "
             "the changeset (compacted) or too many are unfinished (overloaded). A revert that "
             "starts but does not finish must be repeated within an hour. "
-            "After compacted, raise the HISTORY_ limits or retain the prefix's history.",
+            "After compacted, raise the HISTORY_ limits or retain the prefix's history. "
+            "The events taken_back and declined count its decisions on rejected changes.",
             "event",
-            ("started", "finished", "compacted", "overloaded"),
+            ("started", "finished", "compacted", "overloaded", "taken_back", "declined"),
         )
         for name, (text, value_of) in _RETENTION_GAUGES.items():
             self._retention_gauge(f"kvorum_retention_{name}", text, value_of)

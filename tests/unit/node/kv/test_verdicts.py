@@ -39,13 +39,13 @@ async def listed(bench: ServiceBench) -> list[Verdict]:
     return await bench.service.verdicts(prefix_range(b"app/"), stale=True)
 
 
-async def test_a_prefix_is_scanned_once(
+async def test_a_prefix_isscanned_once(
     bench: ServiceBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for number in range(30):
         reject(bench, f"v{number}")
-    scan = Mock(wraps=verdicts._scan)
-    monkeypatch.setattr(verdicts, "_scan", scan)
+    scan = Mock(wraps=verdicts.scan)
+    monkeypatch.setattr(verdicts, "scan", scan)
     assert [verdict.is_current for verdict in await listed(bench)] == [True] * 30
     assert [call.args[1].start for call in scan.call_args_list] == [b"_mirrors/", b"app/"]
 
