@@ -3,19 +3,20 @@
 import json
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
+from unittest.mock import Mock
 from uuid import uuid4
 
 import httpx
 import pytest
 
 from kvorum.cli.cluster import verdict_notes
-from kvorum.cli.keys import verdict_wait
+from kvorum.cli.keys import take_back, verdict_wait
 from kvorum.cli.stdio import Console, Unprintable
-from kvorum.client import Client, Mirror, PermissionDenied, txn
+from kvorum.client import Client, Compacted, Mirror, PermissionDenied, txn
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
@@ -173,7 +174,7 @@ def test_an_interrupted_take_back_says_so_and_the_next_deploy_writes_all_keys(
 
     shop.deploy({}, "--merge")
     with monkeypatch.context() as patch:
-        patch.setattr(Client, "revert", interrupted)
+        patch.setattr(take_back, "take_back", interrupted)
         said = shop.deploy({"rate": "x", "host": "db-2"}, "--merge", code=130).err
     assert "take-back was interrupted" in said
     if is_undone:
@@ -218,6 +219,85 @@ def test_a_transaction_is_taken_back_as_a_whole_and_each_time(shop: Shop, prefix
         said = shop.cli("txn", "-", "-o", "json", stdin=body.encode(), code=1).err
         assert json.loads(said)["kind"] == "taken-back"
     assert (shop.stored(), shop.client.value(f"{prefix}other", None)) == (LIVE, None)
+
+
+def before_the_take_back(monkeypatch: pytest.MonkeyPatch, work: Callable[[], object]) -> None:
+    """Run ``work`` once, between a command's verdict and its request for the take-back."""
+    original = take_back.take_back
+
+    def delayed(*arguments: object) -> object:
+        monkeypatch.setattr(take_back, "take_back", original)
+        work()
+        return original(*arguments)
+
+    monkeypatch.setattr(take_back, "take_back", delayed)
+
+
+@pytest.mark.parametrize("has_route", [True, False])
+def test_a_colleagues_equal_write_is_kept(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, has_route: bool
+) -> None:
+    if not has_route:  # like a node of the last release
+        monkeypatch.setattr("kvorum.bulk.take_back._path", lambda _: "/missing")
+    before_the_take_back(monkeypatch, lambda: shop.put("maintenance", "false", code=7))
+    said = shop.deploy({"rate": "x", "maintenance": False}, code=1).err
+    assert "shop v1 rejects this change" in said
+    assert f"written since: {shop.folder}maintenance" in said
+    assert shop.current() == replace(BEFORE, maintenance=False)
+
+
+def test_a_change_whose_keys_were_all_written_since_stays(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before_the_take_back(monkeypatch, lambda: shop.put("rate", "x", "--keep-rejected"))
+    assert "its keys have been written since" in shop.put("rate", "x", code=7)
+    assert shop.stored()["rate"] == "x"
+
+
+@pytest.mark.parametrize("options", [(), ("--merge",)])
+@pytest.mark.parametrize(("rate", "reason"), [(6, "no longer rejects"), ("x", "a later deploy")])
+def test_a_deploy_stays_once_a_later_one_relies_on_it(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], rate: object, reason: str
+) -> None:
+    shop.deploy({}, *options)
+    later = {"host": "db-2", "rate": rate}
+    before_the_take_back(monkeypatch, lambda: shop.deploy(later, *options, "--keep-rejected"))
+    assert reason in shop.deploy({"host": "db-2", "rate": "x"}, *options, code=7).err
+    assert shop.stored() == LIVE | later
+
+
+@pytest.mark.parametrize(
+    ("command", "stdin"),
+    [
+        ("put {}rate x", ""),
+        ("cas {}rate 5 x", ""),
+        ("increment {}host/port", ""),
+        ("del {}host", ""),
+        ("del --prefix {}", ""),
+        ("txn -", '{"then": [{"delete": {"key": "FOLDERhost"}}]}'),
+    ],
+)
+def test_the_repeat_of_a_request_that_was_taken_back_fails_too(
+    shop: Shop, command: str, stdin: str
+) -> None:
+    words = [*shlex.split(command.format(shlex.quote(shop.folder))), "--request-id", uuid4().hex]
+    given = stdin.replace("FOLDER", shop.folder).encode()
+    first = json.loads(shop.cli(*words, "-o", "json", stdin=given, code=1).err)
+    again = shop.cli(*words, "-o", "json", stdin=given, code=1).err.splitlines()[-1]
+    assert json.loads(again) | {"error": first["error"]} == first
+    assert "another --request-id" in shop.cli(*words, "--keep-rejected", stdin=given, code=1).err
+    assert shop.stored() == LIVE
+
+
+def test_a_repeat_is_unknown_if_a_take_back_cannot_be_ruled_out(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    repeatable = ("rate", "6", "--request-id", uuid4().hex)
+    shop.put(*repeatable)
+    shop.put("rate", "7")
+    shop.put(*repeatable)
+    monkeypatch.setattr(take_back, "was_taken_back", Mock(side_effect=Compacted("it is too old")))
+    assert "unknown whether" in shop.put(*repeatable, code=6)
 
 
 def test_a_change_after_another_writers_typo_stays(shop: Shop, url: str) -> None:
@@ -266,7 +346,7 @@ def test_a_failed_take_back_is_reported(shop: Shop, monkeypatch: pytest.MonkeyPa
         raise PermissionDenied("not permitted")
 
     with monkeypatch.context() as patch:
-        patch.setattr(Client, "revert", deny)
+        patch.setattr(take_back, "take_back", deny)
         said = shop.put("rate", "x", code=7)
     assert "It could not be taken back: not permitted" in said
     shop.cli(*reverts_in(said)[0])

@@ -7,18 +7,12 @@ change, its take-back would leave the deploy incomplete.
 import time
 from itertools import chain, takewhile
 
-from msgspec import Struct
-
 from kvorum.bulk.history.past_states import ChangeHistory
 from kvorum.bulk.selection import Scope
+from kvorum.bulk.verdicts import read_verdicts
 from kvorum.client.errors import ClientError
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.calls import read_call, reader
-from kvorum.schemas.verdicts import Verdict, taken_back_by
-
-
-class _Verdicts(Struct):
-    verdicts: list[Verdict]
+from kvorum.schemas.verdicts import taken_back_by
 
 
 def is_accepted_at(client: ToolClient, scope: Scope, revision: int) -> bool:
@@ -26,9 +20,8 @@ def is_accepted_at(client: ToolClient, scope: Scope, revision: int) -> bool:
 
     No change up to that revision can then be taken back.
     """
-    call = read_call("verdicts", "/verdicts", reader(_Verdicts), (("prefix", scope.name),))
     try:
-        verdicts = client.executor.run(call).verdicts
+        verdicts = read_verdicts(client, (("prefix", scope.name),))
     except ClientError:  # The deploy can do without, and reports this after its writes.
         return False
     return all(

@@ -84,7 +84,14 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
-    check_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+    check_verdicts(
+        client,
+        arguments,
+        console,
+        keys=[arguments.key],
+        revision=written.revision,
+        is_repeat=written.replayed,
+    )
 
 
 @with_client
@@ -112,7 +119,14 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
             hint = "Read its modRevision with `get -o json`, and use `put --if-revision N`."
         raise CommandFailed(Exit.CONFLICT, text, hint=hint, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
-    check_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+    check_verdicts(
+        client,
+        arguments,
+        console,
+        keys=[arguments.key],
+        revision=written.revision,
+        is_repeat=written.replayed,
+    )
 
 
 class _Counter(Struct):
@@ -129,7 +143,9 @@ def run_increment(client: ToolClient, arguments: IncrementArguments, console: Co
     done, replayed = send(client, with_revision, arguments, console)
     fields = {"key": arguments.key, "value": done.value, "replayed": replayed}
     Result(fields, str(done.value)).print(arguments.output, console.outliving_reader())
-    check_verdicts(client, arguments, console, keys=[arguments.key], revision=done.revision)
+    check_verdicts(
+        client, arguments, console, keys=[arguments.key], revision=done.revision, is_repeat=replayed
+    )
 
 
 def show_written(

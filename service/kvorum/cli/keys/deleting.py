@@ -85,7 +85,15 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         replayed = note_replay(arguments, console, is_replay=first.replayed and not first.more)
         show = partial(deletion.print_result, arguments.output, replayed=replayed)
         prefix = (selected.prefix or "") if deletion.journal.changes else None
-        check_verdicts(client, arguments, console, prefix=prefix, run=deletion, print_result=show)
+        check_verdicts(
+            client,
+            arguments,
+            console,
+            prefix=prefix,
+            run=deletion,
+            is_repeat=replayed,
+            print_result=show,
+        )
     return Exit.DONE
 
 
@@ -101,7 +109,14 @@ def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, consol
     except NotFound as error:
         raise key_not_found_error(key, hint=prefix_hint(key)) from error
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
-    check_verdicts(client, arguments, console, keys=[key], revision=written.revision)
+    check_verdicts(
+        client,
+        arguments,
+        console,
+        keys=[key],
+        revision=written.revision,
+        is_repeat=written.replayed,
+    )
     return Exit.DONE
 
 

@@ -66,7 +66,15 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
-    check_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=changeset.number)
+    check_verdicts(
+        client,
+        arguments,
+        console,
+        keys=keys,
+        prefix=prefix,
+        revision=changeset.number,
+        is_repeat=done.replayed,
+    )
     if missing:
         ran = "then" if done.succeeded else "else"
         hint = f"Its `{ran}` branch has run, so do not repeat it. List the keys with `kvorum ls`."

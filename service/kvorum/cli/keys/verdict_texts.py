@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from kvorum.cli.keys.verdict_wait import WAIT_S, Write
+from kvorum.cli.keys.verdict_wait import WAIT_S, Write, release_name
 from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import ListedChangeset, Remark, Verdict
+from kvorum.schemas.verdicts import PENDING_S_MAX, ListedChangeset, Remark, Verdict
 from kvorum.util.text import ELLIPSIS, printable
 
 
@@ -28,7 +28,7 @@ def describe_release(release: list[Verdict], write: Write, invocation: Invocatio
     """Yield the warnings of a release, and then the verdict of each of its types."""
     covering = list(filter(write.is_covered_by, release))
     warnings = _shared_warnings(covering)
-    title = f"{release[0].application} {release[0].release}"
+    title = release_name(release[0])
     omitted = min((verdict.omitted_warnings for verdict in covering), default=0)
     for text in _shortened(warnings, omitted):
         yield f"warning: {title}: {text}"
@@ -36,13 +36,21 @@ def describe_release(release: list[Verdict], write: Write, invocation: Invocatio
     for verdict in release:
         name = name_of(verdict, release)
         if not write.is_covered_by(verdict):
-            yield f"warning: no verdict from {name} within {WAIT_S:g} s. It may have stopped."
+            yield f"warning: {_missing_verdict(verdict, name)}"
         elif not verdict.is_accepted:
             yield from describe_rejection(verdict, name, write, invocation)
         elif 0 < write.revision < verdict.revision:
             yield f"{name} accepts the settings as of revision {verdict.revision}"
         elif not (write.only_key and is_ignored):
             yield f"{name} accepts this change"
+
+
+def _missing_verdict(verdict: Verdict, name: str) -> str:
+    if verdict.cannot_check:
+        return f"{name} cannot check this change, and does not use it yet. See its log."
+    if verdict.is_pending:
+        return f"no verdict from {name} within {PENDING_S_MAX} s. It is still validating."
+    return f"no verdict from {name} within {WAIT_S:g} s. It may have stopped."
 
 
 def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:
@@ -97,7 +105,7 @@ def listed(keys: list[str], count: int) -> str:
 
 def name_of(verdict: Verdict, release: list[Verdict]) -> str:
     """Name a verdict's release, and its type if the release has several."""
-    name = f"{verdict.application} {verdict.release}"
+    name = release_name(verdict)
     return name if len(release) == 1 or not verdict.type else f"{name} ({verdict.type})"
 
 

@@ -1,26 +1,28 @@
 """Read the applications' verdicts, and wait until they cover a write."""
 
-from collections.abc import Collection
+import math
+from collections import deque
+from collections.abc import Collection, Iterator
 
 from msgspec import Struct
 
+from kvorum.bulk.verdicts import read_verdicts
 from kvorum.cli.stdio import Console
-from kvorum.client.errors import ClientError
+from kvorum.client.errors import ClientError, Refused
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.calls import read_call, reader
-from kvorum.schemas.verdicts import Verdict
+from kvorum.schemas.verdicts import PENDING_S_MAX, Verdict
 from kvorum.util.text import common_prefix, printable
 
 WAIT_S = 2.0
 _POLL_S = 0.05
-
-
-class _Verdicts(Struct):
-    verdicts: list[Verdict]
+_PENDING_POLL_S = 0.2
+_PROGRESS_S = 10
 
 
 class Write(Struct):
+    """What a command has written: ``keys``, and any others below ``prefix``."""
+
     keys: Collection[str]
     prefix: str | None
     first_revision: int  # or 0 if it has changed nothing
@@ -55,29 +57,61 @@ class Write(Struct):
         return self.is_rejected_by(verdict) and verdict.is_caused_by(self.changeset)
 
 
-def wait_for_verdicts(
-    client: ToolClient, write: Write, console: Console, *, until_caused: bool = False
-) -> list[Verdict]:
-    """Wait until all verdicts cover the write, or optionally until it has caused a rejection."""
-    verdicts: list[Verdict] = []
-    deadline_s = client.executor.clock() + WAIT_S - _POLL_S
-    while (left_s := deadline_s - client.executor.clock()) > 0:
-        try:
-            verdicts = list(filter(write.affects, read_verdicts(client, write.selection, left_s)))
-        except ClientError as error:
-            if not verdicts:
-                console.warn(printable(f"warning: cannot read the applications' verdicts: {error}"))
-            break
-        if all(map(write.is_covered_by, verdicts)):
-            break
-        if until_caused and any(map(write.has_caused, verdicts)):
-            break
-        client.executor.pause(_POLL_S)
-    return verdicts
+class VerdictWait:
+    """Waits for the verdicts on a command's writes.
+
+    The limit is ``WAIT_S``, or ``PENDING_S_MAX`` while a mirror reports that it is validating. A
+    failed read is retried until then. With ``as_json``, it shows no progress, so that an error is
+    alone on stderr.
+    """
+
+    def __init__(self, client: ToolClient, console: Console, *, as_json: bool) -> None:
+        self.client = client
+        self._console = console
+        self._as_json = as_json
+
+    def verdicts(self, write: Write) -> list[Verdict]:
+        """Return the verdicts once all of them cover the write, or else at the time limit."""
+        newest = deque(self.poll(write), maxlen=1)
+        return newest[0] if newest else []
+
+    def poll(self, write: Write) -> Iterator[list[Verdict]]:
+        """Yield the verdicts after each read, until all cover the write or the time is up."""
+        executor = self.client.executor
+        started_s = executor.clock()
+        pending: list[Verdict] = []
+        progress_s = math.inf if self._as_json else WAIT_S
+        while True:
+            limit_s = PENDING_S_MAX if pending else WAIT_S
+            waited_s = executor.clock() - started_s  # A command that was suspended reads again.
+            try:
+                verdicts = read_verdicts(self.client, write.selection, WAIT_S)
+            except ClientError as error:
+                if isinstance(error, Refused) or executor.clock() - started_s >= limit_s:
+                    self._warn(f"warning: cannot read the applications' verdicts: {error}")
+                    return
+            else:
+                verdicts = list(filter(write.affects, verdicts))
+                yield verdicts
+                awaited = [verdict for verdict in verdicts if not write.is_covered_by(verdict)]
+                pending = [verdict for verdict in awaited if verdict.is_pending]
+                if not awaited or waited_s >= (PENDING_S_MAX if pending else WAIT_S):
+                    return
+            if waited_s >= progress_s:
+                progress_s = waited_s + _PROGRESS_S
+                self._warn(_progress(pending, waited_s))
+            executor.pause(_POLL_S if waited_s < WAIT_S else _PENDING_POLL_S)
+
+    def _warn(self, text: str) -> None:
+        self._console.warn(printable(text))
 
 
-def read_verdicts(
-    client: ToolClient, query: Query, timeout_s: float, *, stale: bool = False
-) -> list[Verdict]:
-    call = read_call("verdicts", "/verdicts", reader(_Verdicts), query, stale=stale)
-    return client.executor.run(call, timeout_s).verdicts
+def release_name(verdict: Verdict) -> str:
+    """Name a verdict's application and release, and its user unless that has the same name."""
+    user = f" (user {verdict.user})" if verdict.user not in ("", verdict.application) else ""
+    return f"{verdict.application} {verdict.release}{user}"
+
+
+def _progress(pending: list[Verdict], waited_s: float) -> str:
+    names = ", ".join(sorted({release_name(verdict) for verdict in pending}))
+    return f"waiting for {names} to validate the settings ({waited_s:.0f} of {PENDING_S_MAX} s)"

@@ -1,10 +1,10 @@
 """Act on the applications' verdicts after a write, and choose the command's exit code."""
 
 from collections.abc import Callable, Collection
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import nullcontext, suppress
 
 from kvorum.cli.errors import SettingsRejected
-from kvorum.cli.keys.take_back import TakenBack, take_back
+from kvorum.cli.keys.take_back import TakeBackCommand, TakenBack, TakingBack
 from kvorum.cli.keys.verdict_texts import (
     by_release,
     describe_rejection,
@@ -12,7 +12,7 @@ from kvorum.cli.keys.verdict_texts import (
     name_of,
     pinned,
 )
-from kvorum.cli.keys.verdict_wait import Write, wait_for_verdicts
+from kvorum.cli.keys.verdict_wait import VerdictWait, Write
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.tool_client import ToolClient
@@ -30,14 +30,16 @@ def check_verdicts(
     revision: int = 0,
     run: MultiWrite | None = None,
     is_undo: bool = False,
-    taking_back: Callable[[], AbstractContextManager[None]] = nullcontext,
+    is_repeat: bool = False,
+    taking_back: TakingBack = nullcontext,
     print_result: Callable[[], None] = lambda: None,
 ) -> None:
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
     Give the ``revision`` of a single write, or the ``run`` of a command that can have several.
     Without --keep-rejected, a rejection raises ``SettingsRejected``. If the write has caused it,
-    that is reverted first, unless it ``is_undo`` itself. The revert runs inside ``taking_back``.
+    a node takes it back first, unless it ``is_undo`` itself. That runs inside ``taking_back``. If
+    the write ``is_repeat`` of a request that was taken back, it fails as that did.
 
     ``print_result`` is for a result with an undo. It is called before the verdicts are printed, but
     after any take-back, which leaves the ``run`` without an undo.
@@ -50,19 +52,23 @@ def check_verdicts(
     write = Write(keys, prefix, revision, revision, revision)
     if run is not None:
         write = _write_of(run, keys, prefix)
-    takes_back = not (arguments.keep_rejected or is_undo)
-    verdicts = wait_for_verdicts(client, write, console, until_caused=takes_back)
-    invocation = pinned(arguments.invocation, client)
-    if takes_back and any(map(write.has_caused, verdicts)):
-        failure = take_back(client, write, verdicts, invocation, console, taking_back=taking_back)
+    wait = VerdictWait(client, console, as_json=arguments.output == "json")
+    take_back = TakeBackCommand(wait, write, arguments.invocation, taking_back)
+    try:
+        if is_repeat:
+            take_back.check_repeat()
+        is_kept = arguments.keep_rejected or is_undo
+        verdicts = wait.verdicts(write) if is_kept else take_back.wait()
+    except SettingsRejected as failure:
         if run is not None:
             run.is_taken_back = isinstance(failure, TakenBack)
         with suppress(Unprintable):  # Its report would say that the change is stored.
             print_result()
             _flush(console)
-        raise failure
+        raise
     print_result()
     _flush(console)
+    invocation = pinned(arguments.invocation, client)
     for release in by_release(verdicts):
         for line in describe_release(release, write, invocation):
             console.warn(printable(line))
@@ -74,9 +80,8 @@ def check_verdicts(
 def is_rejected(client: ToolClient, run: MultiWrite, prefix: str) -> bool:
     """Wait for the verdicts on a run's writes so far, and return whether one rejects them."""
     write = _write_of(run, (), prefix)
-    return any(
-        map(write.is_rejected_by, wait_for_verdicts(client, write, run.console, until_caused=True))
-    )
+    polls = VerdictWait(client, run.console, as_json=run.as_json).poll(write)
+    return any(write.is_rejected_by(verdict) for verdicts in polls for verdict in verdicts)
 
 
 def _write_of(run: MultiWrite, keys: Collection[str], prefix: str | None) -> Write:
@@ -94,9 +99,10 @@ def check_deployed(
     """
     _flush(console)
     write = Write((), prefix, 0, revision, 0)
+    wait = VerdictWait(client, console, as_json=arguments.output == "json")
     rejections = [
         verdict
-        for verdict in wait_for_verdicts(client, write, console)
+        for verdict in wait.verdicts(write)
         if write.is_covered_by(verdict) and not verdict.is_accepted
     ]
     invocation = pinned(arguments.invocation, client)

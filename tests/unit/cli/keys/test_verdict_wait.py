@@ -1,0 +1,118 @@
+"""How long a command waits for verdicts, and what it says. The node is scripted."""
+
+import time
+from collections.abc import Callable
+from functools import partial
+
+import httpx
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from kvorum.cli import session
+from kvorum.cli.cluster.verdict_notes import standing_rejections
+from kvorum.cli.shell_commands import Invocation
+from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.verdicts import Remark, Verdict
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import ok, problem_response, written
+
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
+EARLIER = Verdict("web/", "web", "mirror", 7, 7, True, False, [], [])
+PENDING = replace(EARLIER, is_pending=True)
+UNCHECKED = replace(EARLIER, cannot_check=True)
+ACCEPTED = replace(EARLIER, revision=8, is_current=True)
+REJECTED = replace(ACCEPTED, is_accepted=False, problems=[Remark("web/on", "on is invalid")])
+
+
+class Node:
+    """Acknowledges a put at revision 8. ``verdict_at`` maps the time to a verdict, or a failure."""
+
+    def __init__(self) -> None:
+        self.verdict_at: Callable[[float], Verdict | None] = lambda _: ACCEPTED
+        self.transport = httpx.MockTransport(self._respond)
+        self._started_s = time.monotonic()
+
+    @property
+    def elapsed_s(self) -> float:
+        return time.monotonic() - self._started_s
+
+    def put(self, *options: str, code: int = 0) -> str:
+        return CommandLine("http://a:1")("put", "web/on", "1", *options, code=code).err
+
+    def _respond(self, request: httpx.Request) -> httpx.Response:
+        if request.url.path.startswith("/key"):
+            return written(8)
+        if request.url.path != "/verdicts":  # like a node of the last release
+            return problem_response(404, "unknown-route", "no route matches this path")
+        verdict = self.verdict_at(self.elapsed_s)
+        if verdict is None:
+            return httpx.Response(200, text="<html>")
+        return ok(verdicts=[msgspec.to_builtins(verdict)])
+
+
+@pytest.fixture
+def node(virtual_clock: None, monkeypatch: pytest.MonkeyPatch) -> Node:
+    node = Node()
+    monkeypatch.setattr(session, "ToolClient", partial(ToolClient, transport=node.transport))
+    return node
+
+
+def test_a_pending_validation_is_awaited_with_progress(node: Node) -> None:
+    node.verdict_at = lambda now_s: EARLIER if now_s < 1 else PENDING if now_s < 15 else ACCEPTED
+    assert node.put().splitlines() == [
+        "waiting for web mirror to validate the settings (2 of 90 s)",
+        "waiting for web mirror to validate the settings (12 of 90 s)",
+        "web mirror accepts this change",
+    ]
+
+
+def test_json_output_has_no_progress(node: Node) -> None:
+    node.verdict_at = lambda now_s: PENDING if now_s < 5 else ACCEPTED
+    assert "waiting" not in node.put("-o", "json")
+
+
+@pytest.mark.parametrize(
+    ("verdict", "limit_s", "said"),
+    [
+        (EARLIER, 2, "within 2 s. It may have stopped"),
+        (UNCHECKED, 2, "web mirror cannot check this change"),
+        (PENDING, 90, "within 90 s. It is still validating"),
+        (None, 2, "cannot read the applications' verdicts"),
+    ],
+)
+def test_the_wait_is_limited(node: Node, verdict: Verdict | None, limit_s: int, said: str) -> None:
+    node.verdict_at = lambda _: verdict
+    assert said in node.put()
+    assert limit_s <= node.elapsed_s < limit_s + 1
+
+
+def test_the_wait_ends_when_a_pending_check_turns_out_to_be_broken(node: Node) -> None:
+    node.verdict_at = lambda now_s: PENDING if now_s < 5 else UNCHECKED
+    assert "cannot check" in node.put()
+    assert node.elapsed_s < 6
+
+
+@pytest.mark.parametrize(("failing_from_s", "until_s"), [(0, 1), (1, 30)])
+def test_failed_reads_are_retried(node: Node, failing_from_s: int, until_s: int) -> None:
+    node.verdict_at = lambda now_s: (
+        PENDING if now_s < failing_from_s else None if now_s < until_s else REJECTED
+    )
+    said = node.put(code=7)
+    assert ("on is invalid" in said, "cannot read" in said) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("user", "name"), [("web", "web mirror"), ("w@x", "web mirror (user w@x)")]
+)
+def test_a_rejection_names_the_mirrors_user(node: Node, user: str, name: str) -> None:
+    node.verdict_at = lambda _: replace(REJECTED, user=user)
+    assert f"{name} rejects" in node.put(code=7)
+
+
+def test_status_names_a_mirror_that_cannot_check(node: Node) -> None:
+    node.verdict_at = lambda _: UNCHECKED
+    with ToolClient(endpoints="http://a:1", transport=node.transport) as client:
+        [note] = standing_rejections(client, Invocation([], []))
+    assert note.startswith("web mirror cannot check the settings below web/")
