@@ -59,6 +59,16 @@ export class HttpError extends Error {
 /** No response arrived, so the outcome of a write is unknown. */
 export class NetworkError extends Error {}
 
+/** Return whether the write may have been applied despite the error. */
+export function isUnknown(error: unknown): boolean {
+  return error instanceof NetworkError || (error instanceof HttpError && error.isUncertain);
+}
+
+/** Return whether the request should be retried with the same idempotency key. */
+export function isRetryable(error: unknown): boolean {
+  return isUnknown(error) || (error instanceof HttpError && [429, 503].includes(error.status));
+}
+
 export interface Options {
   query?: Record<string, string | number | boolean | null | undefined>;
   /** Sent unchanged. The content type is JSON unless `type` is set. */

@@ -1,15 +1,14 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 
-import { isCausedBy } from "../src/keys/take_back.ts";
 import { notesOf, type Verdict, type Written } from "../src/keys/verdicts.ts";
 
 const WRITE = { prefix: "shop/rate", keys: ["shop/rate"], revision: 8 };
 
 function verdictOf(fields: Partial<Verdict>): Verdict {
-  const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web" };
+  const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web", user: "" };
   const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, changesets: [], hasAllChangesets: false };
-  return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, ...fields };
+  return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, isPending: false, cannotCheck: false, ...fields };
 }
 
 const remarks = (...keys: string[]) => keys.map((key) => ({ key, text: key }));
@@ -56,13 +55,16 @@ test("a long verdict is shortened", () => {
   deepEqual(note!.remarks.slice(20), ["… 105 more"]);
 });
 
-function isTakenBack(numbers: number[], hasAllChangesets: boolean): boolean {
-  const changesets = numbers.map((number) => ({ number, keys: [], keyCount: 1, message: "", user: "" }));
-  const [note] = notesOf([verdictOf({ isAccepted: false, revision: 9, changesets, hasAllChangesets })], "shop/", WRITE, 0);
-  return isCausedBy(note!, 8);
-}
+test("a pending validation is awaited for longer, but a broken check is not", () => {
+  deepEqual(states({ isPending: true }, WRITE, 89_000), ["waiting"]);
+  deepEqual(states({ isPending: true }, WRITE, 90_000), ["silent"]);
+  deepEqual(states({ cannotCheck: true }, WRITE), ["waiting"]);
+  deepEqual(states({ cannotCheck: true }, WRITE, 2000), ["unchecked"]);
+  deepEqual(states({ cannotCheck: true }, null), ["unchecked"]);
+});
 
-test("only the one write since the valid settings is taken back", () => {
-  deepEqual(isTakenBack([8], true), true);
-  deepEqual([isTakenBack([8], false), isTakenBack([9], true), isTakenBack([9, 8], true), isTakenBack([8, 7], true)], [false, false, false, false]);
+test("a mirror's user is named, unless the application has that name", () => {
+  const verdicts = [verdictOf({ isCurrent: true, user: "shop" }), verdictOf({ isCurrent: true, release: "v2", user: "ann" })];
+  const names = notesOf(verdicts, null, WRITE, 0).map(({ name }) => name);
+  deepEqual(names, ["shop v1", "shop v2 (user ann)"]);
 });

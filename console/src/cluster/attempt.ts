@@ -5,8 +5,7 @@
 
 import { signal } from "@preact/signals";
 
-import { json } from "../api.ts";
-import { isUnknown } from "../keys/item.ts";
+import { isUnknown, json } from "../api.ts";
 import { cluster, pollNow } from "../status.ts";
 import { failure } from "../texts.ts";
 

@@ -17,11 +17,10 @@ import { useOnce } from "./once.ts";
 import { type Preview, type Previewer, type Result, usePreview } from "./preview.ts";
 import { Recording } from "./recording.ts";
 import { revertPreviewer } from "./revert.ts";
-import { isTakenBack, takeBack, takeBackIfRejected } from "./take_back.ts";
-import { VerdictNotes } from "./verdict_notes.tsx";
+import { type TakeBack, takeBackIfRejected, takeBacks } from "./take_back.ts";
+import { TakeBackNote, VerdictNotes } from "./verdict_notes.tsx";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
-const TAKEN_BACK = "Taken back";
 
 function Previewed({ preview: { counts, changes, kept = [], note, warning, isAtomic } }: { preview: Preview }) {
   const unlisted = totalOf(counts) - changes.length;
@@ -38,7 +37,14 @@ function Previewed({ preview: { counts, changes, kept = [], note, warning, isAto
   );
 }
 
-function Report({ recording, outcome, onRevert }: { recording: Recording; outcome: string; onRevert: (changeset: number) => void }) {
+interface ReportProperties {
+  recording: Recording;
+  outcome: string;
+  takeBack: TakeBack | null;
+  onRevert: (changeset: number) => void;
+}
+
+function Report({ recording, outcome, takeBack, onRevert }: ReportProperties) {
   const written = summary(recording.written.value);
   if (!written && !recording.isUnconfirmed.value) return <p role="status">Nothing was changed.</p>;
   return (
@@ -47,7 +53,7 @@ function Report({ recording, outcome, onRevert }: { recording: Recording; outcom
         {outcome}: {written || "no write was confirmed"}.
         {recording.isUnconfirmed.value && " One more transaction may have been applied. Choose Continue to find out."}
       </p>
-      {written && <VerdictNotes onRevert={outcome === TAKEN_BACK ? onRevert : undefined} />}
+      {written && <VerdictNotes>{takeBack && <TakeBackNote result={takeBack} onRevert={onRevert} />}</VerdictNotes>}
     </>
   );
 }
@@ -83,6 +89,7 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
   const { preview, problem, keysRead } = usePreview(previewer, attempt.value);
   const phase = useSignal<"asking" | "started" | Result>("asking");
   const reverted = useSignal(0);
+  const takeBack = useSignal<TakeBack | null>(null);
   const once = useOnce();
   const recording = useMemo(() => new Recording(once), []);
   const resume = recording.resume.value;
@@ -95,11 +102,11 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
     if (phase.value !== "asking") return;
     phase.value = "started";
     once.isStopped.value = false;
-    takeBack.value = null;
+    takeBacks.value = [];
     const result = await preview!.apply(recording);
     phase.value = result;
     const [changeset, ...others] = recording.changesets.value;
-    if (changeset && !(others.length || isUndo || result.conflict)) await takeBackIfRejected(changeset);
+    if (changeset && !(others.length || isUndo || result.conflict)) takeBack.value = await takeBackIfRejected(changeset);
   };
   const previewAgain = (): void => {
     attempt.value += 1;
@@ -110,8 +117,9 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
   const isAsking = phase.value === "asking";
   const result = typeof phase.value === "object" ? phase.value : null;
   const hasWritten = changesets.length > 0 || recording.isUnconfirmed.value;
-  const canUndo = changesets.length > 0 && !isTakenBack(changesets[0]);
-  const outcome = isTakenBack(changesets[0]) ? TAKEN_BACK : result && !result.conflict ? "Done" : "Stopped early";
+  const isTakenBack = takeBack.value?.outcome === "takenBack";
+  const canUndo = changesets.length > 0 && !isTakenBack;
+  const outcome = isTakenBack ? "Taken back" : result && !result.conflict ? "Done" : "Stopped early";
   const revert = (changeset: number): void => void (reverted.value = changeset);
   const canApply = isAsking && preview !== undefined && totalOf(preview.counts) > 0;
   const live = { disabled: !isLive.value, title: disabledReason() };
@@ -122,7 +130,7 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
       {isAsking && preview && <Previewed preview={preview} />}
       {!preview && !problem && <p role="status">Comparing… {plural(keysRead, "key", "keys")} read.</p>}
       {isWriting && <p role="status">Writing… {plural(totalOf(recording.written.value), "key", "keys")} done.</p>}
-      {!isAsking && !isWriting && <Report recording={recording} outcome={outcome} onRevert={revert} />}
+      {!isAsking && !isWriting && <Report recording={recording} outcome={outcome} takeBack={takeBack.value} onRevert={revert} />}
       <KeptList kept={result?.kept ?? []} />
       <Problem text={problem ?? result?.conflict ?? result?.shortfall ?? once.note.value} />
       {canUndo && <UndoNote changesets={changesets} />}

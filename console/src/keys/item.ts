@@ -1,9 +1,9 @@
 /** Reads a key exactly as it is stored, and writes it with compare-and-swap. */
 
-import { messageHeader, newId, HttpError, text as ask, NetworkError } from "../api.ts";
+import { messageHeader, newId, text as ask } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
-import { takeBack, takeBackIfRejected } from "./take_back.ts";
+import { takeBackIfRejected, takeBacks } from "./take_back.ts";
 import { recordWrite } from "./verdicts.ts";
 
 /** A key with its value, from the store or from a file. */
@@ -168,7 +168,7 @@ export async function write(change: Write): Promise<Outcome> {
   const succeeded = child(response, "succeeded");
   if (succeeded?.kind === "scalar" && succeeded.raw === "true") {
     const revision = fieldOf<number>(response, "revision")!;
-    takeBack.value = null;
+    takeBacks.value = [];
     recordWrite([change.key], revision);
     void takeBackIfRejected(revision);
     return { isDone: true, revision };
@@ -176,14 +176,4 @@ export async function write(change: Write): Promise<Outcome> {
   const results = child(response, "results");
   if (results?.kind !== "array") return { isDone: false, theirs: await read(change.key) };
   return { isDone: false, theirs: firstItem(child(child(results.items[0], "get"), "items"), source) };
-}
-
-/** Return whether the write may have been applied despite the error. */
-export function isUnknown(error: unknown): boolean {
-  return error instanceof NetworkError || (error instanceof HttpError && error.isUncertain);
-}
-
-/** Return whether the request should be retried with the same idempotency key. */
-export function isRetryable(error: unknown): boolean {
-  return isUnknown(error) || (error instanceof HttpError && [429, 503].includes(error.status));
 }

@@ -3,8 +3,9 @@
 import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
+import { isRetryable, isUnknown } from "../api.ts";
 import { failure } from "../texts.ts";
-import { isRetryable, isUnknown, type Outcome, type Write, write } from "./item.ts";
+import { type Outcome, type Write, write } from "./item.ts";
 
 const RETRY_MS = 1000;
 

@@ -137,7 +137,7 @@ function Verdicts({ prefix }: { prefix: string }) {
   useEffect(() => followVerdicts(prefix, lastWrite.value), [prefix, lastWrite.value, isLive.value]);
   return (
     <>
-      <VerdictNotes folder={prefix} onFind={(note) => (rejection.value = note)} onRevert={(changeset) => (reverted.value = changeset)} />
+      <VerdictNotes onFind={(note) => (rejection.value = note)} onRevert={(changeset) => (reverted.value = changeset)} />
       {rejection.value && <FolderHistory prefix={rejection.value.verdict.prefix} onClose={() => (rejection.value = null)} />}
       {reverted.value > 0 && <Revert changeset={reverted.value} onClose={() => (reverted.value = 0)} />}
     </>

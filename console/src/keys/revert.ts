@@ -1,13 +1,14 @@
-/** Previews and runs the revert of a changeset. The node decides what happens to each key. */
+/** Previews and runs the revert of a changeset. */
 
 import { HttpError, text as ask } from "../api.ts";
 import { count, plural, visibleValue } from "../format.ts";
 import { child, parse } from "../json_text.ts";
 import { changeOf, type Counts, countsOf, type KeyChange, NO_KEYS, sum } from "./changes.ts";
 import { elementsOf } from "./item.ts";
-import { authorOf, originOf, type Stamp } from "./past.ts";
+import { authorOf, originOf } from "./past.ts";
 import { type Kept, PreviewError, type Previewer, type Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
+import { isLost, isWritten, type Page, type RevertedKey, runSteps } from "./revert_steps.ts";
 import { recordWrite } from "./verdicts.ts";
 
 const KINDS = { restore: "changed", recreate: "added", delete: "deleted" } as const;
@@ -15,51 +16,20 @@ const REASONS = { lock: "it belongs to a lock or an election", expired: "it woul
 /** Values are read until the preview lists this many keys. The other keys are only counted. */
 const LISTED = 500;
 
-interface RevertedKey extends Stamp {
-  key: string;
-  action: keyof typeof KINDS | "keep" | "leaseEnded";
-  reason?: keyof typeof REASONS;
-}
-
-interface Page extends Stamp {
-  message: string | null;
-  items: RevertedKey[];
-  revision: number;
-  cursor?: string;
-  /** In a preview, the cursor that starts a revert which keeps the keys that are written after it. */
-  revertCursor?: string;
-}
-
 const pathOf = (changeset: number): string => `changesets/${changeset}/revert`;
-const isWritten = ({ action }: RevertedKey): boolean => action in KINDS;
 const countsIn = ({ items }: Page): Counts => countsOf(items.filter(isWritten).map(({ action }) => KINDS[action as keyof typeof KINDS]));
-
-const isLost = ({ action, reason }: RevertedKey): boolean => action === "leaseEnded" && !reason;
 
 function reasonOf(item: RevertedKey): string {
   if (item.reason) return REASONS[item.reason];
   return isLost(item) ? "it cannot be restored, because its lease has ended" : `changed since ${authorOf(item)}`;
 }
 
-function keptIn({ items }: Page): Kept[] {
-  return items.filter((item) => !isWritten(item)).map((item) => ({ key: item.key, reason: reasonOf(item), isLost: item.action === "leaseEnded" }));
-}
+const keptOf = (item: RevertedKey): Kept => ({ key: item.key, reason: reasonOf(item), isLost: item.action === "leaseEnded" });
 
 async function revert(changeset: number, start: string | undefined, recording: Recording): Promise<Result> {
-  const kept: Kept[] = [];
-  const keys: string[] = [];
-  let lost = 0;
-  let cursor = start;
-  do {
-    const page: Page = await recording.write(pathOf(changeset), { query: { cursor } }, countsIn);
-    const written = page.items.filter(isWritten).map(({ key }) => key);
-    keys.push(...written);
-    if (written.length) recordWrite(keys, page.revision);
-    kept.push(...keptIn(page));
-    lost += page.items.filter(isLost).length;
-    cursor = page.cursor;
-  } while (cursor);
-  return { kept, shortfall: lost ? `The revert is incomplete: ${plural(lost, "key", "keys")} could not be restored.` : undefined };
+  const left = await runSteps((cursor) => recording.write(pathOf(changeset), { query: { cursor } }, countsIn), recordWrite, start);
+  const lost = left.filter(isLost).length;
+  return { kept: left.map(keptOf), shortfall: lost ? `The revert is incomplete: ${plural(lost, "key", "keys")} could not be restored.` : undefined };
 }
 
 async function readPage(changeset: number, cursor: string | undefined, values: boolean, signal: AbortSignal): Promise<string> {
@@ -85,7 +55,7 @@ export function revertPreviewer(changeset: number): Previewer {
       page = JSON.parse(source) as Page;
       const withValues = elementsOf(parse(source), "items").filter((node) => child(node, "new"));
       changes.push(...withValues.map((node) => changeOf(node, source)));
-      kept.push(...keptIn(page));
+      kept.push(...page.items.filter((item) => !isWritten(item)).map(keptOf));
       counts = sum(counts, countsIn(page));
       pages += 1;
       onRead(page.items.length);

@@ -1,84 +1,154 @@
 /**
- * Reverts a write of this tab that makes a running release reject its settings. It waits for the
+ * Asks the node to take back a write of this tab that an application rejects. It waits for the
  * verdicts by itself, so that it also works after the user has opened another page.
  */
 
 import { signal } from "@preact/signals";
 
-import { json, messageHeader, newId } from "../api.ts";
+import { HttpError, isRetryable, isUnknown, json, newId } from "../api.ts";
+import { plural, visible } from "../format.ts";
 import { failure } from "../texts.ts";
-import { lastWrite, type Note, notesOf, type Verdict, WAITING_POLL_MS, type Written } from "./verdicts.ts";
+import { isLost, isWritten, type Page, type RevertedKey, runSteps } from "./revert_steps.ts";
+import { lastWrite, type Note, noteOf, notesOf, readVerdicts, type Verdict, waitLimitMs, WAITING_POLL_MS, type Written } from "./verdicts.ts";
 
+/** How long a step is retried. During an upgrade, a proxy may first choose nodes that lack the route. */
+const RETRY_MS_MAX = 60_000;
+const RETRY_MS = 300;
+const NAMED_KEYS_MAX = 5;
+const WHY_IT_STAYS = {
+  notRejected: "The application no longer rejects its settings.",
+  laterDeploy: "A later deploy of its keys has started.",
+};
+
+/** The result of an attempt to take a write back. */
 export interface TakeBack {
   /** The changeset that was rejected. */
   rejected: number;
-  /** The revert, or the rejected write if that stays. */
-  written: Written;
   rejections: Note[];
-  /** The changeset of the revert, or 0. */
+  outcome: "takenBack" | "stays" | "incomplete" | "unknown";
+  /** The changeset of the take-back, or 0. */
   revert: number;
-  /** Why the write has not been reverted in full, if that is so. */
-  problem: string;
+  /** What has not been taken back, and why. */
+  detail: string;
 }
 
-interface RevertPage {
-  items: { action: string; reason?: string }[];
-  changed: number;
-  revision: number;
-  cursor?: string;
+interface Decision {
+  declined: keyof typeof WHY_IT_STAYS | "otherCause" | null;
+  rejections: Verdict[];
 }
 
-export const takeBack = signal<TakeBack | null>(null);
+type Step = Page & { decision: Decision };
 
-/** Whether the last take-back has reverted all of this changeset. */
-export const isTakenBack = (changeset: number | undefined): boolean =>
-  takeBack.value !== null && takeBack.value.rejected === changeset && !takeBack.value.problem;
+/** The results that are shown, until the user dismisses them or writes again. */
+export const takeBacks = signal<TakeBack[]>([]);
 
-/** Whether a changeset is the only write between valid and rejected settings. Another could be the cause. */
-export function isCausedBy({ state, verdict }: Note, changeset: number): boolean {
-  return state === "rejected" && verdict.hasAllChangesets && verdict.changesets.length === 1 && verdict.changesets[0]!.number === changeset;
+export function dismiss(result: TakeBack): void {
+  takeBacks.value = takeBacks.value.filter((other) => other !== result);
 }
 
-async function rejectionsOf(written: Written, changeset: number): Promise<Note[]> {
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+const recordOf = ({ verdict }: Note): string => JSON.stringify([verdict.prefix, verdict.application, verdict.release, verdict.type]);
+
+/** Yield the notes on a write after each read, until none is awaited. A failed read is retried until the time limit. */
+async function* pollNotes(written: Written): AsyncGenerator<Note[]> {
   const startedAt = performance.now();
+  let limitMs = waitLimitMs([]);
   for (;;) {
-    const { verdicts } = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query: { prefix: written.prefix } });
-    const notes = notesOf(verdicts, written.prefix, written, performance.now() - startedAt);
-    const caused = notes.filter((note) => isCausedBy(note, changeset));
-    if (caused.length || !notes.some(({ state }) => state === "waiting")) return caused;
-    await new Promise((resolve) => setTimeout(resolve, WAITING_POLL_MS));
-  }
-}
-
-async function revert(changeset: number, result: TakeBack): Promise<void> {
-  const message = messageHeader(`take back ${changeset}, which an application rejects`);
-  let cursor: string | undefined;
-  do {
-    const headers = { "Idempotency-Key": newId(), "X-Kvorum-Changeset": String(result.revert), ...message };
-    const page: RevertPage = await json("POST", `changesets/${changeset}/revert`, { query: { cursor }, headers });
-    if (page.changed) {
-      result.revert ||= page.revision;
-      result.written = { ...result.written, revision: page.revision };
+    const waitedMs = performance.now() - startedAt; // A tab that was suspended reads again.
+    const verdicts = await readVerdicts(written.prefix).catch(() => null); // The Keys page reports failures.
+    if (verdicts) {
+      const notes = notesOf(verdicts, null, written, waitedMs);
+      yield notes;
+      const awaited = notes.filter(({ state }) => state === "waiting");
+      if (!awaited.length) return;
+      limitMs = waitLimitMs(awaited.map(({ verdict }) => verdict));
+    } else if (waitedMs >= limitMs) {
+      return;
     }
-    if (page.items.some(({ action, reason }) => action === "leaseEnded" && !reason)) result.problem = "The lease of a key has ended.";
-    cursor = page.cursor;
-  } while (cursor);
-  if (!result.revert) result.problem ||= "Its keys have changed since.";
+    await pause(WAITING_POLL_MS);
+  }
 }
 
-/** Take the last write back if it causes a rejection. `changeset` must have all of that write. */
-export async function takeBackIfRejected(changeset: number): Promise<void> {
-  const written = lastWrite.peek();
-  if (!written) return;
-  // Without a verdict, the write stays. The page reads them too, and reports a failure.
-  const rejections = await rejectionsOf(written, changeset).catch(() => []);
-  if (!rejections.length) return;
-  const result = { rejected: changeset, written, rejections, revert: 0, problem: "" };
-  try {
-    await revert(changeset, result);
-  } catch (error) {
-    result.problem = failure(error);
+/** An attempt of a step may have been applied. */
+class UnconfirmedError extends Error {}
+
+async function sendStep(changeset: number, cursor: string | undefined, own: number): Promise<Step> {
+  const headers = { "Idempotency-Key": newId(), "X-Kvorum-Changeset": String(own) };
+  const deadline = performance.now() + RETRY_MS_MAX;
+  let isUnconfirmed = false;
+  for (;;) {
+    try {
+      return await json<Step>("POST", `changesets/${changeset}/take-back`, { query: { cursor }, headers });
+    } catch (error) {
+      isUnconfirmed ||= isUnknown(error);
+      const mayPass = isRetryable(error) || (error instanceof HttpError && error.kind === "unknown-route");
+      if (!mayPass || performance.now() >= deadline) throw isUnconfirmed ? new UnconfirmedError(failure(error)) : error;
+    }
+    await pause(RETRY_MS);
   }
-  takeBack.value = result;
-  if (lastWrite.peek() === written) lastWrite.value = result.written;
+}
+
+function named(items: RevertedKey[]): string {
+  const more = items.length - NAMED_KEYS_MAX;
+  const names = items.slice(0, NAMED_KEYS_MAX).map(({ key }) => visible(key));
+  return names.join(", ") + (more > 0 ? ` and ${plural(more, "other key", "other keys")}` : "");
+}
+
+function outcomeOf(left: RevertedKey[], revert: number): Pick<TakeBack, "outcome" | "detail"> {
+  const lost = left.filter(isLost);
+  const kept = left.filter(({ action, reason }) => action === "keep" && !reason);
+  if (lost.length) return { outcome: revert ? "incomplete" : "stays", detail: `The leases of these keys have ended: ${named(lost)}.` };
+  if (!kept.length) return { outcome: "takenBack", detail: "" };
+  return { outcome: revert ? "takenBack" : "stays", detail: `These keys stay, because they have been written since: ${named(kept)}.` };
+}
+
+/** Ask for the take-back. Return null if the node finds that another write may be the cause. */
+async function attempt(changeset: number, written: Written, seen: Note[]): Promise<TakeBack | null> {
+  let decision: Decision = { declined: null, rejections: [] };
+  let revert = 0;
+  let shown = written;
+  const send = async (cursor: string | undefined): Promise<Page> => {
+    const step = await sendStep(changeset, cursor, revert);
+    if (!revert) decision = step.decision;
+    return step;
+  };
+  const onWritten = (_keys: string[], revision: number): void => {
+    revert ||= revision;
+    if (lastWrite.peek() === shown) lastWrite.value = shown = { ...written, revision };
+  };
+  let end: Pick<TakeBack, "outcome" | "detail">;
+  try {
+    const left = await runSteps(send, onWritten);
+    if (decision.declined === "otherCause") return null;
+    end = decision.declined ? { outcome: "stays", detail: WHY_IT_STAYS[decision.declined] } : outcomeOf(left, revert);
+  } catch (error) {
+    if (error instanceof UnconfirmedError) end = { outcome: "unknown", detail: error.message };
+    else end = { outcome: revert ? "incomplete" : "stays", detail: failure(error) };
+  }
+  const caused = decision.rejections.map((verdict) => noteOf("rejected", verdict, decision.rejections));
+  return { rejected: changeset, rejections: caused.length ? caused : seen, revert, ...end };
+}
+
+/** Take the last write back if it causes a rejection, and show the result. `changeset` must have all of that write. */
+export async function takeBackIfRejected(changeset: number): Promise<TakeBack | null> {
+  const written = lastWrite.peek();
+  if (!written) return null;
+  const ruledOut = new Set<string>();
+  for await (const notes of pollNotes(written)) {
+    const rejections = notes.filter(({ state }) => state === "rejected");
+    if (rejections.every((note) => ruledOut.has(recordOf(note)))) continue;
+    const result = await attempt(changeset, written, rejections);
+    if (result) {
+      takeBacks.value = [...takeBacks.value, result];
+      return result;
+    }
+    for (const note of rejections) ruledOut.add(recordOf(note));
+  }
+  return null;
+}
+
+/** Return whether later writes have replaced all that a take-back has restored. */
+export async function isSuperseded({ revert }: TakeBack): Promise<boolean> {
+  const page = await json<Page>("GET", `changesets/${revert}/revert`);
+  return !page.cursor && !page.items.some(isWritten);
 }

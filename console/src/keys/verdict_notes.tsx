@@ -1,10 +1,12 @@
 /** Shows whether applications accept their settings. */
 
+import type { ComponentChildren } from "preact";
+
 import { count, folderName, visible, visibleValue } from "../format.ts";
 import { below, may } from "../session.ts";
 import { isLive } from "../status.ts";
-import { type TakeBack, takeBack } from "./take_back.ts";
-import { type ListedChangeset, type Note, overlap, report } from "./verdicts.ts";
+import type { TakeBack } from "./take_back.ts";
+import { type ListedChangeset, type Note, report } from "./verdicts.ts";
 
 function headline(note: Note): string {
   const { state, verdict } = note;
@@ -16,15 +18,15 @@ function headline(note: Note): string {
     case "rejected":
       return `${name} rejects ${settings}. It ignores later changes until this is fixed.`;
     case "waiting":
-      return `Waiting for the verdict of ${name}…`;
+      return verdict.isPending ? `${name} is validating this change… Keep this tab open until its verdict.` : `Waiting for the verdict of ${name}…`;
+    case "unchecked":
+      return `${name} cannot check ${folderName(verdict.prefix)}, and ignores changes until its check works. See its log.`;
     case "silent":
-      return `${name} has given no verdict on this change. It may not be running.`;
+      return `${name} has given no verdict on this change. ${verdict.isPending ? "It is still validating." : "It may not be running."}`;
   }
 }
 
 interface Properties {
-  /** The open folder. A take-back elsewhere is not shown. */
-  folder?: string | undefined;
   onFind?: ((note: Note) => void) | undefined;
   onRevert?: ((changeset: number) => void) | undefined;
 }
@@ -50,8 +52,8 @@ function described({ number, keys, keyCount, user, message }: ListedChangeset): 
 function VerdictNote({ note, onFind, onRevert }: Properties & { note: Note }) {
   const { state, verdict, remarks } = note;
   const isRejected = state === "rejected";
-  const isWarning = state === "silent" || remarks.length > 0;
-  const changesets = isRejected ? (verdict.changesets ?? []) : []; // A node of an older release lists none.
+  const isWarning = state === "silent" || state === "unchecked" || remarks.length > 0;
+  const changesets = isRejected ? verdict.changesets : [];
   return (
     <div class={`note ${isRejected ? "failed" : isWarning ? "warning" : state}`} role={isRejected ? "alert" : "status"}>
       <div>
@@ -77,32 +79,60 @@ function VerdictNote({ note, onFind, onRevert }: Properties & { note: Note }) {
   );
 }
 
-function TakeBackNote({ result: { rejections, revert, problem }, onRevert }: Properties & { result: TakeBack }) {
+function takeBackHeadline({ outcome, rejections }: TakeBack): string {
   const names = rejections.map(({ name }) => visible(name)).join(", ");
+  switch (outcome) {
+    case "takenBack":
+      return `Your change was taken back, because ${names} rejected it.`;
+    case "stays":
+      return `Your change stays, although ${names} rejected it.`;
+    case "incomplete":
+      return `Your change was taken back only in part, after ${names} rejected it.`;
+    case "unknown":
+      return `Your change may not have been taken back, although ${names} rejected it.`;
+  }
+}
+
+interface TakeBackProperties {
+  result: TakeBack;
+  onRevert: (changeset: number) => void;
+  onDismiss?: () => void;
+}
+
+export function TakeBackNote({ result, onRevert, onDismiss }: TakeBackProperties) {
+  const { outcome, rejected, rejections, revert, detail } = result;
+  const isTakenBack = outcome === "takenBack";
   return (
     <div class="note failed" role="alert">
       <div>
-        <p>{problem ? `Your change could not be taken back, although ${names} rejected it. ${problem}` : `Your change was taken back, because ${names} rejected it.`}</p>
+        <p>
+          {takeBackHeadline(result)} {detail}
+        </p>
         {rejections.map((note, index) => (
           <Remarks key={index} note={note} />
         ))}
       </div>
-      {onRevert && !problem && (
-        <button type="button" onClick={() => onRevert(revert)}>
-          Apply it anyway…
+      {(revert > 0 || !isTakenBack) && (
+        <button type="button" disabled={!isLive.value} onClick={() => onRevert(isTakenBack ? revert : rejected)}>
+          {isTakenBack ? "Apply it anyway…" : "Revert it…"}
+        </button>
+      )}
+      {onDismiss && (
+        <button type="button" onClick={onDismiss}>
+          Dismiss
         </button>
       )}
     </div>
   );
 }
 
-export function VerdictNotes({ folder = "", onFind, onRevert }: Properties) {
+/** `children` are shown above the notes. */
+export function VerdictNotes({ onFind, onRevert, children }: Properties & { children?: ComponentChildren }) {
   const { notes = [], problem } = report.value ?? {};
-  const result = takeBack.value && overlap(takeBack.value.written.prefix, folder) ? takeBack.value : null;
-  if (!(notes.length || result || problem)) return null;
+  if (!(notes.length || children || problem)) return null;
   return (
     <div class="verdicts" role="group" aria-label="Verdicts of applications" tabIndex={0}>
-      {result && <TakeBackNote result={result} onRevert={onRevert} />}
+      {children}
       {problem && <p class="note">{problem}</p>}
       {notes.map((note, index) => (
         <VerdictNote key={index} note={note} onFind={onFind} onRevert={onRevert} />

@@ -1,6 +1,6 @@
 /**
  * The verdicts of applications on their settings. The Keys page shows every verdict on this tab's
- * last write, and the standing rejections for the open folder.
+ * last write, and the standing rejections and broken checks for the open folder.
  */
 
 import { computed, signal } from "@preact/signals";
@@ -12,6 +12,8 @@ import { failure } from "../texts.ts";
 
 /** After this time without a verdict, the application is reported as silent. */
 const WAIT_MS = 2000;
+/** The same, while it reports that it is validating. */
+const PENDING_MS_MAX = 90_000;
 export const WAITING_POLL_MS = 150;
 const POLL_MS = 3000;
 /** The most problems, and the most warnings, that a note lists. */
@@ -51,6 +53,12 @@ export interface Verdict {
   /** If the keys are rejected, the changesets since `validRevision`, newest first. */
   changesets: ListedChangeset[];
   hasAllChangesets: boolean;
+  /** Whether the mirror is validating newer keys. */
+  isPending: boolean;
+  /** Whether the mirror withholds newer keys, because its check is broken. */
+  cannotCheck: boolean;
+  /** The user of a `kvorum mirror`, or "". */
+  user: string;
 }
 
 /** A write at `revision` to `keys`, which start with `prefix`, or else to the whole prefix. */
@@ -61,9 +69,9 @@ export interface Written {
 }
 
 export interface Note {
-  state: "accepted" | "rejected" | "waiting" | "silent";
+  state: "accepted" | "rejected" | "waiting" | "unchecked" | "silent";
   verdict: Verdict;
-  /** The application and release, and the type if the release has several. */
+  /** The application and release, their user, and the type if the release has several. */
   name: string;
   remarks: string[];
 }
@@ -85,12 +93,20 @@ export function recordWrite(keys: string[], revision: number): void {
 
 export const overlap = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
 
-function stateOf(verdict: Verdict, folder: string, written: Written | null, waitedMs: number): Note["state"] | null {
+export const waitLimitMs = (awaited: Verdict[]): number => (awaited.some(({ isPending }) => isPending) ? PENDING_MS_MAX : WAIT_MS);
+
+function standingState({ isCurrent, isAccepted, cannotCheck }: Verdict): Note["state"] | null {
+  if (cannotCheck) return "unchecked";
+  return isCurrent && !isAccepted ? "rejected" : null;
+}
+
+function stateOf(verdict: Verdict, folder: string | null, written: Written | null, waitedMs: number): Note["state"] | null {
   const { prefix, isCurrent, isAccepted } = verdict;
   const isAffected = written && (written.keys?.some((key) => key.startsWith(prefix)) ?? overlap(written.prefix, prefix));
-  if (!isAffected) return isCurrent && !isAccepted && overlap(folder, prefix) ? "rejected" : null;
+  if (!isAffected) return folder !== null && overlap(folder, prefix) ? standingState(verdict) : null;
   if (isCurrent || verdict.revision >= written.revision) return isAccepted ? "accepted" : "rejected";
-  return waitedMs < WAIT_MS ? "waiting" : "silent";
+  if (waitedMs < waitLimitMs([verdict])) return "waiting";
+  return verdict.cannotCheck ? "unchecked" : "silent";
 }
 
 function isOfSameRelease(one: Verdict, other: Verdict): boolean {
@@ -112,27 +128,36 @@ function remarksOf(verdict: Verdict, release: Verdict[]): string[] {
   return [...shortened(verdict.problems, verdict.omittedProblems), ...shortened(warnings, omitted)];
 }
 
-/** Select the verdicts to show. They must have been read after `written` was acknowledged. */
-export function notesOf(verdicts: Verdict[], folder: string, written: Written | null, waitedMs: number): Note[] {
-  return verdicts.flatMap((verdict): Note[] => {
+/** Describe one of `verdicts`. */
+export function noteOf(state: Note["state"], verdict: Verdict, verdicts: Verdict[]): Note {
+  const release = verdicts.filter((other) => isOfSameRelease(verdict, other));
+  const user = verdict.user && verdict.user !== verdict.application ? ` (user ${verdict.user})` : "";
+  const type = release.length > 1 && verdict.type ? ` (${verdict.type})` : "";
+  const name = `${verdict.application} ${verdict.release}${user}${type}`;
+  const remarks = state === "accepted" || state === "rejected" ? remarksOf(verdict, release) : [];
+  return { state, verdict, name, remarks };
+}
+
+/** Select the verdicts to show for a folder and a write. They must have been read after `written` was acknowledged. */
+export function notesOf(verdicts: Verdict[], folder: string | null, written: Written | null, waitedMs: number): Note[] {
+  return verdicts.flatMap((verdict) => {
     const state = stateOf(verdict, folder, written, waitedMs);
-    if (!state) return [];
-    const release = verdicts.filter((other) => isOfSameRelease(verdict, other));
-    const type = release.length > 1 && verdict.type ? ` (${verdict.type})` : "";
-    const name = `${verdict.application} ${verdict.release}${type}`;
-    const remarks = state === "accepted" || state === "rejected" ? remarksOf(verdict, release) : [];
-    return [{ state, verdict, name, remarks }];
+    return state ? [noteOf(state, verdict, verdicts)] : [];
   });
+}
+
+export async function readVerdicts(prefix: string, signal?: AbortSignal): Promise<Verdict[]> {
+  return (await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query: { prefix }, signal })).verdicts;
 }
 
 /** Keep {@link report} up to date, until the returned function is called. */
 export function followVerdicts(folder: string, written: Written | null): () => void {
   const stopped = new AbortController();
   const startedAt = performance.now();
-  const query = { prefix: commonPrefix([folder, written?.prefix ?? folder]) };
+  const prefix = commonPrefix([folder, written?.prefix ?? folder]);
   const read = async (): Promise<Report> => {
     try {
-      const { verdicts } = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query, signal: stopped.signal });
+      const verdicts = await readVerdicts(prefix, stopped.signal);
       return { written, notes: notesOf(verdicts, folder, written, performance.now() - startedAt), problem: "" };
     } catch (error) {
       return { written, notes: [], problem: `The verdicts of applications could not be read. ${failure(error)}` };

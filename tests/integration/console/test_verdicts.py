@@ -1,5 +1,6 @@
 """On a secured cluster, a user with access to one folder sees the verdicts of a real mirror."""
 
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -25,12 +26,18 @@ PERMISSIONS = {
     "shop": {FOLDER: "read", f"_mirrors/{FOLDER}@shop/": "both"},
 }
 SHOP_PASSWORD = "the password of the shop"
+MAY_VALIDATE = threading.Event()
 
 
 @dataclass
 class Settings:
     rate_limit: int
     maintenance: bool = False
+
+    def __post_init__(self) -> None:
+        MAY_VALIDATE.wait(60)
+        if self.rate_limit < 0:
+            raise ValueError("the limit is negative")
 
 
 @pytest.fixture(scope="module")
@@ -77,6 +84,7 @@ def shop(root: httpx.Client) -> Iterator[ExitStack]:
 
     root.delete("/keys", params={"prefix": FOLDER}).raise_for_status()
     put(root, KEY, "50")
+    MAY_VALIDATE.set()
     with ExitStack() as stack:
         client = stack.enter_context(
             Client(str(root.base_url), user="shop", password=SHOP_PASSWORD)
@@ -99,7 +107,7 @@ def test_a_rejected_edit_is_reverted_and_silence_is_no_acceptance(
     sign_in(page, "ann", PASSWORDS["ann"])
     edit(page, '"5O"')
     page.sees("Your change was taken back, because shop v42 rejected it", "shop v42 accepts")
-    assert "rate_limit" in page.find(".verdicts").text
+    assert "rate_limit" in page.find("[aria-label='Rejected changes']").text
     assert raw(root, KEY) == "50"
     assert page.violations() == []
     page.click("Apply it anyway…")
@@ -123,6 +131,34 @@ def test_a_rejected_edit_is_reverted_and_silence_is_no_acceptance(
     edit(page, "60")
     page.sees("shop v42 has given no verdict")
     assert "accepts" not in page.text
+
+
+@pytest.mark.usefixtures("shop")
+def test_a_take_back_is_reported_on_any_page_until_it_is_dismissed_or_superseded(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    def save_and_leave() -> None:
+        MAY_VALIDATE.clear()
+        page.open("keys", FOLDER, key=KEY)
+        edit(page, "-1")
+        page.sees("Waiting for the verdict")
+        page.browser.execute_script("location.hash = '#/live'")
+        MAY_VALIDATE.set()
+        page.sees(notice)
+        assert (page.find("h1").text, raw(root, KEY)) == ("Live", "50")
+
+    notice = "Your change was taken back, because shop v42 rejected it"
+    page.open("keys", FOLDER, key=KEY)
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.browser.execute_script("performance.now = () => 0")  # A slow machine ends no wait.
+    save_and_leave()
+    assert page.violations() == []
+    page.click("Dismiss")
+    page.wait("the notice is dismissed", lambda: notice not in page.text)
+
+    save_and_leave()
+    put(root, KEY, "70")
+    page.wait("the notice is superseded", lambda: notice not in page.text)
 
 
 @pytest.mark.usefixtures("shop")

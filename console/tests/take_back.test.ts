@@ -1,0 +1,65 @@
+import { deepEqual } from "node:assert/strict";
+import { test } from "node:test";
+
+import { takeBackIfRejected } from "../src/keys/take_back.ts";
+import { recordWrite } from "../src/keys/verdicts.ts";
+
+const NAMES = { prefix: "shop/", application: "shop", release: "v1", type: "", user: "" };
+const EARLIER = { ...NAMES, problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, revision: 7, isAccepted: true };
+const REJECTED = { ...EARLIER, revision: 8, isAccepted: false };
+const rejection = { verdicts: [REJECTED] };
+const restored = { key: "shop/rate", action: "restore" };
+const kept = { key: "shop/on", action: "keep" };
+
+const step = (fields: object, declined: string | null = null) => ({ items: [], revision: 9, decision: { declined, rejections: [] }, ...fields });
+const problem = (status: number, kind: string) => Response.json({ type: `urn:kvorum:problem:${kind}` }, { status });
+
+/** Write at revision 8, and get these replies. The last one repeats. Return the outcome, and the changeset header of each step. */
+async function run(...replies: (object | "lost")[]): Promise<{ outcome: string | undefined; revert: number | undefined; steps: string[] }> {
+  let nowMs = 0;
+  const steps: string[] = [];
+  const fetch = async (_: URL, { method, headers }: { method: string; headers: Record<string, string> }): Promise<Response> => {
+    if (method === "POST") steps.push(headers["X-Kvorum-Changeset"]!);
+    const reply = replies.length > 1 ? replies.shift() : replies[0];
+    if (reply === "lost") throw new TypeError("the response was lost");
+    return reply instanceof Response ? reply.clone() : Response.json(reply);
+  };
+  const setTimeout = (next: () => void, ms: number): void => {
+    nowMs += ms;
+    next();
+  };
+  Object.assign(globalThis, { fetch, setTimeout, document: { baseURI: "http://a:1/console/" } });
+  performance.now = () => nowMs;
+  recordWrite(["shop/on", "shop/rate"], 8);
+  const result = await takeBackIfRejected(8);
+  return { outcome: result?.outcome, revert: result?.revert, steps };
+}
+
+test("a failed read of the verdicts is retried, but only until the time limit", async () => {
+  deepEqual(await run("lost", problem(503, "no-leader"), rejection, step({ items: [restored] })), { outcome: "takenBack", revert: 9, steps: ["0"] });
+  deepEqual((await run("lost")).outcome, undefined);
+});
+
+test("a pending validation is awaited beyond that limit, also through failed reads", async () => {
+  const failures = Array.from({ length: 100 }, () => "lost" as const);
+  deepEqual((await run({ verdicts: [{ ...EARLIER, isPending: true }] }, ...failures, rejection, step({ items: [restored] }))).outcome, "takenBack");
+});
+
+test("the steps after the first write continue its changeset", async () => {
+  const steps = [step({ cursor: "a" }), step({ items: [restored], cursor: "b" }), step({ items: [kept], revision: 10 })];
+  deepEqual(await run(rejection, ...steps), { outcome: "takenBack", revert: 9, steps: ["0", "0", "9"] });
+});
+
+test("a step is repeated until it reaches an upgraded node", async () => {
+  deepEqual((await run(rejection, problem(404, "unknown-route"), "lost", step({ items: [restored] }))).outcome, "takenBack");
+});
+
+test("the outcome says what has become of the write", async () => {
+  const outcomeOf = async (...replies: (object | "lost")[]) => (await run(rejection, ...replies)).outcome;
+  deepEqual(await outcomeOf(step({}, "otherCause")), undefined);
+  deepEqual(await outcomeOf(step({}, "laterDeploy")), "stays");
+  deepEqual(await outcomeOf(step({ items: [kept] })), "stays");
+  deepEqual(await outcomeOf(problem(403, "permission-denied")), "stays");
+  deepEqual(await outcomeOf(step({ items: [restored], cursor: "a" }), problem(507, "full")), "incomplete");
+  deepEqual(await outcomeOf("lost"), "unknown");
+});
