@@ -5,6 +5,7 @@ import inspect
 import json
 import sys
 import threading
+from base64 import b64decode
 from collections.abc import (
     AsyncIterator,
     Awaitable,
@@ -21,6 +22,7 @@ import httpx
 import msgspec
 
 from kvorum.client import AsyncClient, Client
+from kvorum.client.model import JSON_TYPE
 from kvorum.schemas.key_columns import COLUMNS_TYPE, KeyColumns
 
 type AnyClient = Any
@@ -96,6 +98,12 @@ def ok(**fields: Any) -> httpx.Response:
     return httpx.Response(200, json={"isLeader": False, "leaderId": "", **fields})
 
 
+def _raw_of(item: Mapping[str, Any]) -> bytes:
+    if "value" in item:
+        return msgspec.json.encode(item["value"])
+    return b64decode(item.get("valueBase64", ""))
+
+
 def key_page(items: Sequence[Mapping[str, Any]], revision: int, cursor: str = "") -> httpx.Response:
     """Return a page of ``GET /keys`` as the client gets it. ``items`` have their JSON form."""
     columns = KeyColumns(
@@ -105,7 +113,8 @@ def key_page(items: Sequence[Mapping[str, Any]], revision: int, cursor: str = ""
         mod_revisions=[item.get("modRevision", 0) for item in items],
         versions=[item.get("version", 0) for item in items],
         cursor=cursor,
-        values=[msgspec.json.encode(item["value"]) if "value" in item else b"" for item in items],
+        values=list(map(_raw_of, items)),
+        content_types=[item.get("contentType", JSON_TYPE) for item in items],
     )
     content = msgspec.msgpack.encode(columns)
     return httpx.Response(200, content=content, headers={"content-type": COLUMNS_TYPE})
