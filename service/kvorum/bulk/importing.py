@@ -31,7 +31,7 @@ from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.planning.room import check_quotas, read_space
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
-from kvorum.bulk.settings_types.validating import NoKeys, validate_each
+from kvorum.bulk.settings_types.validating import NoKeys, Validators
 from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, ValueLimits, batches, check_accepted
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
@@ -73,8 +73,7 @@ class ImportOptions:
     dry_run: bool = False
     again: bool = False
     must_compare: bool = False  # A dry run fails unless it can read the cluster.
-    # Each of these must accept the resulting keys. They are named as on the command line.
-    settings_types: Mapping[str, type] = field(default_factory=dict)
+    validators: Validators = field(default_factory=Validators)
 
 
 class Replaced(NamedTuple):
@@ -152,10 +151,10 @@ class FileImport:
         source = self._source
         options = self._options
         self._check_options()
-        if options.settings_types:
+        if options.validators:
             source.keep()  # The entries that are written must be those that were validated.
             if options.dry_run and not options.must_compare and (why := self._why_unreadable()):
-                return self._validate_alone(options.settings_types, why)
+                return self._validate_alone(why)
             if not options.merge:  # Only its plan shows which keys a merge leaves.
                 self._validate()
         if options.replace:
@@ -191,8 +190,8 @@ class FileImport:
             raise InvalidOption(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
             )
-        if options.settings_types and not source.folder:
-            raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
+        if options.validators and not source.folder:
+            raise InvalidOption("--type and --schema require a folder, as --prefix or --only")
 
     def _validate(self) -> None:
         entries, deleted = self._final_entries()
@@ -208,7 +207,7 @@ class FileImport:
         deleted: Container[str] = (),
         kept: Container[str] = (),
     ) -> None:
-        """Raise ``ToolError`` unless each type accepts the keys that the import would leave.
+        """Raise ``ToolError`` unless the validators accept the keys that the import would leave.
 
         ``kept`` are the keys that a merge leaves as they are, or leaves deleted.
         """
@@ -222,8 +221,7 @@ class FileImport:
                 written.pop(item.key, None)
         else:
             left = (item for item in stored if not (item.key in written or item.key in deleted))
-        kinds = self._options.settings_types
-        for warning in validate_each(kinds, folder, left, written.values(), client):
+        for warning in self._options.validators.validate(folder, left, written.values(), client):
             self._reporter.warn(warning)
 
     def _stays(self, item: KeyValue, entries: Mapping[str, Spooled]) -> bool:
@@ -248,15 +246,15 @@ class FileImport:
             return str(error)
         return ""
 
-    def _validate_alone(self, settings_types: Mapping[str, type], why: str) -> ImportResult:
+    def _validate_alone(self, why: str) -> ImportResult:
         """Validate the file as if the cluster were empty."""
         self._plain_types = {}
         entries, deleted = self._final_entries()
         if self._options.replace:
             self._check_not_empty(entries)
         try:
-            warnings = validate_each(
-                settings_types, self._source.folder, (), entries.values(), NoKeys()
+            warnings = self._options.validators.validate(
+                self._source.folder, (), entries.values(), NoKeys()
             )
         except ToolError:
             self._warn(f"only the file was validated, without the stored keys: {why}")
@@ -388,7 +386,7 @@ class FileImport:
                 client, scope, entries, self._warn, has_only_strings=self._source.has_only_strings
             )
             merged = deploy.plan_merge(reconciler, check) if options.merge else None
-            if merged and options.settings_types:
+            if merged and options.validators:
                 self._validate_result(client, entries, kept={each.key for each in deploy.kept})
             if options.dry_run:
                 plan = merged or reconciler.plan()
@@ -506,7 +504,7 @@ class FileImport:
             )
 
     def _complete_entries(self) -> Iterator[Entry]:
-        """Read the file for --replace or --type, whose result is wrong if any line is lost."""
+        """Read the file for --replace or a validation, whose result is wrong if a line is lost."""
         is_empty = True
         for entry in self._valid_entries():
             is_empty = False
@@ -566,7 +564,7 @@ class FileImport:
         state, written = self._start(client)
         self._continued = state.changeset
         # Only the complete result was validated, so it is one transaction if it fits.
-        batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
+        batch = OPERATIONS_MAX if self._options.validators else self._options.batch
         importer = Importer(
             client,
             state,

@@ -1,8 +1,9 @@
-"""``import --type``: validate the settings that an import would leave, as a mirror does."""
+"""``import --type`` and ``--schema``: validate the settings that an import would leave."""
 
 import sys
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
 from pkgutil import resolve_name
 from typing import Any, get_origin
 
@@ -13,7 +14,58 @@ from kvorum.client.typed_settings.fields import Checked, Fields, RangeReader, su
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
+lazy from kvorum.bulk.settings_types.json_schema import Schema  # loads jsonschema
 lazy from kvorum.bulk.settings_types.other_sources import fields_by_origin  # needs pydantic
+lazy from kvorum.bulk.settings_types.schema_check import check_schema
+
+_NOTHING_WRITTEN = "Nothing was written."
+
+
+class Validators:
+    """The types and schemas that must all accept the settings, by their names in the command."""
+
+    def __init__(self, types: Iterable[str] = (), schemas: Iterable[Path] = ()) -> None:
+        self.types = {name: load_type(name) for name in types}
+        self.schemas = {str(path): Schema(path) for path in schemas}
+
+    def __len__(self) -> int:
+        return len(self.types) + len(self.schemas)
+
+    def validate(
+        self,
+        prefix: str,
+        stored: Iterable[KeyValue],
+        entries: Collection[Entry | Spooled],
+        cluster: RangeReader,
+    ) -> list[str]:
+        """Return the warnings for ``entries`` on top of ``stored``, or raise ``ToolError``."""
+        if (folder := Fields(prefix).prefix) != prefix:
+            option = "--type" if self.types else "--schema"
+            raise InvalidOption(
+                printable(f"{option} validates a folder, so give the prefix as {folder}")
+            )
+        stored = list(stored)
+        warnings, reasons = [], []
+        for name, schema in self.schemas.items():
+            label = f"{name}: " if len(self) > 1 else ""
+            result = check_schema(schema, prefix, [*stored, *map(_as_stored, entries)])
+            warnings += [printable(label + warning) for warning in result.warnings]
+            if result.reason:
+                reasons.append(label + result.reason)
+        if reasons:
+            raise _invalid(prefix, reasons, _NOTHING_WRITTEN)
+        if self.types:
+            warnings += validate_each(self.types, prefix, stored, entries, cluster)
+        return warnings
+
+
+def _as_stored(entry: Entry | Spooled) -> KeyValue:
+    return KeyValue(entry.key, entry.raw, 0, 0, 0, content_type=entry.content_type)
+
+
+def _invalid(prefix: str, reasons: Iterable[str], hint: str) -> ToolError:
+    detail = f"the settings below {prefix} would be invalid: {'; '.join(reasons)}"
+    return ToolError(printable(detail), hint=hint)
 
 
 def load_type(name: str) -> Any:
@@ -57,7 +109,7 @@ def validate_each(
     gets a warning: it may be meant for another release.
     If there are several types, each text starts with the name of its type.
     """
-    fields = _fields(prefix, stored, entries, cluster)
+    fields = Fields(prefix, [*stored, *map(_as_stored, entries)], cluster)
     results = {name: fields.check(kind) for name, kind in kinds.items()}
     unknown = _unknown_to_all(list(results.values()))
     written = {entry.key for entry in entries}
@@ -74,12 +126,11 @@ def validate_each(
             reasons.append(label + summary(problems))
     if not (reasons or misspelt):
         return [printable(warning.text) for warning in warnings]
-    hint = "Nothing was written."
+    hint = _NOTHING_WRITTEN
     if not reasons:
         hint += " Correct or remove each such name, or add the --type that has its field."
     reasons += [summary(remarks) for remarks in (misspelt, warnings) if remarks]
-    detail = f"the settings below {prefix} would be invalid: {'; '.join(reasons)}"
-    raise ToolError(printable(detail), hint=hint)
+    raise _invalid(prefix, reasons, hint)
 
 
 def _unknown_to_all(results: Sequence[Checked]) -> list[Remark]:
@@ -92,22 +143,6 @@ def _unknown_to_all(results: Sequence[Checked]) -> list[Remark]:
             if not any(other.unknown.keys().isdisjoint(starts) for other in results):
                 remarks[path].append(remark)
     return [max(same, key=lambda remark: len(remark.text)) for same in remarks.values()]
-
-
-def _fields(
-    prefix: str,
-    stored: Iterable[KeyValue],
-    entries: Iterable[Entry | Spooled],
-    cluster: RangeReader | None,
-) -> Fields:
-    fields = Fields(prefix, stored, cluster)
-    if fields.prefix != prefix:
-        folder = printable(fields.prefix)
-        raise InvalidOption(f"--type validates a folder, so give the prefix as {folder}")
-    for entry in entries:
-        item = KeyValue(entry.key, entry.raw, 0, 0, 0, content_type=entry.content_type)
-        fields.set(entry.key, item)
-    return fields
 
 
 def _other_sources(fields: Fields, kind: Any, checked: Checked) -> Iterator[Remark]:

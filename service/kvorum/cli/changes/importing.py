@@ -7,7 +7,7 @@ from functools import partial
 from kvorum.bulk.deploys.conflicts import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
-from kvorum.bulk.settings_types.validating import load_type
+from kvorum.bulk.settings_types.validating import Validators
 from kvorum.cli.changes.merges import (
     blocked_failure,
     conflict_failure,
@@ -78,6 +78,7 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
             "--document": arguments.document,
             "--merge": arguments.merge,
             "--type": arguments.type,
+            "--schema": arguments.schema,
         }
         for option, value in of_files.items():
             if value:
@@ -111,7 +112,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         dry_run=arguments.dry_run,
         again=arguments.again,
         must_compare=not is_cluster_optional(arguments),
-        settings_types={name: load_type(name) for name in arguments.type or ()},
+        validators=Validators(arguments.type or (), arguments.schema),
     )
     source = Source(file, reading, console.stdin)
     reporter = ConsoleReporter(console, as_json=as_json)

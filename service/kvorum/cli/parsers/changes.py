@@ -10,6 +10,7 @@ from kvorum.cli.declarations import (
     flag,
     number,
     optional,
+    path,
     prefix_to_read,
     repeated,
     required,
@@ -268,7 +269,7 @@ prefix, and the keys that have expired. Keys that were changed only in the store
 both have changed a key, nothing is written, and the exit code is 4.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
-cluster or credentials, a plain --dry-run and one with --type only check the file.
+cluster or credentials, a plain --dry-run and one with --type or --schema only check the file.
 
 --flatten keeps a mapping in one key if one of its names contains `/`. An import of settings
 fails if a stored key, such as `cache`, conflicts with a new one, such as `cache/size`; use
@@ -287,6 +288,7 @@ examples:
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only show the changes
   kvorum import app.yaml --prefix app/ --replace --dry-run --exit-code
+  kvorum import app.json --prefix app/ --replace --schema schema.json --dry-run
   zcat users.jsonl.gz | kvorum import -
   kvorum import --from-etcd localhost:2379          # copy, then mirror changes
   kvorum import --from-etcd localhost:2379 --once   # copy and exit
@@ -450,6 +452,11 @@ class ImportArguments(MigrationArguments, ValuesArguments):
         "(repeatable)",
         action="append",
     )
+    schema = repeated(
+        "--schema FILE",
+        "validate the resulting settings with this JSON Schema, as a mirror does (repeatable)",
+        type=path,
+    )
     keep_rejected = KEEP_REJECTED
     again = flag("--again", "start from the beginning instead of resuming")
     yes = flag("--yes", "with --from-etcd --replace: do not ask for confirmation")
@@ -471,7 +478,7 @@ def replaces(arguments: ImportArguments) -> bool:
 
 def is_cluster_optional(arguments: ImportArguments) -> bool:
     """Return whether an import checks only its file if it cannot use a cluster."""
-    is_only_comparison = replaces(arguments) and not arguments.type
+    is_only_comparison = replaces(arguments) and not (arguments.type or arguments.schema)
     return arguments.dry_run and not (arguments.etcd or arguments.exit_code or is_only_comparison)
 
 
