@@ -74,6 +74,7 @@ def run_import(arguments: ImportArguments, console: Console) -> int:
     if arguments.etcd:
         of_files = {
             "--expand": arguments.expand,
+            "--extended-ini": arguments.extended_ini,
             "--flatten": arguments.flatten,
             "--document": arguments.document,
             "--merge": arguments.merge,
@@ -100,6 +101,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
         only=arguments.only or "",
         document=arguments.document,
         expand=arguments.expand,
+        extended_ini=arguments.extended_ini,
         flatten=arguments.flatten,
         raw=arguments.raw,
     )

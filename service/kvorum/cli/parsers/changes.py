@@ -247,7 +247,7 @@ Import keys from a file, in batches. The format is detected from the file name, 
   env         KEY=value lines; values are strings, and a variable needs --expand or single quotes
   yaml        one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
   toml        one table, read as TOML 1.1; dates and times become strings
-  ini         read as by Python's configparser; sections are folders, and values are strings
+  ini         sections are folders, and values are strings; see also --extended-ini
   properties  read as by Java; values are strings
 
 A file with an invalid line or a repeated name imports nothing. Only in jsonl, invalid lines and
@@ -424,6 +424,11 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     )
     expand = flag(
         "--expand", "replace ${NAME} and $NAME in an env file with the values of its earlier lines"
+    )
+    extended_ini = flag(
+        "--extended-ini",
+        "in INI, ` ;` starts a comment, repeated names and name[] are lists, and a name without a "
+        'value is "true"',
     )
     flatten = flag("--flatten", "store each nested member as a key, such as db/port")
     raw = flag(

@@ -372,3 +372,17 @@ def test_a_cluster_behind_tls(kvorum: CommandLine, node: NodeProcess, tmp_path: 
                 ran, _, err = ended(process)
             assert ran == code, err
             assert code == 0 or "certificate" in err
+
+
+def test_the_advised_option_imports_an_unchanged_ini_file(
+    kvorum: CommandLine, own: str, tmp_path: Path
+) -> None:
+    (file := tmp_path / "my.ini").write_text("[m]\nport = 1 ; usual\nquick\nids[] = 1\nids[] = 2\n")
+    words = ("import", str(file), "--prefix", own)
+    assert "--extended-ini" in kvorum(*words, code=1).err
+    kvorum(*words, "--extended-ini")
+    found = {
+        item["key"]: item["value"]
+        for item in map(json.loads, kvorum("ls", own, "-o", "json").lines)
+    }
+    assert found == {f"{own}m/ids": ["1", "2"], f"{own}m/port": "1", f"{own}m/quick": "true"}
