@@ -13096,6 +13096,12 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/WatchEvent'
+        changeset:
+          description: The changeset that this revision continues, if it starts none.
+          examples:
+          - 40
+          type: integer
+          format: int64
       required:
       - revision
       - events

@@ -353,10 +353,14 @@ class Event(Struct, frozen=True):
 
 
 class Change(Struct, frozen=True):
-    """All events that one revision caused in the watched range, in the order they were written."""
+    """All events that one revision caused in the watched range, in the order they were written.
+
+    ``changeset`` is the changeset that the revision continues, or 0 if it starts one.
+    """
 
     revision: int
     events: tuple[Event, ...]
+    changeset: int = 0
 
 
 class LeaseInfo(Struct, frozen=True):

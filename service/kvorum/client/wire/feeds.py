@@ -69,6 +69,7 @@ class _WireEvent(WireKeyValue):
 class _Change(Struct):
     revision: int
     events: tuple[_WireEvent, ...]
+    changeset: int = 0
 
 
 class _Cancelled(Struct, rename="camel"):
@@ -141,7 +142,8 @@ class WatchFeed:
         if self.progress is not None and parsed.revision <= self.progress:
             return None
         self.progress = parsed.revision
-        return Change(parsed.revision, tuple(event.event() for event in parsed.events))
+        events = tuple(event.event() for event in parsed.events)
+        return Change(parsed.revision, events, parsed.changeset)
 
     def _advance(self, revision: int, *, is_start: bool) -> None:
         if self.progress is None:

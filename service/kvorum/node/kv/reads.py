@@ -545,6 +545,10 @@ class ReadService:
         self._permissions.check_keys(_READ, EVERYTHING)
         return self._machine.store
 
+    def continued_changeset(self, revision: int) -> int:
+        """Return the changeset that a recent revision continues, or 0 if it starts one."""
+        return self._machine.history_of(EVERYTHING).labels.find(revision).changeset
+
     def compaction_horizon(self) -> int:
         """Return the revision up to which history is compacted or will be compacted soon.
 

@@ -6,7 +6,7 @@ their encoded events.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing
 from dataclasses import dataclass
 from functools import partial
@@ -118,6 +118,9 @@ class WatchChange(Model, frozen=True):
 
     revision: Annotated[int, doc("Revision of the changes.", 42)]
     events: Annotated[list[WatchEvent], doc("The changes, in the order they were made.")]
+    changeset: Annotated[
+        int | UnsetType, doc("The changeset that this revision continues, if it starts none.", 40)
+    ] = UNSET
 
 
 class WatchBookmark(Model, frozen=True):
@@ -240,9 +243,11 @@ class WatchController(Controller):
             keys, from_revision=from_revision, puts="put" in types, deletes="delete" in types
         )
         last_id = watch.revision if from_revision is None else from_revision - 1
-        event_format = EventFormat(previous, preview or 0)
-        stream = WatchStream(watch, event_format, last_id, heartbeat_s, bookmarks)
         backend, unread = request.backend, request.scope["state"].get(UNREAD)
+        # Callers share the encoded events, so the format must not refer to this one's service.
+        changesets = backend.auth.internal.continued_changeset
+        event_format = EventFormat(previous, preview or 0, changesets)
+        stream = WatchStream(watch, event_format, last_id, heartbeat_s, bookmarks)
         chunks = stream.chunks(backend.watch_frames, backend.progress_notifier, unread)
         # With this header, a client that is disconnected before the first event can resume.
         revision = (b"kvorum-revision", b"%d" % watch.revision)
@@ -275,6 +280,7 @@ class EventFormat(Struct, frozen=True):
 
     previous: bool = False
     preview: int = 0
+    continued_changeset: Callable[[int], int] | None = None
 
     def cache(self, caches: dict[tuple[bool, int], FrameCache]) -> FrameCache:
         """Return the cache of encoded events that all watches with these options share.
@@ -293,7 +299,9 @@ class EventFormat(Struct, frozen=True):
 
     def encode(self, change: Change) -> bytes:
         events = [self._event(event) for event in change.events]
-        return sse_event(b"change", WatchChange(change.revision, events), change.revision)
+        changeset = self.continued_changeset and self.continued_changeset(change.revision)
+        data = WatchChange(change.revision, events, changeset or UNSET)
+        return sse_event(b"change", data, change.revision)
 
     def encode_large(self, cache: FrameCache, change: Change) -> Iterator[bytes]:
         """Encode a large change as a server-sent event, in chunks that are built on demand."""

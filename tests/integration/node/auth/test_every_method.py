@@ -107,6 +107,7 @@ OF_ANY_USER = frozenset(
         *(
             "cluster_info",
             "compaction_horizon",
+            "continued_changeset",
             "find_command",
             "has_caught_up",
             "is_leaderless",
