@@ -51,12 +51,13 @@ _log = logging.getLogger("kvorum.client")
 class _Bursts:
     """Reads a watch in the background, and returns the changes that arrive together.
 
-    It reads ahead only while :meth:`next` waits. That bounds the queue, and a mirror whose callback
-    blocks stops receiving heartbeats at the next change, and so becomes stale.
+    Unless :meth:`next` waits, it reads only the worker's ``read_ahead``. That bounds the queue, and
+    a mirror whose callback blocks stops receiving heartbeats, and so becomes stale.
     """
 
-    def __init__(self, watch: Watch, name: str) -> None:
+    def __init__(self, watch: Watch, worker: MirrorWorker) -> None:
         self._watch = watch
+        self._worker = worker
         self._changes: deque[Change] = deque()
         self._error: Exception | None = None
         self._is_reading = False
@@ -64,16 +65,18 @@ class _Bursts:
         self._arrived = asyncio.Event()
         self._ended = asyncio.Event()
         self._background = Background()
-        self._background.start(self._read, f"kvorum: the watch of {name}")
+        self._background.start(self._read, f"kvorum: the watch of {worker.name}")
 
     async def _read(self) -> None:
         self._is_reading = True
         try:
             with contained():
                 async for change in self._watch:
+                    self._worker.note_arrival(change)
                     self._changes.append(change)
                     self._arrived.set()
-                    await self._wanted.wait()
+                    if len(self._changes) >= self._worker.read_ahead:
+                        await self._wanted.wait()
         except Exception as error:  # noqa: BLE001 - next() raises it
             self._error = error
         finally:
@@ -111,8 +114,11 @@ class _Bursts:
             await wait_for(self._ended, CLEANUP_TIMEOUT_S)
 
 
-class _MirrorWorker(Worker):
+class MirrorWorker(Worker):
     """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
+
+    read_ahead = 1
+    """The changes that the watch reads during a validation or a callback."""
 
     def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
         super().__init__(executor, f"the mirror of {state.prefix!r}")
@@ -141,6 +147,9 @@ class _MirrorWorker(Worker):
         if is_outdated(pages.revision, copies):
             return await self.read(timeout_s)
         return self._publish(checked, copies)
+
+    def note_arrival(self, change: Change) -> None:
+        """Let a subclass see a change as soon as the watch delivers it, before its validation."""
 
     def _publish(self, checked: Checked, copies: list[SavedKeys]) -> list[Callback]:
         if self.is_stopped:
@@ -207,7 +216,7 @@ class _MirrorWorker(Worker):
             caught_up.set()
 
     async def _follow(self, watch: Watch) -> None:
-        bursts = _Bursts(watch, self.name)
+        bursts = _Bursts(watch, self)
         try:
             while not self.is_stopped:
                 try:
@@ -272,7 +281,7 @@ class _MirrorWorker(Worker):
             await self._recorder.flush(self._state.report)
 
 
-class Mirror[T](Recipe[_MirrorWorker]):
+class Mirror[T](Recipe[MirrorWorker]):
     """A local copy of the keys below a prefix, which ``start`` or ``async with`` keeps current."""
 
     _represents_process = False
@@ -354,7 +363,7 @@ class Mirror[T](Recipe[_MirrorWorker]):
             raise
         return self
 
-    async def _enter(self, worker: _MirrorWorker) -> None:
+    async def _enter(self, worker: MirrorWorker) -> None:
         worker.preloaded = await worker.read()
         state = self._state
         if state.error is not None and not (state.record and state.has_accepted):
@@ -371,10 +380,10 @@ class Mirror[T](Recipe[_MirrorWorker]):
         if self._state.error is not None and not self._state.has_accepted:
             raise self._state.error
 
-    def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:
+    def _new_worker(self, parent: MirrorWorker | None) -> MirrorWorker:
         if self._runner.is_started and parent is None:
             self._state.fall_back()
-        return _MirrorWorker(self._executor, self._state)
+        return MirrorWorker(self._executor, self._state)
 
     def _resume_if_forked(self) -> None:
         """Resume on first use in a forked child, where a ``with`` block's value may be old."""

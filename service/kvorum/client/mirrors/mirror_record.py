@@ -97,7 +97,8 @@ def decode_verdict(item: KeyValue | None) -> StoredVerdict | None:
     if item is not None:
         with suppress(ValueError, RecursionError, msgspec.DecodeError):
             verdict = msgspec.json.decode(item.raw, type=StoredVerdict)
-            return verdict if _is_plausible(verdict.revision, item) else None
+            newest = max(verdict.revision, verdict.pending_revision, verdict.unchecked_revision)
+            return verdict if _is_plausible(newest, item) else None
     return None
 
 
@@ -111,7 +112,7 @@ def _is_plausible(revision: int, item: KeyValue) -> bool:
 
 
 class MirrorRecord:
-    """The keys of the record of one release and type."""
+    """The keys of the record of one release and type. ``kind`` is the type, or else its name."""
 
     def __init__(self, prefix: str, application: object, kind: object) -> None:
         name, release = _name_and_release(application)
@@ -204,7 +205,7 @@ def _name_and_release(application: object) -> tuple[str, str]:
 
 def type_name(kind: object) -> str:
     """Return a type's module and name, such as ``shop.config.Settings``, in every process alike."""
-    name = _full_name(kind)
+    name = kind if isinstance(kind, str) else _full_name(kind)
     if len(name) <= _TYPE_CHARACTERS_MAX:
         return name
     return f"{name[: _TYPE_CHARACTERS_MAX - 13]}~{_digest(name.encode()):012x}"

@@ -1,27 +1,30 @@
 """What a mirror concludes from a validation: its verdict, and its last valid keys. No I/O."""
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
-from kvorum.client.errors import ClientError
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_record import Version
 from kvorum.client.model import KeyValue
-from kvorum.client.typed_settings.fields import Checked, Fields
+from kvorum.client.typed_settings.fields import Checked
 from kvorum.schemas.verdicts import Remark, StoredVerdict
 
 VERDICT_BYTES_MAX = 16 << 10
 
 
 class ValidationReport(NamedTuple):
-    """A mirror's verdict on the keys that it validated last, and its last valid keys."""
+    """A mirror's verdict on the keys that it validated last, and its last valid keys.
+
+    A mirror that is about to exit records only the keys, so that no writer waits for its verdicts.
+    """
 
     verdict: StoredVerdict
     valid: SavedKeys | None
     valid_version: Version | None
+    gives_verdict: bool = True
 
     @property
     def version(self) -> Version:
@@ -33,7 +36,6 @@ def version_of(verdict: StoredVerdict) -> Version:
 
 
 def report_of(
-    kind: Any,
     keys: SavedKeys,
     checked: Checked,
     valid: SavedKeys | None,
@@ -44,8 +46,6 @@ def report_of(
     written_at = {item.key: item.mod_revision for item in keys.items} if checked.warnings else {}
     # A long list is cut, and the writer must see the warning about the key that it has written.
     warnings = sorted(checked.warnings, key=lambda warning: -written_at.get(warning.key, 0))
-    if checked.problems and checked.other_keys and not _is_still_valid(kind, valid):
-        valid_revision = 0  # Another prefix has changed, so no revert of these keys helps.
     verdict = StoredVerdict(
         revision=keys.revision,
         key_count=len(keys.items),
@@ -58,14 +58,6 @@ def report_of(
     if valid is None:
         return ValidationReport(verdict, None, None)
     return ValidationReport(verdict, valid, version if valid is keys else Version.of(valid))
-
-
-def _is_still_valid(kind: Any, valid: SavedKeys | None) -> bool:
-    """Return whether keys are known to be valid with what the type's other sources read now."""
-    try:
-        return valid is not None and Fields(valid.prefix, valid.items).check(kind).error is None
-    except ClientError:
-        return False
 
 
 def changed_keys(old: Iterable[KeyValue], new: Iterable[KeyValue]) -> list[str]:

@@ -9,7 +9,7 @@ from copy import copy
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 from msgspec.structs import replace
 
@@ -36,6 +36,17 @@ _log = logging.getLogger("kvorum.client")
 
 
 type Callback = Callable[[], object]
+
+
+class Keys(Protocol):
+    """The keys below a prefix, in the form in which a validator needs them. See ``Fields``."""
+
+    def set(self, key: str, item: KeyValue | None) -> None: ...
+
+    def copy(self, kind: Any) -> Keys: ...
+
+    def check(self, kind: Any, cached: KeysByPrefix | None = None) -> Checked:
+        """Validate the keys. An error without problems means that this was not possible."""
 
 
 class Pulse:
@@ -73,6 +84,7 @@ class MirrorState[T]:
     """The value of a mirror and its callbacks. Only the mirror's background loop changes it.
 
     ``value`` is ``MISSING`` until there is one, and ``revision`` is 0 unless it came from keys.
+    A subclass can replace the validation with a type by overriding :meth:`_new_keys`.
     """
 
     def __init__(
@@ -86,8 +98,8 @@ class MirrorState[T]:
         application: tuple[str, str] | None = None,
         default: T = MISSING,
     ) -> None:
-        self._fields = Fields(to_text(prefix, "prefix"))
-        self.prefix = self._fields.prefix
+        self.prefix = Fields(to_text(prefix, "prefix")).prefix
+        self._fields = self._new_keys(())
         self.value: T = MISSING
         self.revision = 0
         self.error: TypeMismatch | None = None
@@ -166,7 +178,7 @@ class MirrorState[T]:
         Like that method and :meth:`apply`, this raises the ``ClientError`` of a type's source that
         cannot read another prefix. The value then stays, and the keys must be loaded again.
         """
-        self._fields = Fields(self.prefix)
+        self._fields = self._new_keys(())
         self._items = {}
         self._read_revision = revision
         if self._valid is not None and self._valid_revision > revision:
@@ -200,7 +212,7 @@ class MirrorState[T]:
             fields.set(event.key, event.item)
         checked = fields.check(self._kind)
         first, last = events[0][0], events[-1][0]
-        if self.error is None and checked.error is not None and first != last:
+        if self.error is None and checked.problems and first != last:
             return None
         if self.error is None:
             # The keys were valid until now. Their own revision may have been compacted long ago.
@@ -233,16 +245,36 @@ class MirrorState[T]:
             callbacks += self._reject(checked.error)
             self._log_source(keys)
         if self.record is not None:
-            self.report = report_of(self._kind, keys, checked, self._valid, self._valid_revision)
+            self.report = self._report(keys, checked)
         if not is_first and self._valid is not previous_keys and self.value != previous:
             callbacks += (partial(callback, self.value) for callback in self.on_change)
         return callbacks
 
+    def _new_keys(self, items: Iterable[KeyValue]) -> Keys:
+        return Fields(self.prefix, items)
+
+    def _report(self, keys: SavedKeys, checked: Checked) -> ValidationReport:
+        # If a date has passed or another prefix has changed, no revert of these keys helps.
+        is_revertible = not checked.problems or self._is_still_valid()
+        return report_of(keys, checked, self._valid, self._valid_revision if is_revertible else 0)
+
+    def _is_still_valid(self) -> bool:
+        """Return whether the keys of ``value`` are known to pass a validation now."""
+        if self._valid is None:
+            return False
+        try:
+            return self._new_keys(self._valid.items).check(self._kind).error is None
+        except ClientError:
+            return False
+
     def _keep(self, key: str, item: KeyValue | None) -> None:
         if item is None:
             self._items.pop(key, None)
-        elif self._cache is not None or self.record is not None:
+        elif self._keeps_items():
             self._items[key] = item
+
+    def _keeps_items(self) -> bool:
+        return self._cache is not None or self.record is not None
 
     def _take_newest(self, copies: Iterable[SavedKeys]) -> None:
         """Take the newest valid copy, unless the mirror's own keys are at least as new."""
@@ -266,7 +298,7 @@ class MirrorState[T]:
 
     def _take(self, saved: SavedKeys, source: str, cached: KeysByPrefix | None = None) -> bool:
         """Take saved keys if they are valid, and return whether they are."""
-        checked = Fields(self.prefix, saved.items).check(self._kind, cached)
+        checked = self._new_keys(saved.items).check(self._kind, cached)
         if checked.error is not None:
             _log.warning("ignoring %s: %s", source, printable(str(checked.error)))
             return False

@@ -20,9 +20,13 @@ copy. The worker then checks the record within ``RETRY_S``.
 A check reads the whole record, renews its leases, and writes what it lacks, without deferring. Each
 worker also checks when it starts, every ``CHECK_S``, and when it stops with an unrecorded change.
 That repairs a record that was deleted, or replaced by a restore.
+
+A worker without a verdict on the newest keys can report that it is pending or cannot check. Any
+worker's verdict on those keys replaces such a state, and "cannot check" replaces "pending".
 """
 
 import math
+from enum import IntEnum, auto
 from typing import Literal, NamedTuple, assert_never
 
 from msgspec import Struct
@@ -60,6 +64,19 @@ class Stored(NamedTuple):
     mod_revision: int
     verdict: StoredVerdict | None
     copy: Version | None
+
+
+class _State(IntEnum):
+    PENDING = auto()
+    UNCHECKED = auto()
+    FINISHED = auto()
+
+
+class _Progress(NamedTuple):
+    """How far the validation of the newest keys that a verdict mentions has come."""
+
+    revision: int
+    state: _State
 
 
 class RecorderState(Struct, frozen=True):
@@ -234,7 +251,7 @@ def _start_due_work(state: RecorderState, inputs: Inputs) -> Decision:
         return _idle(state)
     state = replace(state, attempted=inputs.report)
     written = state.written
-    if written is not None and not _has_verdict(written.verdict, inputs.report):
+    if written is not None and not _is_recorded(written, inputs.report):
         # The last writer neither defers nor reads. Its comparison fails if the record has changed.
         return _update(state, written, inputs)
     return state, _defer(inputs.report, _SLOT_S, inputs)
@@ -319,7 +336,25 @@ def _after_read(state: RecorderState, found: Found, inputs: Inputs) -> Decision:
 
 
 def _has_verdict(stored: StoredVerdict | None, report: ValidationReport) -> bool:
-    return stored is not None and covers(version_of(stored), report.version)
+    if not report.gives_verdict:
+        return True
+    if stored is None or not covers(version_of(stored), report.version):
+        return False
+    own = _progress(report.verdict)
+    recorded = _progress(stored)
+    return recorded >= own or recorded.state is own.state is _State.FINISHED
+
+
+def _is_recorded(stored: Stored, report: ValidationReport) -> bool:
+    return _has_verdict(stored.verdict, report) and covers(stored.copy, report.valid_version)
+
+
+def _progress(verdict: StoredVerdict) -> _Progress:
+    return max(
+        _Progress(verdict.revision, _State.FINISHED),
+        _Progress(verdict.pending_revision, _State.PENDING),
+        _Progress(verdict.unchecked_revision, _State.UNCHECKED),
+    )
 
 
 def _contradicts(stored: StoredVerdict | None, report: ValidationReport) -> bool:
@@ -336,7 +371,8 @@ def _renewals(found: Found, stored: Stored, report: ValidationReport) -> list[Re
     if found.copy is not None and covers(stored.copy, report.valid_version):
         leases = [part.lease for part in found.copy.parts if part.lease]
         renewals.append(Renewal(leases, _COPY_RENEWAL_S))
-    if found.verdict is not None and found.verdict.lease and _has_verdict(stored.verdict, report):
+    is_own = report.gives_verdict and _has_verdict(stored.verdict, report)
+    if is_own and found.verdict is not None and found.verdict.lease:
         renewals.append(Renewal([found.verdict.lease], _VERDICT_RENEWAL_S))
     return [renewal for renewal in renewals if renewal.leases]
 
@@ -345,7 +381,7 @@ def _update(state: RecorderState, stored: Stored, inputs: Inputs) -> Decision:
     """Write what the record lacks of the newest report."""
     report = inputs.report
     state = replace(state, attempted=report)
-    if _has_verdict(stored.verdict, report) and covers(stored.copy, report.valid_version):
+    if _is_recorded(stored, report):
         return _finish(state, report, inputs)
     return replace(state, written=None), _write(state, stored, report)
 
@@ -357,10 +393,15 @@ def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Wr
     if report.valid and report.valid_version and not covers(copy, report.valid_version):
         copy = report.valid_version
         parts = record.put_copy(report.valid, copy, state.value_bytes)
+    can_shrink = state.value_bytes > _VALUE_BYTES_MIN
+    if not report.gives_verdict:
+        return Write(parts, report, Stored(0, None, copy), can_shrink)
 
     verdict = report.verdict
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
         verdict = stored.verdict  # It is written again only to win the right to write the copy.
+    if stored.verdict is not None:
+        verdict = _with_state(verdict, max(_progress(stored.verdict), _progress(report.verdict)))
     # The verdict is in the first transaction, and may name only a copy that is complete by then.
     complete = copy if len(parts) == 1 else stored.copy
     if complete is None:
@@ -370,8 +411,16 @@ def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Wr
 
     when, then = record.put_verdict(verdict, stored.mod_revision)
     batches = [Batch(when, [*then, *parts[0].then]), *parts[1:]]
-    can_shrink = state.value_bytes > _VALUE_BYTES_MIN
     return Write(batches, report, Stored(0, verdict, copy), can_shrink)
+
+
+def _with_state(verdict: StoredVerdict, progress: _Progress) -> StoredVerdict:
+    revision, state = progress
+    return replace(
+        verdict,
+        pending_revision=revision if state is _State.PENDING else 0,
+        unchecked_revision=revision if state is _State.UNCHECKED else 0,
+    )
 
 
 def _after_write(state: RecorderState, wrote: Wrote, inputs: Inputs) -> Decision:

@@ -52,12 +52,13 @@ _log = logging.getLogger("kvorum.client")
 class _Bursts:
     """Reads a watch in the background, and returns the changes that arrive together.
 
-    It reads ahead only while :meth:`next` waits. That bounds the queue, and a mirror whose callback
-    blocks stops receiving heartbeats at the next change, and so becomes stale.
+    Unless :meth:`next` waits, it reads only the worker's ``read_ahead``. That bounds the queue, and
+    a mirror whose callback blocks stops receiving heartbeats, and so becomes stale.
     """
 
-    def __init__(self, watch: Watch, name: str) -> None:
+    def __init__(self, watch: Watch, worker: MirrorWorker) -> None:
         self._watch = watch
+        self._worker = worker
         self._changes: deque[Change] = deque()
         self._error: Exception | None = None
         self._is_reading = False
@@ -65,16 +66,18 @@ class _Bursts:
         self._arrived = threading.Event()
         self._ended = threading.Event()
         self._background = Background()
-        self._background.start(self._read, f"kvorum: the watch of {name}")
+        self._background.start(self._read, f"kvorum: the watch of {worker.name}")
 
     def _read(self) -> None:
         self._is_reading = True
         try:
             with contained():
                 for change in self._watch:
+                    self._worker.note_arrival(change)
                     self._changes.append(change)
                     self._arrived.set()
-                    self._wanted.wait()
+                    if len(self._changes) >= self._worker.read_ahead:
+                        self._wanted.wait()
         except Exception as error:  # noqa: BLE001 - next() raises it
             self._error = error
         finally:
@@ -112,8 +115,11 @@ class _Bursts:
             wait_for(self._ended, CLEANUP_TIMEOUT_S)
 
 
-class _MirrorWorker(Worker):
+class MirrorWorker(Worker):
     """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
+
+    read_ahead = 1
+    """The changes that the watch reads during a validation or a callback."""
 
     def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
         super().__init__(executor, f"the mirror of {state.prefix!r}")
@@ -142,6 +148,9 @@ class _MirrorWorker(Worker):
         if is_outdated(pages.revision, copies):
             return self.read(timeout_s)
         return self._publish(checked, copies)
+
+    def note_arrival(self, change: Change) -> None:
+        """Let a subclass see a change as soon as the watch delivers it, before its validation."""
 
     def _publish(self, checked: Checked, copies: list[SavedKeys]) -> list[Callback]:
         if self.is_stopped:
@@ -208,7 +217,7 @@ class _MirrorWorker(Worker):
             caught_up.set()
 
     def _follow(self, watch: Watch) -> None:
-        bursts = _Bursts(watch, self.name)
+        bursts = _Bursts(watch, self)
         try:
             while not self.is_stopped:
                 try:
@@ -273,7 +282,7 @@ class _MirrorWorker(Worker):
             self._recorder.flush(self._state.report)
 
 
-class Mirror[T](Recipe[_MirrorWorker]):
+class Mirror[T](Recipe[MirrorWorker]):
     """A local copy of the keys below a prefix, which ``start`` or ``with`` keeps current."""
 
     _represents_process = False
@@ -355,7 +364,7 @@ class Mirror[T](Recipe[_MirrorWorker]):
             raise
         return self
 
-    def _enter(self, worker: _MirrorWorker) -> None:
+    def _enter(self, worker: MirrorWorker) -> None:
         worker.preloaded = worker.read()
         state = self._state
         if state.error is not None and not (state.record and state.has_accepted):
@@ -372,10 +381,10 @@ class Mirror[T](Recipe[_MirrorWorker]):
         if self._state.error is not None and not self._state.has_accepted:
             raise self._state.error
 
-    def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:
+    def _new_worker(self, parent: MirrorWorker | None) -> MirrorWorker:
         if self._runner.is_started and parent is None:
             self._state.fall_back()
-        return _MirrorWorker(self._executor, self._state)
+        return MirrorWorker(self._executor, self._state)
 
     def _resume_if_forked(self) -> None:
         """Resume on first use in a forked child, where a ``with`` block's value may be old."""
