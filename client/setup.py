@@ -27,6 +27,7 @@ PACKAGES = (
     "kvorum.bulk*",
     "kvorum.cli*",
     "kvorum.client*",
+    "kvorum.file_mirror",
     "kvorum.rollout",
     "kvorum.schemas",
     "kvorum.testing",

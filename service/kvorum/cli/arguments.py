@@ -46,7 +46,7 @@ TOPICS = {
     ),
     "History": ("history", "revert", "rollback", "retention"),
     "Leases and locks": ("lease", "lock", "locks", "elect", "register"),
-    "Import and export": ("import", "export"),
+    "Import and export": ("import", "export", "mirror"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
     "Cluster": ("status", "top", "check", "selftest", "member", "transfer"),
     "Backup and recovery": ("snapshot", "backup", "recover"),
@@ -108,6 +108,7 @@ _PARSER_MODULES = (
     "retention",
     "quotas",
     "auth",
+    "mirror",
     "rollouts",
     "node",
 )

@@ -101,18 +101,19 @@ def _assignments(items: Iterable[KeyValue], prefix: str) -> Iterator[str]:
     lines, problems = [], {}
     for item in items:
         try:
-            lines.append(_assignment(item, prefix))
+            lines.append(env_line(item))
         except ValueError as error:
-            problems[item.key] = str(error)
+            advice = "" if _NAME.fullmatch(item.key) else f"; {_naming_advice(item.key, prefix)}"
+            problems[item.key] = f"{error}{advice}"
     if problems:
         raise Unwritable("env", problems)
     yield from lines
 
 
-def _assignment(item: KeyValue, prefix: str) -> str:
+def env_line(item: KeyValue) -> str:
     """Return a line that a shell, python-dotenv and an import read alike, or raise ValueError."""
     if not _NAME.fullmatch(item.key):
-        raise ValueError(f"not a variable name; {_naming_advice(item.key, prefix)}")
+        raise ValueError("not a variable name")
     if _SHELL_NAME.fullmatch(item.key):
         raise ValueError("a variable of the shell")
     if not item.is_json:

@@ -53,15 +53,26 @@ def yaml_text(items: Iterable[KeyValue]) -> str:
             problems[item.key] = str(error)
     if problems:
         raise Unwritable("yaml", problems)
+    text = _emitted(_folder_events(root))
+    _check_size(len(text.encode()))
+    return text
+
+
+def yaml_of_json(text: str) -> str:
+    """Convert a JSON value, keeping the digits of its numbers. Raises ``ValueError``."""
+    value = json.loads(text, parse_int=_Number, parse_float=_Number)
+    return _emitted(_value_events(value, depth=0))
+
+
+def _emitted(content: Iterable[yaml.Event]) -> str:
     events = [
         yaml.StreamStartEvent(),
         yaml.DocumentStartEvent(),
-        *_folder_events(root),
+        *content,
         yaml.DocumentEndEvent(),
         yaml.StreamEndEvent(),
     ]
     text: str = yaml.emit(events, allow_unicode=True, width=_UNWRAPPED_COLUMNS)
-    _check_size(len(text.encode()))
     return text
 
 

@@ -119,16 +119,15 @@ def _value_of(item: KeyValue, depth_max: int) -> object:
         value = parse_json(text) if item.is_json else text
         if "\\u" in text:
             json_text(value)  # It fails for half of a surrogate pair.
-        is_too_deep = _is_deeper(value, depth_max)
+        if not _is_deeper(value, depth_max):
+            return value
     except UnicodeError:
         raise _Unusable("is not UTF-8 text") from None
     except ValueError:
         raise _Unusable("has a number with too many digits") from None
     except RecursionError:
-        is_too_deep = True
-    if is_too_deep:
-        raise _Unusable(f"is nested more than {DEPTH_MAX} levels deep")
-    return value
+        pass  # It is too deep even for the parser.
+    raise _Unusable(f"is nested more than {DEPTH_MAX} levels deep")
 
 
 def _is_deeper(value: object, depth_max: int) -> bool:

@@ -80,7 +80,7 @@ def _prepared(contents: Any) -> SchemaFile:
     text = json.dumps(contents, sort_keys=True)
     kind = _dialect(contents)
     kind.check_schema(contents)
-    specification = specification_with(kind.ID_OF(kind.META_SCHEMA) or "")
+    specification = specification_with(kind.META_SCHEMA["$schema"])
     formats = _format_checker()
     ignored = set()
     for schema in list(_subschemas(contents, specification)):

@@ -1,0 +1,296 @@
+"""The Python client's mirror, with a validator for files in place of a type.
+
+It differs from a mirror with a type in four ways:
+
+- It reports a slow validation as pending, and a broken check as "cannot check", which it retries.
+- It starts with the cluster's copy, so that it has valid content on which to test the check.
+- It waits for valid keys instead of failing to start.
+- Its copy has the keys that were chosen for the file, and so never a part of an import.
+"""
+
+import re
+from collections.abc import Callable, Iterable
+from threading import RLock, Timer
+from time import monotonic
+from typing import Any, NamedTuple, override
+
+from msgspec.structs import replace
+
+from kvorum.client.errors import ClientError
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import MirrorRecord, Version
+from kvorum.client.mirrors.mirror_report import ValidationReport, report_of
+from kvorum.client.mirrors.mirror_state import Callback, MirrorState
+from kvorum.client.model import Change, KeyValue
+from kvorum.client.recipes import is_outage
+from kvorum.client.sync.mirror import Mirror, MirrorWorker
+from kvorum.client.sync.recorder import Recorder
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.typed_settings.fields import Checked, KeysByPrefix
+from kvorum.file_mirror.reloading import retry_delay_s
+from kvorum.schemas.verdicts import StoredVerdict, is_record
+
+RELEASE = "mirror"
+ANONYMOUS = "kvorum"
+"""The application's name if the client has no user."""
+PENDING_AFTER_S = 0.3
+"""Reporting it can take another 0.7 s, and a writer waits for 2 s unless it is reported."""
+_HEARTBEAT_S = 5
+
+type Validate = Callable[[list[KeyValue]], Checked]
+
+
+class Valid(NamedTuple):
+    """Valid keys, and the file's content for them."""
+
+    keys: SavedKeys
+    content: bytes
+
+
+class Progress(NamedTuple):
+    """The keys that were validated last, and the last valid ones."""
+
+    newest: SavedKeys
+    valid: Valid | None
+
+
+class Listener:
+    """Receives the mirror's events from its threads, and by default ignores them."""
+
+    def arrived(self, change: Change) -> None:
+        """Note a change that has not been validated yet."""
+
+    def interrupted(self) -> None:
+        """Note that the mirror reads all keys, and may have missed changes."""
+
+    def validated(self, progress: Progress) -> None:
+        """Note the result of a validation."""
+
+    def failed(self, error: ClientError) -> None:
+        """Note that the first read has failed, and that no retry will help."""
+
+
+class _Items:
+    """The keys as they are stored, for a validation that needs their leases."""
+
+    def __init__(self, items: Iterable[KeyValue]) -> None:
+        self._items = {item.key: item for item in items}
+
+    def set(self, key: str, item: KeyValue | None) -> None:
+        if item is None:
+            self._items.pop(key, None)
+        else:
+            self._items[key] = item
+
+    def copy(self, kind: Any) -> _Items:  # noqa: ARG002  # the protocol's signature
+        return _Items(self._items.values())
+
+    def check(self, kind: Validate, cached: KeysByPrefix | None = None) -> Checked:  # noqa: ARG002
+        return kind(list(self._items.values()))
+
+
+class _State(MirrorState[bytes]):
+    def __init__(self, client: ToolClient, prefix: str, validate: Validate) -> None:
+        super().__init__(prefix, validate, _HEARTBEAT_S, None, client.executor)
+        self.progress: Progress | None = None
+        self.is_unchecked = False
+
+    def start_from(self, copies: list[SavedKeys]) -> None:
+        self._take_newest(copies)
+
+    @override
+    def publish(
+        self, checked: Checked, copies: Iterable[SavedKeys] = (), *, is_first: bool = False
+    ) -> list[Callback]:
+        callbacks = super().publish(checked, copies, is_first=is_first)
+        newest = SavedKeys(self.prefix, self._read_revision, list(self._items.values()))
+        valid = None if self._valid is None else Valid(self._valid, self.value)
+        self.progress = Progress(newest, valid)
+        self.is_unchecked = _is_unchecked(checked)
+        return callbacks
+
+    @override
+    def _new_keys(self, items: Iterable[KeyValue]) -> _Items:
+        return _Items(items)
+
+    @override
+    def _keeps_items(self) -> bool:
+        return True
+
+    @override
+    def _report(self, keys: SavedKeys, checked: Checked) -> ValidationReport:
+        if not _is_unchecked(checked):  # The validator has tested the last valid keys itself.
+            return report_of(keys, checked, None, self._valid_revision)
+        last = StoredVerdict(0, 0, 0, [], []) if self.report is None else self.report.verdict
+        return ValidationReport(replace(last, unchecked_revision=keys.revision), None, None)
+
+
+def _is_unchecked(checked: Checked) -> bool:
+    return checked.error is not None and not checked.problems
+
+
+class _Worker(MirrorWorker):
+    read_ahead = 1024  # The schedule needs the time at which each change arrives.
+
+    def __init__(self, mirror: FileMirror) -> None:
+        super().__init__(mirror.client.executor, mirror.state)
+        self._mirror = mirror
+        self._listener = mirror.listener
+        self._lock = RLock()  # for the parts of the report, which four threads set
+        self._user = ""
+        self._chosen: SavedKeys | None = None
+        self._chosen_version: Version | None = None
+        self._report: ValidationReport | None = None
+        self._submitted: ValidationReport | None = None
+        self._arrived_revision = 0
+        self._behind_since_s: float | None = None
+        self._retry: Timer | None = None
+        self._failures = 0
+
+    @override
+    def read(self, timeout_s: float | None = None) -> list[Callback]:
+        state = self._mirror.state
+        with self._lock:
+            self._arrived_revision = 0
+            self._behind_since_s = None
+        self._listener.interrupted()
+        try:
+            if self._mirror.type_name and self._recorder is None:
+                self._create_recorder()
+            if self._recorder is not None and not state.has_accepted:
+                state.start_from(self._recorder.read_copies(timeout_s))
+            return super().read(timeout_s)
+        except ClientError as error:
+            if state.progress is None and not is_outage(error):
+                self._listener.failed(error)
+            raise
+
+    def _create_recorder(self) -> None:
+        """Name the record after the user, who has a permission for no other."""
+        mirror = self._mirror
+        self._user = mirror.client.users.me().user
+        application = re.sub(r"[^\w.-]", "_", self._user) or ANONYMOUS
+        record = MirrorRecord(mirror.state.prefix, (application, RELEASE), mirror.type_name)
+        mirror.state.record = record
+        self._recorder = Recorder(self._executor, record, lambda: self.is_stopped)
+
+    @override
+    def _fail_start(self, error: Exception) -> None:
+        """Do nothing, because nobody waits for the start."""
+
+    @override
+    def note_arrival(self, change: Change) -> None:
+        if all(is_record(event.key) for event in change.events):
+            return
+        self._listener.arrived(change)
+        with self._lock:
+            self._arrived_revision = change.revision
+            if self._recorder is not None and self._behind_since_s is None:
+                self._behind_since_s = monotonic()
+                _after(PENDING_AFTER_S, self._record)
+
+    @override
+    def _submit_report(self) -> None:
+        state = self._mirror.state
+        if self.is_stopped or state.progress is None:
+            return
+        with self._lock:
+            self._report = state.report
+            if state.progress.newest.revision >= self._arrived_revision:
+                self._behind_since_s = None
+            self._listener.validated(state.progress)
+            self._record()
+        if state.has_accepted and not state.is_unchecked:
+            self._failures = 0
+        elif self._retry is None:
+            self._failures += 1
+            self._retry = _after(retry_delay_s(self._failures), self._read_again)
+
+    def _read_again(self) -> None:
+        self._retry = None
+        if not self.is_stopped:
+            self.catch_up(self._executor.limits.timeout_s)
+
+    def keep(self, keys: SavedKeys) -> None:
+        """Make these keys the cluster's copy."""
+        if self._recorder is not None:
+            with self._lock:
+                self._chosen = keys
+                self._chosen_version = Version.of(keys)
+                self._record()
+
+    def _record(self) -> None:
+        with self._lock:
+            if self._recorder is None or self._report is None or self.is_stopped:
+                return
+            report = self._complete(self._report)
+            if report != self._submitted:
+                self._submitted = report
+                self._recorder.submit(report)
+
+    def _complete(self, report: ValidationReport) -> ValidationReport:
+        since_s = self._behind_since_s
+        is_slow = since_s is not None and monotonic() - since_s >= PENDING_AFTER_S
+        # A writer must not wait for a check that is known to be broken.
+        is_pending = is_slow and not report.verdict.unchecked_revision
+        pending_revision = self._arrived_revision if is_pending else 0
+        verdict = replace(report.verdict, pending_revision=pending_revision, user=self._user)
+        return ValidationReport(verdict, self._chosen, self._chosen_version)
+
+    def record_copy(self, keys: SavedKeys) -> None:
+        """Store a copy without a verdict, and stop."""
+        report = self._mirror.state.report
+        if self._recorder is not None and report is not None:
+            version = Version.of(keys)
+            self._recorder.submit(ValidationReport(report.verdict, keys, version, False))
+        self.close()
+
+    @override
+    def finish(self, _since_s: float) -> None:
+        self.close()
+        if self._recorder and self._submitted and not self._executor.is_closed:
+            self._recorder.flush(self._submitted)
+
+
+def _after(delay_s: float, work: Callable[[], None]) -> Timer:
+    timer = Timer(delay_s, work)
+    timer.daemon = True
+    timer.start()
+    return timer
+
+
+class FileMirror(Mirror[bytes]):
+    """A mirror whose value is a file's content. Without a ``type_name``, it keeps no record."""
+
+    def __init__(
+        self,
+        client: ToolClient,
+        prefix: str,
+        validate: Validate,
+        type_name: str,
+        listener: Listener,
+    ) -> None:
+        self.client = client
+        self.state = _State(client, prefix, validate)
+        self.type_name = type_name
+        self.listener = listener
+        super().__init__(client.executor, self.state)
+
+    @override
+    def _new_worker(self, parent: MirrorWorker | None) -> MirrorWorker:
+        return _Worker(self)
+
+    def keep(self, keys: SavedKeys) -> None:
+        """Make these keys the copy from which new instances can start."""
+        if isinstance(worker := self._runner.own_worker(), _Worker):
+            worker.keep(keys)
+
+    def read_once(self) -> Progress:
+        """Validate the keys in this thread, and leave a copy but no verdict."""
+        worker = _Worker(self)
+        worker.read()
+        progress = self.state.progress
+        assert progress is not None, "a worker that is not stopped publishes what it reads"
+        if progress.valid is not None:
+            worker.record_copy(progress.valid.keys)
+        return progress

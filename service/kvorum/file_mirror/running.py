@@ -1,0 +1,182 @@
+"""Running a mirror of a file, once or until it is interrupted."""
+
+import logging
+import math
+import os
+import sys
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import closing, suppress
+from functools import partial
+from queue import Empty, SimpleQueue
+from time import monotonic
+
+from kvorum.client.errors import ClientError, NotSignedIn, WrongCluster
+from kvorum.client.model import Change, KeyValue
+from kvorum.client.recipes import is_outage
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.typed_settings.fields import Checked
+from kvorum.file_mirror.definition import Definition
+from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid
+from kvorum.file_mirror.reloading import POLL_S, Installer, reload, retry_delay_s
+from kvorum.file_mirror.schedule import Schedule
+from kvorum.file_mirror.validation import is_registration
+from kvorum.util.reporting import ToolError
+from kvorum.util.text import printable
+
+_log = logging.getLogger("kvorum.mirror")
+
+
+def _with_newest_registrations(valid: Valid, newest: list[KeyValue]) -> list[KeyValue] | None:
+    """Return the valid settings with other registrations, or None if those are the same."""
+    registrations = list(filter(is_registration, newest))
+    if set(registrations) == set(filter(is_registration, valid.keys.items)):
+        return None
+    return [*(item for item in valid.keys.items if not is_registration(item)), *registrations]
+
+
+# --- Once ------------------------------------------------------------------------------------
+
+
+def run_once(client: ToolClient, definition: Definition) -> None:
+    """Update the file and reload. During an outage, an existing file counts as updated."""
+    target = definition.target
+    try:
+        content = _read_content(client, definition)
+    except ClientError as error:
+        is_mistake = isinstance(error, NotSignedIn | WrongCluster) or not is_outage(error)
+        if is_mistake or not target.path.exists():
+            raise
+        _log.warning("keeping %s as it is: %s", target.name, printable(str(error)))
+    else:
+        try:
+            if not target.has(content):
+                target.replace(content, needs_reload=definition.reload is not None)
+                _log.info("wrote %s", target.name)
+        except OSError as error:
+            raise ToolError(f"cannot write {target.name}: {error.strerror}") from error
+    if definition.reload is not None and target.is_reload_owed:
+        if problem := reload(definition.reload, target, lambda: False).problem:
+            raise ToolError(f"the reload {problem}", hint="The next run will repeat it.")
+        target.reloaded()
+
+
+def _read_content(client: ToolClient, definition: Definition) -> bytes:
+    validate = definition.validator.validate
+    mirror = FileMirror(client, definition.prefix, validate, definition.type_name, Listener())
+    newest, valid = mirror.read_once()
+    if valid is None:
+        raise ToolError(f"{definition.target.name} was not written: {mirror.error}")
+    if (items := _with_newest_registrations(valid, newest.items)) is None:
+        return valid.content
+    checked = validate(items)
+    return valid.content if checked.error else bytes(checked.value)
+
+
+# --- Continuously ----------------------------------------------------------------------------
+
+
+class Service(Listener):
+    """Does all work on the file in the thread that calls :meth:`run`, the validations included.
+
+    The mirror's threads only queue work. Their queue is bounded by the mirror's ``read_ahead``.
+    """
+
+    def __init__(self, client: ToolClient, definition: Definition) -> None:
+        self._validator = definition.validator
+        self._mirror = FileMirror(
+            client, definition.prefix, self._validate_in_main, definition.type_name, self
+        )
+        self._work = SimpleQueue[Callable[[], object]]()
+        self._schedule = Schedule[Valid]()
+        wake = partial(self._work.put, lambda: None)
+        self._installer = Installer(definition.target, definition.reload, wake)
+        self._progress: Progress | None = None
+        self._chosen: Valid | None = None  # The settings that the file should have.
+        self._retry_s = math.inf  # When to check the newest registrations with them again.
+        self._failures = 0
+
+    def run(self) -> None:
+        """Run until an exception, such as ``KeyboardInterrupt``, ends it."""
+        with closing(self._installer), closing(self._mirror):
+            self._mirror.start(wait_s=0)
+            while True:
+                self._do_queued_work()
+                if monotonic() >= self._schedule.due_s:
+                    self._update(self._schedule.take(monotonic()))
+                elif monotonic() >= self._retry_s:
+                    self._update(None)
+                self._installer.step()
+                if not self._installer.is_reloading:
+                    _reap_orphans()
+
+    def _do_queued_work(self) -> None:
+        due_s = min(self._schedule.due_s, self._retry_s, self._installer.due_s)
+        try:  # A signal that arrives just before a wait is handled only after it.
+            first = self._work.get(timeout=min(max(due_s - monotonic(), 0), POLL_S))
+        except Empty:
+            return
+        first()
+        for _ in range(self._work.qsize()):
+            self._work.get()()
+
+    def _update(self, new: Valid | None) -> None:
+        """Install the chosen settings with the newest registrations."""
+        self._retry_s = math.inf
+        if new is not None:
+            self._chosen = new
+            self._mirror.keep(new.keys)
+        if self._chosen is None or self._progress is None:
+            return
+        newest = self._progress.newest
+        items = _with_newest_registrations(self._chosen, newest.items)
+        checked = None if items is None else self._validator.validate(items)
+        if checked is not None and checked.error is None:
+            self._installer.install(checked.value, newest.revision)
+        elif checked is None or new is not None:
+            self._installer.install(self._chosen.content, self._chosen.keys.revision)
+        if checked is not None and checked.error is not None and not checked.problems:
+            self._failures += 1
+            self._retry_s = monotonic() + retry_delay_s(self._failures)
+        else:
+            self._failures = 0
+
+    def _note_progress(self, progress: Progress) -> None:
+        previous = self._progress and self._progress.valid
+        self._progress = progress
+        valid = progress.valid
+        state = None
+        if valid is not None and (previous is None or valid.keys is not previous.keys):
+            state = valid.keys.revision, valid
+        self._schedule.validated(progress.newest.revision, state, monotonic())
+
+    # --- Called by the mirror's threads ----------------------------------------------------
+
+    def _validate_in_main(self, items: list[KeyValue]) -> Checked:
+        result = Future[Checked]()
+        self._work.put(lambda: result.set_result(self._validator.validate(items)))
+        return result.result()
+
+    def arrived(self, change: Change) -> None:
+        facts = change.revision, change.changeset, len(change.events), monotonic()
+        self._work.put(partial(self._schedule.arrived, *facts))
+
+    def interrupted(self) -> None:
+        self._work.put(partial(self._schedule.interrupted, monotonic()))
+
+    def validated(self, progress: Progress) -> None:
+        self._work.put(partial(self._note_progress, progress))
+
+    def failed(self, error: ClientError) -> None:
+        def fail() -> None:
+            raise error
+
+        self._work.put(fail)
+
+
+def _reap_orphans() -> None:
+    """Reap what the commands have left behind, as the first process of a container must."""
+    if sys.platform != "win32" and os.getpid() == 1:
+        with suppress(ChildProcessError):
+            while os.waitpid(-1, os.WNOHANG)[0]:
+                pass

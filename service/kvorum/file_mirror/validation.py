@@ -1,0 +1,196 @@
+"""Deciding whether keys are valid, with a check that can itself be faulty.
+
+A rejection takes a change back, so it needs proof. A schema or a template always gives the same
+result. The check command can fail by chance, or be broken. Its failure therefore counts only if it
+then passes on the last valid content, and fails on the candidate again.
+
+A key with a granted lease is a *registration*, and every other key is a setting. Nobody waits for
+a verdict on a registration, and one faulty instance must not stop the others from being listed. So
+an invalid one is left out, with a warning. Only new registrations are suspected: if one that was
+valid fails with new settings, those are at fault.
+"""
+
+import logging
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+from kvorum.bulk.settings_types.documents import InvalidSettings
+from kvorum.client.errors import TypeMismatch
+from kvorum.client.model import MISSING, KeyValue
+from kvorum.client.typed_settings.fields import Checked, summary
+from kvorum.file_mirror.rendering import Renderer
+from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
+from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
+from kvorum.schemas.verdicts import Remark
+from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong, cpu_limit
+from kvorum.util.text import printable
+from kvorum.util.timed_commands import Finished
+
+_LONE_REGISTRATIONS_MAX = 4
+"""How many registrations are tried alone, in case the file is invalid without any."""
+
+_log = logging.getLogger("kvorum.mirror")
+
+type Check = Callable[[bytes], Finished]
+"""Runs the check command on a file with this content."""
+type _Items = dict[str, KeyValue]
+
+
+class _CannotCheck(Exception):
+    """It is unknown whether the keys are valid. The message says why."""
+
+
+class _ControlFailed(_CannotCheck):
+    """The last valid keys fail too."""
+
+
+class _Attempt(NamedTuple):
+    """One validation. Without ``problems``, it has passed."""
+
+    items: _Items
+    content: bytes = b""
+    problems: tuple[Remark, ...] = ()
+    is_certain: bool = True
+    output: str = ""  # It can quote values, so it is only for the local log.
+
+
+def is_registration(item: KeyValue) -> bool:
+    return bool(item.lease) and not item.lease.startswith(IMPLICIT_PREFIX)
+
+
+class Validator:
+    """Validates one state of the keys after another, and remembers the last valid one."""
+
+    def __init__(self, renderer: Renderer, check: Check | None) -> None:
+        self._renderer = renderer
+        self._prefix = renderer.prefix
+        self._check = check
+        self._valid: _Attempt | None = None
+        self._logged_output = ""
+
+    def validate(self, items: Iterable[KeyValue]) -> Checked:
+        """Return the file's content as the value. An error without problems is "cannot check"."""
+        shows_own = self._prefix.startswith(OWN_PREFIXES)
+        keys = {item.key: item for item in items if shows_own or not is_own(item.key)}
+        left_out: list[Remark] = []
+        try:
+            attempt = self._attempt(keys)
+            if attempt.problems:
+                attempt, left_out = self._explain(attempt)
+        except _CannotCheck as reason:
+            detail = f"cannot check the settings below {self._prefix}: {reason}"
+            return Checked(MISSING, TypeMismatch(printable(detail), key=self._prefix), [], [])
+        if not attempt.problems:
+            self._valid = attempt
+            return Checked(attempt.content, None, [], left_out)
+        problems = list(attempt.problems)
+        detail = f"the settings below {self._prefix} are invalid: {summary(problems)}"
+        error = TypeMismatch(printable(detail), key=problems[0].key)
+        return Checked(MISSING, error, problems, left_out)
+
+    def _attempt(self, items: _Items, *, is_control: bool = False) -> _Attempt:
+        try:
+            with cpu_limit(VALIDATION_CPU_S):
+                content = self._renderer.render(items.values())
+        except InvalidSettings as invalid:
+            return _Attempt(items, problems=tuple(invalid.problems))
+        except TookTooLong:
+            return self._failed(items, f"validation takes more than {VALIDATION_CPU_S:g} s")
+        is_known = not is_control and self._valid is not None and content == self._valid.content
+        if self._check is None or is_known:
+            return _Attempt(items, content)
+        code, problem, output = self._check(content)
+        if code is None:
+            self._log_output(output)
+            raise _CannotCheck(f"the check {problem}")
+        if code:
+            return self._failed(items, f"the check {problem}", output)
+        return _Attempt(items, content)
+
+    def _failed(self, items: _Items, text: str, output: str = "") -> _Attempt:
+        problem = Remark(self._prefix, f"{text}; see the mirror's log" if output else text)
+        return _Attempt(items, problems=(problem,), is_certain=False, output=output)
+
+    def _confirm(self, failure: _Attempt, control: _Attempt | None) -> _Attempt:
+        """Return a certain result for the keys of a failure. ``control`` has passed before."""
+        if failure.is_certain:
+            return failure
+        self._log_output(failure.output)
+        text = failure.problems[0].text.partition(";")[0]
+        if control is None:
+            raise _CannotCheck(f"{text}, and it has not yet passed on any settings")
+        if self._attempt(control.items, is_control=True).problems:
+            raise _ControlFailed(f"{text}, and it also fails on the last valid settings")
+        return self._attempt(failure.items)
+
+    def _log_output(self, output: str) -> None:
+        if output and output != self._logged_output:
+            _log.warning("the check printed:\n%s", printable(output, keep=frozenset("\n\t")))
+        self._logged_output = output
+
+    # --- Registrations ---------------------------------------------------------------------
+
+    def _explain(self, failure: _Attempt) -> tuple[_Attempt, list[Remark]]:
+        """Return the result without invalid registrations, and a warning for each of those."""
+        valid = {} if self._valid is None else self._valid.items
+        registered = [key for key, item in failure.items.items() if is_registration(item)]
+        new = [key for key in registered if not _is_same(failure.items[key], valid.get(key))]
+        try:
+            return self._leave_out(failure, new)
+        except _ControlFailed:
+            if new == registered:
+                raise
+        # The check may work, if a registration has become invalid, as when its host name is gone.
+        return self._leave_out(failure, registered)
+
+    def _leave_out(self, failure: _Attempt, suspected: list[str]) -> tuple[_Attempt, list[Remark]]:
+        suspects = {key: failure.items[key] for key in suspected}
+        warnings = []
+        attempt = failure
+        while named := {each.key: each for each in attempt.problems if each.key in suspects}:
+            warnings += [self._warning(key, problem) for key, problem in named.items()]
+            suspects = _without(suspects, named)
+            attempt = self._attempt(_without(attempt.items, named))
+        if not attempt.problems:
+            return attempt, warnings
+        start = self._valid_part(attempt.items, suspects) if suspects else None
+        if start is None:
+            return self._confirm(attempt, self._valid), warnings
+        rest = list(_without(suspects, start.items).values())
+        return self._add(start, rest, warnings), warnings
+
+    def _valid_part(self, items: _Items, suspects: _Items) -> _Attempt | None:
+        """Find valid keys that have none of the suspects, or else one."""
+        others = _without(items, suspects)
+        newest = sorted(suspects.values(), key=lambda item: -item.mod_revision)
+        lone = [{item.key: item} for item in newest[:_LONE_REGISTRATIONS_MAX]]
+        attempts = (self._attempt(others | added) for added in ({}, *lone))
+        return next((attempt for attempt in attempts if not attempt.problems), None)
+
+    def _add(self, valid: _Attempt, added: list[KeyValue], warnings: list[Remark]) -> _Attempt:
+        """Add all valid registrations by bisection, and append a warning for each other one."""
+        if not added:
+            return valid
+        attempt = self._attempt(valid.items | {item.key: item for item in added})
+        if attempt.problems and len(added) == 1:
+            attempt = self._confirm(attempt, valid)
+        if not attempt.problems:
+            return attempt
+        if len(added) == 1:
+            warnings.append(self._warning(added[0].key, attempt.problems[0]))
+            return valid
+        middle = len(added) // 2
+        return self._add(self._add(valid, added[:middle], warnings), added[middle:], warnings)
+
+    def _warning(self, key: str, problem: Remark) -> Remark:
+        name = printable(key.removeprefix(self._prefix))
+        return Remark(key, f"the registration {name} is left out: {problem.text}")
+
+
+def _is_same(item: KeyValue, other: KeyValue | None) -> bool:
+    return other is not None and (item.raw, item.content_type) == (other.raw, other.content_type)
+
+
+def _without(items: _Items, keys: Iterable[str]) -> _Items:
+    removed = set(keys)
+    return {key: item for key, item in items.items() if key not in removed}
