@@ -5901,6 +5901,12 @@ paths:
                   oldestTimeMs: 1795444269000
                   startReason: declared
                   isShort: false
+                quotas:
+                - prefix: shop/
+                  bytesMax: 67108864
+                  sizeBytes: 8123
+                  keys: 17
+                  isCounting: false
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -6855,6 +6861,66 @@ paths:
           $ref: '#/components/responses/NoLeader'
         '504':
           $ref: '#/components/responses/OutcomeUnknown'
+  /quotas/check:
+    post:
+      tags:
+      - operations
+      summary: Check whether planned writes have room
+      description: Applies the quotas of prefixes and of the store to each transaction in turn, and changes
+        nothing. It needs permission to read the keys. Other writers can still take the space.
+      operationId: checkRoom
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RoomBody'
+            example:
+              transactions:
+              - - key: shop/colour
+                  valueBytes: 7
+        required: true
+      responses:
+        '200':
+          description: Whether the transactions would have room now.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RoomAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                problem: ''
+                cursor: kpCQ
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /quotas:
     get:
       tags:
@@ -6920,8 +6986,9 @@ paths:
       tags:
       - operations
       summary: Limit the size of a prefix
-      description: A write that would exceed the quota gets 507. The quota may be below the present size,
-        and then only writes that need no space succeed. Returns 409 if 256 prefixes have a quota.
+      description: A write that would exceed the quota gets 507. The locks and elections whose names start
+        with the prefix may take as much again. The quota may be below the present size, and then only
+        writes that need no space succeed. Returns 409 if 256 prefixes have a quota.
       operationId: setQuota
       parameters:
       - name: prefix
@@ -7741,6 +7808,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/RetentionItem'
+        quotas:
+          description: The prefixes with a quota that the caller may read.
+          type: array
+          items:
+            $ref: '#/components/schemas/QuotaItem'
         members:
           type: array
           items:
@@ -7767,6 +7839,7 @@ components:
       - margin
       - store
       - retention
+      - quotas
       - members
       - findings
       - notices
@@ -10955,6 +11028,40 @@ components:
           type: string
       required:
       - access
+    PlannedWrite:
+      title: PlannedWrite
+      description: A put without a TTL, or a delete.
+      type: object
+      properties:
+        key:
+          description: The key.
+          examples:
+          - shop/colour
+          type: string
+          minLength: 1
+        valueBytes:
+          description: The size of the new value, or null for a delete.
+          examples:
+          - 7
+          anyOf:
+          - type: integer
+            minimum: 0
+            maximum: 1099511627776
+            format: int64
+          - type: 'null'
+        contentType:
+          $ref: '#/components/schemas/PlannedWriteContentType'
+          description: The media type of a value that is not JSON.
+      required:
+      - key
+      - valueBytes
+      additionalProperties: false
+    PlannedWriteContentType:
+      description: The media type of a value that is not JSON.
+      examples:
+      - ''
+      type: string
+      default: ''
     Position:
       title: Position
       description: The location of a JSON syntax error. `byte` counts from 0, `line` and `column` from
@@ -11246,16 +11353,39 @@ components:
           type: integer
           format: int64
         isCounting:
-          description: Whether `sizeBytes` still lacks some keys, as it does for a moment.
+          description: Whether the sizes still lack some keys, as they do for a moment.
           examples:
           - false
           type: boolean
+        lockBytes:
+          $ref: '#/components/schemas/QuotaItemLockBytes'
+          description: The size of the locks and elections whose names start with the prefix. The quota
+            limits it separately. Null below format level 13.
+        warning:
+          $ref: '#/components/schemas/QuotaItemWarning'
+          description: Empty unless a size has reached 80 % of the quota.
       required:
       - prefix
       - bytesMax
       - sizeBytes
       - keys
       - isCounting
+    QuotaItemLockBytes:
+      description: The size of the locks and elections whose names start with the prefix. The quota limits
+        it separately. Null below format level 13.
+      examples:
+      - 612
+      anyOf:
+      - type: integer
+        format: int64
+      - type: 'null'
+      default: null
+    QuotaItemWarning:
+      description: Empty unless a size has reached 80 % of the quota.
+      examples:
+      - ''
+      type: string
+      default: ''
     QuotaListAnswer:
       title: QuotaListAnswer
       description: The prefixes with a quota that the caller may read, in order.
@@ -12008,6 +12138,76 @@ components:
       - leaderId
       - requestId
       - roles
+    RoomBody:
+      title: RoomBody
+      description: Transactions that a client plans to send, one after the other.
+      type: object
+      properties:
+        transactions:
+          description: The writes of each, at most 8,192 in all.
+          type: array
+          items:
+            type: array
+            items:
+              $ref: '#/components/schemas/PlannedWrite'
+            maxItems: 512
+          maxItems: 8192
+        cursor:
+          $ref: '#/components/schemas/RoomBodyCursor'
+          description: From the check of the transactions before these.
+        mayFill:
+          $ref: '#/components/schemas/RoomBodyMayFill'
+          description: Whether they may make the store full, and continue in its reserve.
+      required:
+      - transactions
+      additionalProperties: false
+    RoomBodyCursor:
+      description: From the check of the transactions before these.
+      examples:
+      - ''
+      type: string
+      default: ''
+    RoomBodyMayFill:
+      description: Whether they may make the store full, and continue in its reserve.
+      examples:
+      - true
+      type: boolean
+      default: true
+    RoomAnswer:
+      title: RoomAnswer
+      description: Whether the transactions would have room now.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        problem:
+          description: The limit that would reject one, or empty if all fit.
+          examples:
+          - ''
+          type: string
+        cursor:
+          description: Continues the check with further transactions.
+          examples:
+          - kpCQ
+          type: string
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - problem
+      - cursor
     RotateBody:
       title: RotateBody
       description: The options of a token rotation.

@@ -82,6 +82,8 @@ export interface ClusterStatus {
   store: Store;
   /** The prefixes that retain their history, if the user may read them. */
   retention: { prefix: string }[];
+  /** The prefixes with a quota that the user may read. `warning` is empty while there is room. */
+  quotas?: { prefix: string; warning: string }[];
   members: MemberStatus[];
   findings: HealthIssue[];
   notices: HealthIssue[];

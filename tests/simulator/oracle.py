@@ -33,6 +33,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
     CHANGESETS_LEVEL,
+    FAIR_SHARING_LEVEL,
     LEASE_QUOTA_LEVEL,
     TEAMS_LEVEL,
     WHOLE_LEASES_LEVEL,
@@ -105,6 +106,8 @@ class Oracle:
                 self.store.ends_whole_leases |= level >= WHOLE_LEASES_LEVEL
                 self.store.shares_space |= level >= TEAMS_LEVEL
                 self.store.charges_leases |= level >= LEASE_QUOTA_LEVEL
+                if level >= FAIR_SHARING_LEVEL:
+                    self.store.share_fairly()
                 self.users.add_roles_of(level)
                 self._records_times |= level >= ATTRIBUTION_LEVEL
                 self._has_changesets |= level >= CHANGESETS_LEVEL
@@ -314,6 +317,10 @@ def _check_sizes(store: PlainStore, machine: StateMachine, node: str) -> None:
     expected = {name: (most, quotas.size_of(name, sizes)) for name, most in quotas.limits.items()}
     if found != expected:
         raise WrongAnswer(f"{node} has the quotas and sizes {found}, not {expected}")
+    locks = {name: each.used_bytes for name, each in machine.table(DECLARATIONS).locks.items()}
+    limited = quotas.limits if quotas.limits_locks else ()
+    if locks != {name: quotas.lock_size_of(name, sizes) for name in limited}:
+        raise WrongAnswer(f"{node} has the sizes of locks {locks}, unlike the model")
     folders = Counter({name: size_bytes for name, size_bytes, _ in machine.largest_folders(1000)})
     if folders != by_folder(sizes):
         raise WrongAnswer(f"{node} has the folders {folders}, not {by_folder(sizes)}")

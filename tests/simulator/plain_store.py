@@ -54,7 +54,7 @@ from kvorum.schemas.lease_ids import lease_number
 from tests.simulator.plain_folders import PlainFolders
 from tests.simulator.plain_json import is_equal, is_less
 from tests.simulator.plain_retention import PlainRetention, Revision
-from tests.simulator.plain_space import PlainQuotas, PlainReserve, User, by_folder
+from tests.simulator.plain_space import PlainQuotas, PlainReserve, User
 
 
 class Kept(Struct, frozen=True):
@@ -116,6 +116,7 @@ class PlainStore:
         self.quotas = PlainQuotas()
         self._reserve = PlainReserve()
         self.shares_space = False  # True from format level 12 on.
+        self._pads_values = False  # True from format level 13 on.
         self.ends_whole_leases = False  # True from format level 8 on.
         self.charges_leases = False  # True from format level 9 on.
         self._stamp = UNSTAMPED
@@ -253,9 +254,14 @@ class PlainStore:
     def _relieve(self) -> None:
         self.is_full, self._reserve = False, PlainReserve()
 
+    def share_fairly(self) -> None:
+        """Start to use the rules for space of format level 13."""
+        self._pads_values = self.quotas.limits_locks = True
+        self._follow_declarations()
+
     def _follow_declarations(self) -> None:
         if self.shares_space:
-            self.quotas.follow(self.retention.tables)
+            self.quotas.follow(self.retention.tables, self._keys)
 
     def _compact_history(self) -> None:
         """Compact the oldest revisions until the history is within all its limits."""
@@ -447,8 +453,12 @@ class PlainStore:
             sizes = self.sizes
             freed = [*puts, *self._counted_deletes(ops, is_etcd=is_etcd)]
             growths.subtract({key: sizes.get(key, 0) for key in freed})
-            _require(self.quotas.allow(growths, sizes), Status.FULL)
-            self._require_space(by_folder(growths))
+            padded = growths.copy()
+            if self._pads_values:
+                padded.update({key: _padding(kept) for key, kept in puts.items()})
+                padded.subtract({key: _padding(self._keys[key]) for key in freed if key in sizes})
+            _require(self.quotas.allow(growths, padded, sizes), Status.FULL)
+            self._require_space(self.quotas.by_user(growths), self.quotas.by_user(padded))
         self.leases |= {id_: _Lease(ttl_ms, self.now_ms + ttl_ms) for id_, ttl_ms in own.items()}
         self._make(made)
 
@@ -466,21 +476,22 @@ class PlainStore:
         fits = not self.is_full and self.size_bytes + growth_bytes <= quota_bytes
         return not self.alarms and (fits or not quota_bytes)
 
-    def _require_space(self, growths: Counter[User]) -> None:
+    def _require_space(self, growths: Counter[User], padded: Counter[User]) -> None:
         """Reject puts during an alarm, and growth beyond the quota and the reserve."""
         _require(not self.alarms, Status.FULL)
         quota_bytes, growth_bytes = self._stamp.quota_bytes, growths.total()
-        if not quota_bytes or growth_bytes <= 0:
+        if not quota_bytes or padded.total() <= 0:
             return
         self._recheck_quota()
         self.is_full = self.is_full or self.size_bytes + growth_bytes > quota_bytes
         if self.is_full:
             _require(self.shares_space, Status.FULL)
-            sizes = by_folder(self.sizes)
+            sizes = self.quotas.by_user(self.sizes, only_counted=True)
             for lease in self.leases.keys() & self._owners.keys():
                 sizes[self._owners[lease]] += 320
             left_bytes = quota_bytes + quota_bytes // 20 - self.size_bytes - growth_bytes
-            _require(self._reserve.take(growths, sizes, left_bytes), Status.FULL)
+            growing = {user: growths[user] for user in +padded}
+            _require(self._reserve.take(growing, sizes, left_bytes), Status.FULL)
 
     def _add_revision(self, made: dict[bytes, Kept | None], time_ms: int) -> None:
         replaced = {key: self._keys[key] for key in made if key in self._keys}
@@ -525,7 +536,8 @@ class PlainStore:
         _require(not is_taken, Status.CONFLICT)
         _require(not self.alarms and self._granted() < self._thresholds.leases_max, Status.FULL)
         if self.charges_leases:
-            self._require_space(Counter({self.grantor: 320}))
+            growths = Counter[User]({self.grantor: 320})
+            self._require_space(growths, growths)
         self.leases[grant.lease] = _Lease(grant.ttl_ms, self.now_ms + grant.ttl_ms)
         self._owners[grant.lease] = self.grantor
 
@@ -552,6 +564,10 @@ class PlainStore:
         if len(keys) <= keys_max:
             self.leases.pop(lease, None)
         return len(keys[:keys_max])
+
+
+def _padding(kept: Kept) -> int:
+    return max(len(kept.value), 16) - len(kept.value)
 
 
 def _size_bytes(keys: Mapping[bytes, Kept]) -> int:

@@ -251,11 +251,12 @@ _SHARING = (
     ),
     Panel(
         "Quota used",
-        "The size of each prefix as a fraction of its quota. At 100%, writes that need space are "
-        "rejected. See docs/runbooks/prefix-quota.md.",
+        "The size of each prefix, or of its locks if larger, as a fraction of its quota. At 100%, "
+        "writes that need space are rejected. See docs/runbooks/prefix-quota.md.",
         by(
             "prefix",
-            "max by (prefix) (kvorum_prefix_bytes{@node} / kvorum_prefix_quota_bytes{@node})",
+            "max by (prefix) ((kvorum_prefix_lock_bytes{@node} > kvorum_prefix_bytes{@node} "
+            "or kvorum_prefix_bytes{@node}) / kvorum_prefix_quota_bytes{@node})",
         ),
         unit="percentunit",
         width=8,

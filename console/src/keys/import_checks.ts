@@ -6,15 +6,9 @@ import type { KeyChange } from "./changes.ts";
 import { type Entry, operationOf } from "./item.ts";
 import { PreviewError } from "./preview.ts";
 
-/** What a key and its time to live count toward a quota, besides the key's name and value. */
-const KEY_BYTES = 256;
-const LEASE_BYTES = 320;
-
-interface Quota {
-  prefix: string;
-  bytesMax: number;
-  sizeBytes: number;
-}
+/** The most writes, and about the most text, that one request checks. */
+const CHECKED_WRITES_MAX = 8192;
+const CHECKED_CHARACTERS = 256 * 1024;
 
 export function putOf({ key, after }: KeyChange): string {
   const { text, bytes, contentType } = after!;
@@ -46,30 +40,34 @@ export async function checkAccepted(batch: KeyChange[], signal: AbortSignal): Pr
   }
 }
 
-/** Counting every lease as a time to live that is freed errs towards letting the node decide. */
-function charge(entry: Entry | null): number {
-  if (!entry) return 0;
-  return KEY_BYTES + utf8Bytes(entry.key) + valueBytes(entry) + (entry.contentType?.length ?? 0) + (entry.lease ? LEASE_BYTES : 0);
+/** Describe a batch by the sizes of its values, as `POST /quotas/check` takes it. */
+const sizesOf = (batch: KeyChange[]) =>
+  batch.map(({ key, after }) => ({ key, valueBytes: valueBytes(after!), contentType: after!.bytes ? after!.contentType : "" }));
+
+/** Group batches into the requests that check them. */
+function pagesOf(batches: KeyChange[][]): KeyChange[][][] {
+  const pages: KeyChange[][][] = [];
+  let writes = 0;
+  let characters = 0;
+  for (const batch of batches) {
+    if (!pages.length || writes + batch.length > CHECKED_WRITES_MAX || characters > CHECKED_CHARACTERS) {
+      pages.push([]);
+      writes = characters = 0;
+    }
+    pages.at(-1)!.push(batch);
+    writes += batch.length;
+    characters += JSON.stringify(sizesOf(batch)).length;
+  }
+  return pages;
 }
 
-/** Throw if one of these transactions would exceed the quota of a prefix. A node sees only one at a time. */
-export async function checkQuotas(batches: KeyChange[][], signal: AbortSignal): Promise<void> {
-  const { items } = await json<{ items: Quota[] }>("GET", "quotas", { signal }).catch((error: unknown) => {
-    if (error instanceof HttpError && error.status === 404) return { items: [] }; // The last release has no quotas.
-    throw error;
-  });
-  for (const { prefix, bytesMax, sizeBytes } of items) {
-    let growth = 0;
-    let peak = 0;
-    for (const batch of batches) {
-      for (const { key, before, after } of batch) if (key.startsWith(prefix)) growth += charge(after) - charge(before);
-      peak = Math.max(peak, growth);
-    }
-    if (peak > 0 && sizeBytes + peak > bytesMax) {
-      throw new PreviewError(
-        `The import needs ${bytes(peak)} more under ${visible(prefix)}, which already uses ${bytes(sizeBytes)} of its quota of ${bytes(bytesMax)}. ` +
-          "Delete keys there, or ask an operator to raise the quota. Nothing was changed.",
-      );
-    }
+/** Throw if the node would find no room for one of these transactions, in a prefix or in the store. */
+export async function checkRoom(batches: KeyChange[][], signal: AbortSignal): Promise<void> {
+  let cursor = "";
+  for (const page of pagesOf(batches)) {
+    const body = JSON.stringify({ transactions: page.map(sizesOf), cursor });
+    const checked = await json<{ problem: string; cursor: string }>("POST", "quotas/check", { body, signal });
+    if (checked.problem) throw new PreviewError(`Not enough space: ${checked.problem}. Nothing was changed.`);
+    cursor = checked.cursor;
   }
 }

@@ -5,7 +5,7 @@ import { plural, visible } from "../format.ts";
 import { child, parse, stringOf } from "../json_text.ts";
 import { may, single } from "../session.ts";
 import { countsOf, isEffective, type KeyChange, kindOf, NO_KEYS } from "./changes.ts";
-import { checkAccepted, checkQuotas, putOf } from "./import_checks.ts";
+import { checkAccepted, checkRoom, putOf } from "./import_checks.ts";
 import { elementsOf, type Entry, type Item, itemOf, type TxnResponse } from "./item.ts";
 import { PreviewError, type Previewer, type Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
@@ -84,7 +84,7 @@ export function importPreviewer(entries: Entry[], isSettings: boolean): Previewe
     const changes = wanted.map((after) => ({ key: after.key, before: stored.get(after.key) ?? null, after })).filter(isEffective);
     const batches = batchesOf(changes);
     for (const batch of batches) await checkAccepted(batch, signal);
-    await checkQuotas(batches, signal);
+    await checkRoom(batches, signal);
     const same = entries.length - changes.length;
     return {
       button: "Import",

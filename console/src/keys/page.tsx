@@ -24,6 +24,7 @@ import { Rows } from "./rows.tsx";
 import { Search, SearchField, searches } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
 import { SizesDialog } from "./sizes_dialog.tsx";
+import { SpaceNotes } from "./space_notes.tsx";
 import { VerdictNotes } from "./verdict_notes.tsx";
 import { followVerdicts, lastWrite, type Note, overlap } from "./verdicts.ts";
 
@@ -185,6 +186,7 @@ function Browser({ prefix }: { prefix: string }) {
         {folder && !search && (
           <>
             <Problem text={folder.problem.value || sizes.problem.value} />
+            <SpaceNotes prefix={prefix} />
             <DeployedNote prefix={prefix} />
             <Contents folder={folder} sizes={sizes} chosen={key} />
             <Foot folder={folder} sizes={sizes} />

@@ -28,7 +28,7 @@ from kvorum.bulk.planning.lookups import first_overlap
 from kvorum.bulk.planning.plain_text import as_stored, plain_types_of_entries
 from kvorum.bulk.planning.reconciling import Plan, Reconciler, replace
 from kvorum.bulk.planning.revert_limits import RevertLimits
-from kvorum.bulk.planning.room import check_quotas, read_space
+from kvorum.bulk.planning.room import check_quotas, import_shortage
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import NoKeys, Validators
@@ -48,6 +48,7 @@ from kvorum.bulk.writing.journal import Journal, StepRejected
 from kvorum.client.errors import (
     ClientError,
     Conflict,
+    Full,
     Refused,
 )
 from kvorum.client.model import KeyValue
@@ -173,7 +174,7 @@ class FileImport:
             if source.is_settings and (source.flattens or source.prefix):
                 self._check_overlaps(client)
             if total is not None:
-                check_quotas(client, self._written_entries)
+                check_quotas(client, self._written_entries, options.batch)
             return self._load(client, chain(first, entries), total)
 
     def _check_options(self) -> None:
@@ -281,11 +282,11 @@ class FileImport:
                 self._reporter.progress("comparing", total) as on_progress,
             ):
                 preview.compare(client, on_progress, partial(self._accepted, ValueLimits(client)))
-                space = read_space(client)
-                if not (space.has_alarm or space.accepts([preview])):
-                    self._warn(space.shortage(preview))
+                changes = preview.in_file_order()
+                if shortage := import_shortage(client, changes, self._options.batch):
+                    raise Full(shortage)
         except (ClientError, ToolError) as error:
-            if self._options.must_compare or isinstance(error, StepRejected):
+            if self._options.must_compare or isinstance(error, StepRejected | Full):
                 raise
             why_not_compared = str(error)
         imported = total - deleted - (self._invalid - invalid)
@@ -394,7 +395,7 @@ class FileImport:
                     check(plan)
                 ValueLimits(client).check(plan.changes)
                 if shortage := reconciler.shortage(plan):
-                    self._warn(shortage)
+                    raise Full(shortage)
                 replaced, changes = Replaced(plan.revision), plan.changes
             else:
                 revision = self._write_replacement(client, reconciler, deploy, merged, check)

@@ -270,7 +270,10 @@ class PrefixQuota(Struct, frozen=True, rename="camel"):
         bytes_max: The quota.
         size_bytes: What its keys count toward the quota.
         keys: The number of its keys.
-        is_counting: Whether ``size_bytes`` still lacks some keys, just after the quota was set.
+        is_counting: Whether the sizes still lack some keys, just after the quota was set.
+        lock_bytes: The size of the locks and elections whose names start with the prefix, which the
+            quota limits separately. None until all nodes are upgraded to 0.17.
+        warning: Says that one of the sizes is at or near the quota, or is empty.
     """
 
     prefix: str
@@ -278,6 +281,8 @@ class PrefixQuota(Struct, frozen=True, rename="camel"):
     size_bytes: int
     keys: int
     is_counting: bool
+    lock_bytes: int | None = None
+    warning: str = ""
 
 
 class RetainedPrefix(Struct, frozen=True, rename="camel"):

@@ -141,7 +141,7 @@ class Candidates:
     async def _new_lease(self) -> int:
         request_id = self._node.new_request_id()
         number = lease_number(request_id)
-        check(await self._node.grant_lease(request_id, lease_id(number), _TTL_MS))
+        check(await self._node.grant_lease(request_id, lease_id(number), _TTL_MS), self._node)
         return number
 
     async def _enqueue(self, prefix: KeyRange, key: bytes, lease: int, value: bytes) -> Candidate:
@@ -152,7 +152,7 @@ class Candidates:
         if not await self._queues.has_room(self._node, prefix, key):
             raise EtcdError.TOO_MANY_REQUESTS.error()
         put = await self._put(key, lease, value)
-        outcome = check(await self._node.write(self._node.new_request_id(), (), (put,)))
+        outcome = check(await self._node.write(self._node.new_request_id(), (), (put,)), self._node)
         record = self._node.get_stale("", key).record
         if record is None or record.create_revision > outcome.revision:  # already deleted again
             return Candidate(key, lease, outcome.revision, outcome.revision)
@@ -175,7 +175,9 @@ class Candidates:
         number = lease or await self._new_lease()
         compare = _created_at(key, create_revision)
         put = await self._put(key, number, value)
-        outcome = check(await self._node.write(self._node.new_request_id(), (compare,), (put,)))
+        outcome = check(
+            await self._node.write(self._node.new_request_id(), (compare,), (put,)), self._node
+        )
         if outcome.status is WriteStatus.OTHERWISE and not lease:
             revoke(self._node, lease_id(number))
         return outcome
@@ -184,7 +186,7 @@ class Candidates:
         """Delete the key if it has this create revision. This needs only write permission."""
         compare = _created_at(key, create_revision)
         node = self._node.checked((Access.WRITE, single_key(key)))
-        return check(await node.write(node.new_request_id(), (compare,), (DeleteOp(key),)))
+        return check(await node.write(node.new_request_id(), (compare,), (DeleteOp(key),)), node)
 
     async def _put(self, key: bytes, lease: int, value: bytes) -> PutOp:
         if self._leases.unknown((lease,)):

@@ -30,10 +30,11 @@ from kvorum.errors import (
     UserLimited,
     WatchEnded,
 )
-from kvorum.mvcc.types import Outcome
+from kvorum.mvcc.types import Exceeded, Outcome
 from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.mvcc.users.auth import AuthReason
 from kvorum.net.http2.calls import CallFailed, Status
+from kvorum.node.api import KvService
 
 _PREFIX = "etcdserver: "
 
@@ -201,7 +202,7 @@ def go_error_string(failure: CallFailed) -> str:
     return f"rpc error: code = {go_status_name(failure.status)} desc = {failure.text}"
 
 
-def check(outcome: Outcome) -> Outcome:
+def check(outcome: Outcome, node: KvService) -> Outcome:
     """Return the outcome of a write, or raise ``CallFailed`` if the store rejected the write.
 
     A transaction that ran its failure branch is not an error.
@@ -209,6 +210,8 @@ def check(outcome: Outcome) -> Outcome:
     kind = _BY_WRITE_STATUS.get(outcome.status)
     if kind is None:
         return outcome
+    if isinstance(outcome.result, Exceeded) and outcome.result.is_of_prefix:
+        node.limits.log_etcd_rejection(outcome.result, node.user)
     if outcome.status is WriteStatus.TOO_MANY or outcome.is_lease_limit:  # etcd has neither limit
         raise CallFailed(kind.status, f"{kind.text}: {outcome.detail}")
     raise kind.error()

@@ -194,6 +194,10 @@ async def _renew_together(node: KvService, leases: Sequence[str]) -> Sequence[in
     if not leases:
         return ()
     if len(leases) > 1:
-        return renewed_ttls_ms(check(await node.keep_all_alive(node.new_request_id(), leases)))
+        return renewed_ttls_ms(
+            check(await node.keep_all_alive(node.new_request_id(), leases), node)
+        )
     outcome = await node.keep_alive(node.new_request_id(), leases[0])
-    return (0,) if outcome.status is Status.LEASE_NOT_FOUND else renewed_ttls_ms(check(outcome))
+    return (
+        (0,) if outcome.status is Status.LEASE_NOT_FOUND else renewed_ttls_ms(check(outcome, node))
+    )

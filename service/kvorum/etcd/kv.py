@@ -168,10 +168,10 @@ class KeyRequests:
         return response.SerializeToString()
 
     def _put_response(self, outcome: Outcome) -> bytes:
-        return self._responses.put(check(outcome).revision)
+        return self._responses.put(check(outcome, self._node).revision)
 
     def _put_previous(self, key: bytes, outcome: Outcome) -> bytes:
-        response = pb.PutResponse(header=self._headers.at(check(outcome).revision))
+        response = pb.PutResponse(header=self._headers.at(check(outcome, self._node).revision))
         if (previous := self._previous(outcome, key)) is not None:
             fill_pair(response.prev_kv, key, previous)
         return response.SerializeToString()
@@ -189,7 +189,7 @@ class KeyRequests:
         header = self._headers.at(outcome.revision)
         if outcome.status is _KEY_NOT_FOUND:
             return pb.DeleteRangeResponse(header=header).SerializeToString()
-        response = pb.DeleteRangeResponse(header=header, deleted=check(outcome).changed)
+        response = pb.DeleteRangeResponse(header=header, deleted=check(outcome, self._node).changed)
         if request.prev_kv:
             previous = self._previous(outcome, request.key)
             assert previous is not None, "a deleted key has a previous record"
@@ -226,7 +226,7 @@ class KeyRequests:
     def read_txn(self, request: pb.TxnRequest, txn: EtcdTxn) -> Steps:
         """Build the response to a transaction without writes from local state."""
         outcome = yield from _evaluate(self._node, txn)
-        return (yield from self._txn_response(request, check(outcome)))
+        return (yield from self._txn_response(request, check(outcome, self._node)))
 
     def write_txn(self, call: UnaryCall, request: pb.TxnRequest, txn: EtcdTxn) -> None:
         """Submit a transaction that may write."""
@@ -234,7 +234,9 @@ class KeyRequests:
 
     def _submit(self, call: UnaryCall, txn: EtcdTxn, respond: Callable[[Outcome], Steps]) -> None:
         then: Then[Outcome] = Then(
-            call, self._scheduler.start, lambda outcome: applied(respond(check(outcome)))
+            call,
+            self._scheduler.start,
+            lambda outcome: applied(respond(check(outcome, self._node))),
         )
         self._write(call, txn, then)
 
@@ -253,7 +255,7 @@ class KeyRequests:
     def _conditional_put_response(self, request: pb.TxnRequest, outcome: Outcome) -> bytes:
         if outcome.success:
             return self._responses.put_by_txn(outcome.revision)
-        response = pb.TxnResponse(header=self._headers.at(check(outcome).revision))
+        response = pb.TxnResponse(header=self._headers.at(check(outcome, self._node).revision))
         for op in request.failure:
             key, found = op.request_range.key, response.responses.add().response_range
             found.header.revision = outcome.revision
@@ -445,7 +447,7 @@ class KeyValues:
             raise EtcdError.COMPACTED.error()
         # Kubernetes compacts every five minutes, which must not end anyone's undo.
         outcome = await self._node.compact_shared(self._node.new_request_id(), request.revision - 1)
-        return pb.HeaderResponse(header=self._headers.at(check(outcome).revision))
+        return pb.HeaderResponse(header=self._headers.at(check(outcome, self._node).revision))
 
 
 def _run_as_steps(proceed: Callable[[], None]) -> Steps:

@@ -208,7 +208,7 @@ class Leases:
         reply.wait_for(self._node.grant_lease(request_id, lease_id(number), ttl_s * 1000))
 
     def _granted(self, number: int, ttl_s: int, outcome: Outcome) -> bytes:
-        header = self._headers.at(check(outcome).revision)
+        header = self._headers.at(check(outcome, self._node).revision)
         return pb.LeaseGrantResponse(header=header, ID=number, TTL=ttl_s).SerializeToString()
 
     async def _revoke(self, request: pb.LeaseRevokeRequest) -> pb.HeaderResponse:
@@ -216,7 +216,7 @@ class Leases:
         if lease is None:
             raise EtcdError.LEASE_NOT_FOUND.error()
         outcome = await self._node.revoke_lease(self._node.new_request_id(), lease.id)
-        return pb.HeaderResponse(header=self._headers.at(check(outcome).revision))
+        return pb.HeaderResponse(header=self._headers.at(check(outcome, self._node).revision))
 
     async def _time_to_live(self, request: pb.LeaseTimeToLiveRequest) -> pb.LeaseTimeToLiveResponse:
         lease = await self._leases.find(request.ID)

@@ -171,7 +171,9 @@ class Maintenance:
     async def _set_alarm(self, request: pb.AlarmRequest) -> Collection[int]:
         is_on = request.action == pb.AlarmRequest.ACTIVATE
         request_id = self._node.new_request_id()
-        outcome = check(await self._node.set_alarm(request_id, request.memberID, is_on=is_on))
+        outcome = check(
+            await self._node.set_alarm(request_id, request.memberID, is_on=is_on), self._node
+        )
         return (request.memberID,) if outcome.changed or is_on else ()
 
     def _defragment(self, call: UnaryCall, _request: pb.EmptyRequest) -> None:

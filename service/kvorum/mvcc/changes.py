@@ -32,7 +32,7 @@ from kvorum.mvcc.leases.live_leases import LeaseRow, Leases
 from kvorum.mvcc.requests.outcome_table import OUTCOMES
 from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
-from kvorum.mvcc.space.declarations import Declarations, DeclaredPrefix, PrefixLimits
+from kvorum.mvcc.space.declarations import DeclaredPrefix, DeclaredPrefixes, PrefixLimits
 from kvorum.mvcc.space.fullness_tables import FULLNESS
 from kvorum.mvcc.space.quota_replay import Quotas, quotas_after_batch
 from kvorum.mvcc.state_machine import StateMachine
@@ -398,7 +398,7 @@ class Replay:
             self._inherited[RETENTION] = self._retained.retention
             # The new cluster adds the limits of its histories, and counts the keys.
             limits = starmap(PrefixLimits, self._quotas)
-            self._inherited[DECLARATIONS] = Declarations(
+            self._inherited[DECLARATIONS] = DeclaredPrefixes(
                 DeclaredPrefix(each, 0, each.prefix) for each in limits
             )
         return StateMachine(

@@ -64,6 +64,7 @@ from kvorum.mvcc.requests.outcome_table import OUTCOMES
 from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.requests.results import in_form_of
 from kvorum.mvcc.snapshot import FrozenState, backup_of, hash_of
+from kvorum.mvcc.space.admission import Room, store_limit
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.space.fullness_tables import ALARMS, FULLNESS, Fullness
 from kvorum.mvcc.space.quota import Quota
@@ -215,7 +216,7 @@ class StateReads:
     @property
     def largest_consumer(self) -> tuple[int, Consumer]:
         """The size of the largest folder, or of one user's leases if that is more, and its name."""
-        return self._quota.largest()
+        return self._quota.room(0).sizes.largest()
 
     def largest_folders(self, count: int) -> list[tuple[bytes, int, int]]:
         """Return the name, size and number of keys of up to ``count`` folders, largest first."""
@@ -226,11 +227,15 @@ class StateReads:
         ]
 
     def exceeded_by(self, growth_bytes: int, own_quota_bytes: int) -> Exceeded | None:
-        """Return the limit that would reject this growth of the store as a whole, if one would.
+        """Return the limit that would reject this growth of the store as a whole, if one would."""
+        return store_limit(self.room(own_quota_bytes), growth_bytes)
+
+    def room(self, own_quota_bytes: int) -> Room:
+        """Return what decides whether a write fits. Its sizes are live, so do not keep it.
 
         The leader's quota applies. Until this node has applied a batch with one, its own does.
         """
-        return self._quota.exceeded_by(growth_bytes, self._quota.max_bytes or own_quota_bytes)
+        return self._quota.room(self._quota.max_bytes or own_quota_bytes)
 
     @property
     def data_bytes(self) -> int:

@@ -15,6 +15,7 @@ from kvorum.mvcc.ordered import FrozenMap, OrderedKeys
 from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
 from kvorum.schemas.space import (
     Limit,
+    describe_lock_limit,
     describe_prefix_limit,
     describe_store_limit,
     folder_text,
@@ -230,7 +231,10 @@ _SHOWN_BYTES_MAX: Final = 200
 
 
 class Consumer(Row, frozen=True):
-    """A user of the store's space: a folder, or else the leases of a user ("" for no user)."""
+    """A user of the store's space: a folder, or else the leases of a user ("" for no user).
+
+    For the locks and elections of a prefix with a quota, ``folder`` is the key prefix of the locks.
+    """
 
     folder: bytes = b""
     lease_owner: str | None = None
@@ -257,14 +261,21 @@ class Exceeded(Row, frozen=True, tag=4):
     largest: Consumer | None = None
     largest_bytes: int = 0
 
+    @property
+    def is_of_prefix(self) -> bool:
+        return self.limit in (Limit.PREFIX, Limit.LOCKS)
+
     def describe(self) -> str:
         sizes = {
             "used_bytes": self.used_bytes,
             "max_bytes": self.max_bytes,
             "growth_bytes": self.growth_bytes,
         }
+        prefix = self.prefix.decode(errors="backslashreplace")
         if self.limit is Limit.PREFIX:
-            return describe_prefix_limit(self.prefix.decode(errors="backslashreplace"), **sizes)
+            return describe_prefix_limit(prefix, **sizes)
+        if self.limit is Limit.LOCKS:
+            return describe_lock_limit(prefix, **sizes)
         largest = "" if self.largest is None else self.largest.describe(self.largest_bytes)
         return describe_store_limit(
             self.limit, **sizes, budgets_bytes=self.budgets_bytes, largest=largest

@@ -67,6 +67,7 @@ class IssueKind(StrEnum):
     RESTORED = "restored", "notice", "restored"
     CREDENTIAL_EXPIRES = "credential-expires", "notice", "credentials"
     LARGE_BUDGETS = "large-budgets", "notice", "store-quota"
+    PREFIX_QUOTA = "prefix-quota", "notice", "prefix-quota"
     OLD_LOG = "old-log", "notice", "quarantined"
 
     severity: Severity

@@ -30,6 +30,11 @@ def lock_prefixes(start: str | bytes) -> list[str]:
     return [folder + quote(start, safe="") for folder in LOCK_PREFIXES]
 
 
+def start_of_names(key_prefix: str) -> str:
+    """Return the start of the names of the locks that have this key prefix, or "" for any other."""
+    return unquote(key_prefix.removeprefix(LOCKS)) if key_prefix.startswith(LOCKS) else ""
+
+
 def once_key(name: str) -> str:
     return f"{LOCKS}{quote(name, safe='')}:once"
 

@@ -6,12 +6,15 @@ Nodes decide by these costs, so changing one would make replicas of different re
 from enum import IntEnum
 from typing import Final
 
+from kvorum.schemas.lock_keys import lock_prefixes, start_of_names
 from kvorum.util.sizes import size_text
 
 KEY_BYTES: Final = 256
 """The fixed cost of a key, in addition to its name, value and content type."""
 LEASE_BYTES: Final = 320
 """The cost of a granted lease, and of a key's own TTL."""
+VALUE_BYTES_PADDED: Final = 16
+"""In deciding whether a write grows, a smaller value counts as this size (format level 13)."""
 RELIEF_PERCENT: Final = 90
 """A full store accepts growth again once its size is at or below this share of the quota."""
 RESERVE_PERCENT: Final = 5
@@ -41,13 +44,13 @@ def reserve_bytes(quota_bytes: int) -> int:
     return quota_bytes * RESERVE_PERCENT // 100
 
 
-def folder_name(key: str) -> str:
-    """Return the folder of a key that is text, as :mod:`kvorum.mvcc.folders` defines it."""
-    return key[: key.find("/", 1) + 1]
-
-
 def folder_text(folder: str) -> str:
-    """Name a folder in a message. The one without a name has the keys that are in no other."""
+    """Name a folder in a message. The one without a name has the keys that are in no other.
+
+    A longer prefix of the keys of locks stands for the locks and elections that it selects.
+    """
+    if start := start_of_names(folder):
+        return f"the locks and elections of {start!r}"
     return f"the folder {folder!r}" if folder else "the keys outside of folders"
 
 
@@ -64,6 +67,7 @@ class Limit(IntEnum):
     FULL = 2  # The store is full until it is relieved.
     RESERVE = 3  # The store is full, and the write exceeds its folder's share of the reserve.
     PREFIX = 4  # The write would exceed the quota of a prefix.
+    LOCKS = 5  # The same for its locks and elections (format level 13).
 
 
 LOWER_A_BUDGET: Final = "lower a budget with `kvorum retention set PREFIX --bytes SIZE`"
@@ -82,6 +86,16 @@ def describe_prefix_limit(
         f"the prefix {prefix!r} has no room for {size_text(growth_bytes)} more: "
         f"{_usage(used_bytes, max_bytes)} of its quota are used; delete keys there, or raise the "
         "quota with `kvorum quota set`"
+    )
+
+
+def describe_lock_limit(prefix: str, *, used_bytes: int, max_bytes: int, growth_bytes: int) -> str:
+    """Say that a write exceeds what the quota of a prefix allows its locks, and what to do."""
+    return (
+        f"the locks and elections of the prefix {prefix!r} have no room for "
+        f"{size_text(growth_bytes)} more: they use {_usage(used_bytes, max_bytes)}; delete the "
+        f"keys that `once` has left below {lock_prefixes(prefix)[0]!r}, hold fewer locks, or raise "
+        "the prefix's quota with `kvorum quota set`"
     )
 
 

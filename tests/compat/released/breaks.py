@@ -26,6 +26,7 @@ class Break(NamedTuple):
 
 
 BREAKS: tuple[Break, ...] = (
+    Break("Prefixes whose locks and `once()` names take more than their quota"),
     Break("Scripts that run `import --replace` or `--merge`"),
     Break("Programs that pass a strict pydantic type to `value` or `update`"),
     Break("Imports of INI files with an ambiguous line"),

@@ -111,6 +111,25 @@ tests:
               description: "kv returns 507 for writes that need space. Deletes still work. Writes resume when 10% of the quota is free and no etcd NOSPACE alarm is active. Retention budgets count in full, and deleting keys does not free them: kvorum status shows the reserved bytes. The largest folder is search/, with 80MiB. Other folders can still use the reserve."
               runbook_url: "docs/runbooks/store-quota.md"
 
+  - name: "KvorumPrefixQuotaLow: the locks use 90 %"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_prefix_bytes{job="kv", instance="n1", prefix="search/"}'
+        values: 10x30
+      - series: 'kvorum_prefix_lock_bytes{job="kv", instance="n1", prefix="search/"}'
+        values: 90x30
+      - series: 'kvorum_prefix_quota_bytes{job="kv", instance="n1", prefix="search/"}'
+        values: 100x30
+    alert_rule_test:
+      - alertname: KvorumPrefixQuotaLow
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: kv, prefix: search/, severity: warning}
+            exp_annotations:
+              summary: "kv: search/ uses 90% of its quota"
+              description: "Writes to search/ that would exceed its quota get 507. Other prefixes are not affected."
+              runbook_url: "docs/runbooks/prefix-quota.md"
+
   - name: "KvorumPrefixQuotaLow: 80 % used; no alert at 79 %, or without a quota"
     interval: 1m
     input_series:

@@ -58,7 +58,7 @@ def test_an_import_must_fit_its_quota(
     limit(needed - 1)
     page.open("keys", "limited/")
     choose_file(page, tmp_path, SEVERAL_TRANSACTIONS)
-    page.sees("more under limited/", "raise the quota. Nothing was changed")
+    page.sees("the prefix 'limited/' has no room for 136", "Nothing was changed")
     assert count(store, "limited/") == 0
     limit(needed)
     page.click("Preview again")

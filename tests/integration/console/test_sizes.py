@@ -6,7 +6,7 @@ import httpx
 from selenium.webdriver import Chrome
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import put
+from tests.integration.console.editing import choose_file, put
 from tests.support.browser import errors
 from tests.support.processes.nodes import NodeProcess
 
@@ -25,7 +25,7 @@ def test_folders_show_their_size_quota_and_history(page: ConsolePage, store: htt
     store.put("/quotas", params=quota, json={"bytesMax": 10240}).raise_for_status()
     store.post("/compact", json={"revision": revision}).raise_for_status()
     page.open("keys", "sized/")
-    page.sees("KiB of 10 KiB")
+    page.sees("KiB of 10 KiB", "The prefix 'sized/shop/' is near its quota")
     page.find("footer button").click()
     keys, size, used, _, since = cells(page, "shop/")
     assert (keys, size[-3:], used[-11:]) == ("1", "KiB", "% of 10 KiB")
@@ -65,6 +65,10 @@ def test_a_full_store_names_its_largest_folder(browser: Chrome, tmp_path: Path) 
         page.open("cluster")
         page.sees("The store is full", "the most by", "greedy/")
         page.open("keys", "greedy/")
+        page.sees("The store is full")
+        choose_file(page, tmp_path, {"more": 1})
+        page.sees("Not enough space: the store is full", "Nothing was changed")
+        page.click("Close")
         page.click("New")
         page.write("dialog input", "greedy/more")
         page.write("dialog textarea", "1")

@@ -146,6 +146,7 @@ EXAMPLES: dict[str, list[Request]] = {
     "setRetention": [{"query": {"prefix": "k"}, "body": {"bytesMax": 4096}}],
     "removeRetention": queries({"prefix": "k"}),
     "setQuota": [{"query": {"prefix": "k"}, "body": {"bytesMax": 4096}}],
+    "checkRoom": bodies({"transactions": [[{"key": "k", "valueBytes": 1}]]}),
     "removeQuota": queries({"prefix": "k"}),
 }
 """An operation needs examples if it has required parameters, or some that exclude each other."""

@@ -80,6 +80,7 @@ ROWS = (
     Row("POST", "/compact", OPERATOR, {"revision": 1}),
     Row("POST", "/compact", OPERATOR, {"keepRevisions": 1000}),  # Compacts nothing.
     Row("GET", "/quotas"),
+    Row("POST", "/quotas/check", (READ, KEY), {"transactions": [[{"key": "k", "valueBytes": 1}]]}),
     Row("PUT", "/quotas?prefix=q", ROOTS, {"bytesMax": 4096}),
     Row("PUT", "/quotas?prefix=q&dryRun=true", ROOTS, {"bytesMax": 4096}),
     Row("DELETE", "/quotas?prefix=q", ROOTS),

@@ -1,4 +1,4 @@
-"""The workload of teams that set quotas, and fill their folders.
+"""The workload of teams that set quotas, and fill their folders and those of locks.
 
 The reference store decides every outcome, also in the reserve of a full store. In the end, the
 declared prefixes and the largest folders of every node must have the model's sizes.
@@ -15,6 +15,7 @@ from tests.simulator.oracle import Oracle
 from tests.simulator.workloads.base import Workload
 
 _FOLDERS = (b"q1/", b"q1/a/", b"q2/", b"q3/")
+_LOCKS = (b"_locks/q1%2F", b"_elections/q1%2Fa%2F", b"_locks/q2%2F")
 # Some are nested, and one is also a prefix that the workload of retention declares.
 _PREFIXES = (b"q1/", b"q1/a/", b"q2/", b"q", b"r/a/")
 
@@ -28,10 +29,10 @@ class Quotas(Workload):
         self.counts["quotas"] += len(oracle.store.quotas.limits)
 
     def _key(self) -> bytes:
-        return self.random.choice(_FOLDERS) + b"%d" % self.random.randrange(3)
+        return self.random.choice((*_FOLDERS, *_LOCKS)) + b"%d" % self.random.randrange(3)
 
     def _value(self) -> bytes:
-        return b"1" * self.random.choice((1, 20, 60, 300))
+        return b"1" * self.random.choice((1, 16, 20, 60, 300))
 
     async def _change(self, command: QuotaCommand) -> None:
         async def ask(service: KvService, request_id: str) -> Outcome:

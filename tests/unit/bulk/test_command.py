@@ -24,9 +24,9 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
             problem_response(404, "key-not-found", "the prefix has no base"),
             key_page([], revision=1),
             ok(verdicts=[]),
-            ok(info={}, store={"sizeBytes": 0, "quotaBytes": 0, "isFull": False}),
-            ok(items=[]),  # the quotas of prefixes
+            ok(problem="", cursor=""),  # There is room for the result.
             *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks
+            ok(problem="", cursor=""),  # The puts can come first.
             first,
             problem_response(507, "full", "the store is full"),
         )

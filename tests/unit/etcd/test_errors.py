@@ -1,5 +1,7 @@
 """Every kvorum error maps to a gRPC status and an etcd error string."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from kvorum import errors
@@ -57,9 +59,9 @@ def outcome(status: Ending) -> Outcome:
 
 @pytest.mark.parametrize("status", [Ending.SUCCESS, Ending.OTHERWISE])
 def test_an_expected_status_raises_no_error(status: Ending) -> None:
-    assert check(outcome(status)).status is status
+    assert check(outcome(status), Mock()).status is status
 
 
 def test_a_rejected_write_is_an_error() -> None:
     with pytest.raises(CallFailed, match="etcdserver: requested lease not found"):
-        check(outcome(Ending.LEASE_NOT_FOUND))
+        check(outcome(Ending.LEASE_NOT_FOUND), Mock())

@@ -10,7 +10,7 @@ from kvorum.errors import FutureRevision, NoLeader, Rejected
 from kvorum.etcd.api import member_number
 from kvorum.etcd.maintenance import CHUNK_BYTES, PAGE_KEYS, Health, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.commands import Put
+from kvorum.mvcc.commands import Put, SetQuota
 from kvorum.net.http2.calls import CallFailed, Status
 from tests.support.etcd.fake_calls import FakeStreamCall, ask
 from tests.support.etcd.node_services import node_services
@@ -51,6 +51,19 @@ async def test_a_full_store_is_an_alarm(node: FakeService) -> None:
     await node.put("2", b"b", b"1" * 700)  # rejected
     assert await alarms(node) == [pb.NOSPACE]
     assert "alarm:NOSPACE" in (await status(node)).errors[0]
+
+
+async def test_a_prefix_at_its_quota_is_no_alarm_and_is_logged_at_a_limited_rate(
+    node: FakeService, caplog: pytest.LogCaptureFixture
+) -> None:
+    await node.propose(SetQuota("1", b"team/", 1024))
+    request = pb.PutRequest(key=b"team/a", value=b"1" * 1000)
+    for _ in range(2):
+        with pytest.raises(CallFailed) as failure:
+            await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
+        assert failure.value.text == "etcdserver: mvcc: database space exceeded"
+        assert caplog.text.count("the prefix 'team/' has no room") == 1
+    assert await alarms(node) == []
 
 
 async def test_an_unknown_alarm_action_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:

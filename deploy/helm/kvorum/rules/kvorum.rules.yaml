@@ -696,7 +696,9 @@ groups:
 
       - alert: KvorumPrefixQuotaLow
         expr: |
-          max by (namespace, job, prefix) (kvorum_prefix_bytes / kvorum_prefix_quota_bytes) >= 0.8
+          max by (namespace, job, prefix) (
+            (kvorum_prefix_lock_bytes > kvorum_prefix_bytes or kvorum_prefix_bytes) / kvorum_prefix_quota_bytes
+          ) >= 0.8
         for: 5m
         labels:
           severity: warning

@@ -84,6 +84,15 @@ class Preview:
             old, new = _value(key, old_raw, old_type), _value(key, new_raw, new_type)
             yield KeyChange(key, old, new, author, bool(ends_ttl))
 
+    def in_file_order(self) -> Iterator[KeyChange]:
+        """Yield the changes without their old values, in the order of their last entries."""
+        rows = self._database.execute(
+            "SELECT changes.key, new_raw, new_type FROM changes "
+            "JOIN entries ON entries.key = CAST(changes.key AS BLOB) ORDER BY entries.rowid"
+        )
+        for key, raw, content_type in rows:
+            yield KeyChange(key, None, _value(key, raw, content_type))
+
     def __bool__(self) -> bool:
         return any(True for _ in self)
 

@@ -33,8 +33,7 @@ from typing import NamedTuple
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.key_changes import KeyChange, Sameness, is_same
 from kvorum.bulk.planning.lookups import stored_keys
-from kvorum.bulk.planning.room import read_space
-from kvorum.bulk.planning.space import Space, growth_bytes
+from kvorum.bulk.planning.room import growth_bytes, shortage
 from kvorum.bulk.selection import Selection
 from kvorum.bulk.writing.batching import (
     OPERATIONS_MAX,
@@ -251,12 +250,12 @@ class Reconciler:
         changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
         if not may_split:
             return self._write_atomically(plan, changes)
-        space = self._space_for(changes)
+        self._check_room(changes)
         try:
             return self._write_atomically(plan, changes)
         except DoesNotFit:
             check_accepted(self._client, changes)
-            return self._write_batches(plan, self._in_fitting_order(changes, space))
+            return self._write_batches(plan, self._in_fitting_order(changes))
 
     def write_unless_changed(self, plan: Plan, start: Callable[[], Comparison]) -> bool:
         """Write a plan. Stop, and return False, if another client has written one of its keys.
@@ -264,13 +263,13 @@ class Reconciler:
         ``start`` is called before the first write, and returns a further condition for all writes.
         """
         changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
-        space = self._space_for(changes)
+        self._check_room(changes)
         check_accepted(self._client, changes)
         guard = start()
         if len(changes) <= CHANGES_MAX and sum(map(_size_bytes, changes)) <= BYTES_MAX:
             with suppress(TooLarge):  # The node's limit of a request is lower.
                 return self._write_guarded(plan, [changes], guard)
-        changes = self._in_fitting_order(changes, space)
+        changes = self._in_fitting_order(changes)
         return self._write_guarded(plan, list(change_batches(changes, CHANGES_MAX)), guard)
 
     def _write_guarded(self, plan: Plan, batches: list[list[KeyChange]], guard: Comparison) -> bool:
@@ -293,22 +292,25 @@ class Reconciler:
         self._journal.mark_complete()
         return True
 
-    def _space_for(self, changes: list[KeyChange]) -> Space:
-        """Return the store's space. Raise ``Full`` if the changes do not fit it."""
-        space = read_space(self._client)
-        if not (space.has_alarm or _fits(space, changes)):
-            effect = "" if self._journal.may_have_changed else ". Nothing was changed"
-            raise Full(space.shortage(changes) + effect)
-        return space
+    def _check_room(self, changes: list[KeyChange]) -> None:
+        if problem := self._shortage(changes):
+            raise Full(
+                problem + ("" if self._journal.may_have_changed else ". Nothing was changed")
+            )
 
     def shortage(self, plan: Plan) -> str:
-        """Describe why the store has no room for a plan, or return "" if it has."""
-        space = read_space(self._client)
-        return "" if _fits(space, plan.changes) else space.shortage(plan.changes)
+        """Describe why the quotas have no room for a plan, or return "" if they have."""
+        return self._shortage(plan.changes)
 
-    def _in_fitting_order(self, changes: list[KeyChange], space: Space) -> list[KeyChange]:
+    def _shortage(self, changes: list[KeyChange]) -> str:
+        """Check the changes as one transaction, or else with those that free space first."""
+        is_atomic = len(changes) <= CHANGES_MAX and sum(map(_size_bytes, changes)) <= BYTES_MAX
+        steps = [changes] if is_atomic else change_batches(sorted(changes, key=growth_bytes))
+        return shortage(self._client, steps, may_fill=False)
+
+    def _in_fitting_order(self, changes: list[KeyChange]) -> list[KeyChange]:
         """Return ``changes``, whose largest value is first, in an order that the quota allows."""
-        if space.has_alarm or space.accepts(change_batches(changes)):
+        if not shortage(self._client, change_batches(changes), may_fill=False):
             return changes
         self._warn("the store has room only for the result, so the deletes come first")
         return sorted(changes, key=growth_bytes)
@@ -379,13 +381,6 @@ def _exact_key(item: KeyValue | Spooled) -> str | bytes:
 
 def _size_bytes(change: KeyChange) -> int:
     return change.new.size_bytes if isinstance(change.new, Spooled) else 0
-
-
-def _fits(space: Space, changes: list[KeyChange]) -> bool:
-    """Return whether the quota allows the changes at once, or with those that free space first."""
-    return space.accepts([changes]) or space.accepts(
-        change_batches(sorted(changes, key=growth_bytes))
-    )
 
 
 def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:

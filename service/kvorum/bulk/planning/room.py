@@ -1,57 +1,117 @@
-"""Reading the quotas that a change must fit, as far as the caller can see them."""
+"""Asking a node whether the quotas have room for a change, before its first write.
 
-from collections.abc import Callable, Iterable, Sequence
+A node rejects a transaction that would exceed a quota. A change must therefore fit after each of
+its transactions, and not only at its end. Only the nodes know all quotas and shares of the reserve,
+so they decide; this module sends them the keys and the sizes of the values.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import batched
 
 from kvorum.bulk.formats.entries import Entry
-from kvorum.bulk.key_changes import KeyChange
-from kvorum.bulk.planning.space import Space
-from kvorum.client.errors import ClientError, Full
-from kvorum.client.model import PrefixQuota
+from kvorum.bulk.formats.spool import Spooled
+from kvorum.bulk.key_changes import KeyChange, Value
+from kvorum.client.errors import Full, Refused, UnexpectedAnswer
+from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire import calls
+from kvorum.client.wire import quota_calls
+from kvorum.schemas.quotas import CHECKED_WRITES_MAX, PlannedWrite
+from kvorum.schemas.space import charge
 lazy from kvorum.bulk.planning.preview import Preview
 
-
-def read_space(client: ToolClient) -> Space:
-    """Return the use of the store's quota, and of the quotas of prefixes."""
-    quotas = _read_quotas(client)
-    try:
-        store = client.executor.run(calls.node_status()).store
-    except ClientError:  # The quota is unknown. A proxy may pass only the routes for keys.
-        return Space(quotas=quotas)
-    return Space(
-        used_bytes=store["sizeBytes"],
-        quota_bytes=store["quotaBytes"],
-        is_full=store["isFull"],
-        has_reserve=store.get("hasReserve", False),
-        largest_folder=store.get("largestFolder"),
-        quotas=quotas,
-    )
+_PAGE_CHARACTERS = 256 << 10
+"""A request ends after this much text of keys, which keeps it below the usual limit of a proxy."""
+_WRITE_CHARACTERS = 32
+_NOT_TOLD = (Refused, UnexpectedAnswer)
+"""A proxy may pass only the routes for keys, and a user may write keys that it cannot read."""
 
 
-def _read_quotas(client: ToolClient) -> Sequence[PrefixQuota]:
-    """Return the quotas of prefixes, or none if they are unknown. The nodes enforce them anyway."""
-    try:
-        return client.quotas.list()
-    except ClientError:  # A proxy may not pass this route, and the last release has none.
-        return ()
+def shortage(
+    client: ToolClient, transactions: Iterable[Sequence[KeyChange]], *, may_fill: bool
+) -> str:
+    """Describe the limit that would reject one of these transactions, or return "" for none.
 
-
-def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]]) -> None:
-    """Raise ``Full`` if the result of writing some entries would exceed the quota of a prefix.
-
-    The stored keys are read only if the entries would not fit as new keys.
+    Without ``may_fill``, they must not rely on the reserve of a store that is not full yet, which
+    would stop its largest folder until a tenth of the quota is free. The result is also "" if the
+    node does not tell. It enforces the quotas anyway.
     """
-    space = Space(quotas=_read_quotas(client))
-    if not space.quotas:
+    cursor = ""
+    for page in _pages(transactions):
+        try:
+            checked = client.executor.run(quota_calls.check_room(page, cursor, may_fill=may_fill))
+        except _NOT_TOLD:
+            return ""
+        if checked.problem:
+            return checked.problem
+        cursor = checked.cursor
+    return ""
+
+
+def _pages(transactions: Iterable[Sequence[KeyChange]]) -> Iterator[list[list[PlannedWrite]]]:
+    page: list[list[PlannedWrite]] = []
+    writes = characters = 0
+    for changes in transactions:
+        if characters > _PAGE_CHARACTERS or writes + len(changes) > CHECKED_WRITES_MAX:
+            yield page
+            page, writes, characters = [], 0, 0
+        page.append([_planned(change) for change in changes])
+        writes += len(changes)
+        characters += sum(_WRITE_CHARACTERS + len(change.key) for change in changes)
+    if writes:
+        yield page
+
+
+def _planned(change: KeyChange) -> PlannedWrite:
+    if change.new is None:
+        return PlannedWrite(change.key, None)
+    return PlannedWrite(change.key, _value_bytes(change.new), _content_type(change.new))
+
+
+def import_shortage(client: ToolClient, changes: Iterable[KeyChange], batch: int) -> str:
+    """Like :func:`shortage`, for a plain import that writes ``batch`` keys at a time."""
+    return shortage(client, batched(changes, batch, strict=False), may_fill=True)
+
+
+def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]], batch: int) -> None:
+    """Raise ``Full`` if there is no room for those entries of a plain import that have a quota."""
+    try:
+        prefixes = tuple(quota.prefix for quota in client.quotas.list())
+    except _NOT_TOLD:
         return
-    puts = (KeyChange(entry.key, None, entry) for entry in entries() if not entry.is_delete)
-    if not space.prefix_shortage(puts):
+
+    def limited() -> Iterator[Entry]:
+        return (entry for entry in entries() if entry.is_delete or entry.key.startswith(prefixes))
+
+    if not prefixes or not import_shortage(client, map(_change, limited()), batch):
         return
-    preview, prefixes = Preview(), tuple(quota.prefix for quota in space.quotas)
-    for entry in entries():
-        if entry.key.startswith(prefixes):
-            preview.add(entry)
+    preview = Preview()  # A key that is repeated in another request has counted twice.
+    for entry in limited():
+        preview.add(entry)
     preview.compare(client, lambda _done: None, lambda changes: changes)
-    if shortage := space.prefix_shortage(preview):
-        raise Full(f"{shortage}. Nothing was changed")
+    if problem := import_shortage(client, preview.in_file_order(), batch):
+        raise Full(f"{problem}. Nothing was changed")
+
+
+def _change(entry: Entry) -> KeyChange:
+    return KeyChange(entry.key, None, None if entry.is_delete else entry)
+
+
+def growth_bytes(change: KeyChange) -> int:
+    """Estimate how much more of the quota the store uses after a change, to order changes by it."""
+    has_lease = isinstance(change.old, KeyValue | Spooled) and bool(change.old.lease)
+    freed_bytes = _charge(change.key, change.old, has_ttl=has_lease)
+    return _charge(change.key, change.new, has_ttl=False) - freed_bytes
+
+
+def _charge(key: str, value: Value | None, *, has_ttl: bool) -> int:
+    if value is None:
+        return 0
+    return charge(key.encode(), _value_bytes(value), _content_type(value), has_ttl=has_ttl)
+
+
+def _value_bytes(value: Value) -> int:
+    return value.size_bytes if isinstance(value, Spooled) else len(value.raw)
+
+
+def _content_type(value: Value) -> str:
+    return "" if value.content_type == JSON_TYPE else value.content_type

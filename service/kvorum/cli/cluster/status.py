@@ -286,6 +286,7 @@ _HEADS = (
 _LESS = ("RELEASE", "UP", "SIZE", "KEYS", "TERM", "APPLIED", "LAG", "ROLE")
 """The columns to drop on a narrow terminal, in order."""
 _BETWEEN = 2
+_QUOTAS_SHOWN = 10
 _NONE = "-"
 _NO_REPORT = MemberStatusItem(id="", name="", address="", role="", answers=False)
 _STYLES = {Health.OK: PLAIN, Health.UNKNOWN: PLAIN, Health.LAGGING: YELLOW}
@@ -341,6 +342,23 @@ def retention_lines(overview: Overview) -> list[str]:
     ]
 
 
+def quota_lines(overview: Overview) -> list[str]:
+    """Return a line with both uses of each of the fullest quotas."""
+    quotas = sorted(
+        overview.view.quotas if overview.view else (),
+        key=lambda item: -max(item.size_bytes, item.lock_bytes or 0) / item.bytes_max,
+    )
+    lines = [
+        f"quota of {printable(item.prefix)}: {size_text(item.bytes_max)}; "
+        f"keys use {size_text(item.size_bytes)}"
+        + ("" if item.lock_bytes is None else f", locks use {size_text(item.lock_bytes)}")
+        for item in quotas[:_QUOTAS_SHOWN]
+    ]
+    if more := len(quotas[_QUOTAS_SHOWN:]):
+        lines.append(f"`kvorum quota list` shows {counted(more, 'more quota')}")
+    return lines
+
+
 def cells(row: Row) -> tuple[str, ...]:
     report = row.report or _NO_REPORT
     values = (
@@ -368,7 +386,8 @@ def _role(row: Row) -> str:
 def plain(overview: Overview) -> str:
     table = columns([_HEADS, *(cells(row) for row in overview.rows)])
     remarks = [text for _, text in _remarks(overview)]
-    head = [headline(overview), store_line(overview), *retention_lines(overview)]
+    head = [headline(overview), store_line(overview)]
+    head += [*quota_lines(overview), *retention_lines(overview)]
     return "\n".join([*head, "", *table, "", *remarks]).rstrip()
 
 
@@ -390,6 +409,7 @@ def fields(overview: Overview) -> dict[str, object]:
         "votersWell": healthy,
         "margin": overview.margin,
         "store": view.store if view else {},
+        "quotas": view.quotas if view else (),
         "retention": view.retention if view else (),
         "nodes": [_row_fields(row) for row in overview.rows],
         "alarms": [
@@ -450,7 +470,7 @@ def screen(overview: Overview, width: int) -> Iterator[Line]:
     rows = zip(styles, columns([row[at] for at in shown] for row in table), strict=True)
     head = (BOLD, printable(headline(overview))), (PLAIN, store_line(overview))
     # These come last, because 64 of them would push the issues off the screen.
-    retained = ((PLAIN, line) for line in retention_lines(overview))
+    retained = ((PLAIN, line) for line in (*quota_lines(overview), *retention_lines(overview)))
     for style, text in (*head, (PLAIN, ""), *rows, (PLAIN, ""), *_remarks(overview), *retained):
         lines = wrap(text, width, subsequent_indent="  ", break_on_hyphens=False)
         yield from ((style, line) for line in lines or [""])

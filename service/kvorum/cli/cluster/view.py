@@ -6,7 +6,7 @@ from typing import Any
 from msgspec import Struct
 
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
-from kvorum.client.model import RetainedPrefix
+from kvorum.client.model import PrefixQuota, RetainedPrefix
 from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import reader
@@ -29,6 +29,7 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
     findings: tuple[HealthIssue, ...] = ()
     notices: tuple[HealthIssue, ...] = ()
     retention: tuple[RetainedPrefix, ...] = ()
+    quotas: tuple[PrefixQuota, ...] = ()
     margin: int
 
     @property

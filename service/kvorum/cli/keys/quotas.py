@@ -32,7 +32,7 @@ def run_set(client: Client, arguments: SetArguments, _console: Console) -> Resul
 @with_client
 def run_list(client: Client, _arguments: ClientArguments, _console: Console) -> Result:
     items = client.quotas.list()
-    rows = [("PREFIX", "QUOTA", "USED", "SHARE", "KEYS"), *map(_row, items)]
+    rows = [("PREFIX", "QUOTA", "USED", "SHARE", "KEYS", "LOCKS"), *map(_row, items)]
     text = "\n".join(columns(rows)) if items else _NONE
     return Result({"items": items}, text, raw="\n".join(printable(item.prefix) for item in items))
 
@@ -40,7 +40,13 @@ def run_list(client: Client, _arguments: ClientArguments, _console: Console) -> 
 def _row(item: PrefixQuota) -> tuple[str, ...]:
     share = "counting" if item.is_counting else f"{item.size_bytes * 100 // item.bytes_max} %"
     sizes = size_text(item.bytes_max), size_text(item.size_bytes)
-    return printable_key(item.prefix), *sizes, share, str(item.keys)
+    return printable_key(item.prefix), *sizes, share, str(item.keys), _locks(item)
+
+
+def _locks(item: PrefixQuota) -> str:
+    if item.lock_bytes is None:
+        return "-"
+    return f"{size_text(item.lock_bytes)} ({item.lock_bytes * 100 // item.bytes_max} %)"
 
 
 @with_client

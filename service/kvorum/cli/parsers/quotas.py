@@ -17,12 +17,14 @@ Limit the size of the keys below PREFIX, as `kvorum du` counts it. A write that 
 quota fails, and changes nothing. The quota may be below the present size: deletes and other writes
 that need no space always work. Quotas may be nested, and there can be 256.
 
+The locks and elections whose names start with PREFIX may take the same size again.
+
 examples:
   kvorum quota set shop/ --bytes 64MiB
 """
 
 LIST = """\
-List the quotas of the prefixes that you may read, with their use.
+List the quotas of the prefixes that you may read, with the use by their keys and by their locks.
 
 examples:
   kvorum quota list

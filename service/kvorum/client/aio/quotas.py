@@ -25,8 +25,9 @@ class Quotas(Namespace):
     ) -> PrefixQuota | None:
         """Limit the size of a prefix, and return its quota as it is afterwards.
 
-        A write that would exceed the quota raises ``Full``. The quota may be below the present
-        size, and then only writes that need no space succeed.
+        A write that would exceed the quota raises ``Full``. The locks and elections whose names
+        start with the prefix may take as much again. The quota may be below the present size, and
+        then only writes that need no space succeed.
 
         Raises:
             Conflict: 256 other prefixes have a quota.

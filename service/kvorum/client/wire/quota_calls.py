@@ -1,10 +1,13 @@
 """The calls that manage the quotas of prefixes. Nothing here performs I/O."""
 
-from msgspec import Struct
+from collections.abc import Sequence
+
+from msgspec import Struct, json
 
 from kvorum.client.model import PrefixQuota
 from kvorum.client.request import Call, Response, decoded, flag
 from kvorum.client.wire.calls import read_call, write_call
+from kvorum.schemas.quotas import PlannedWrite
 
 
 class _Listed(Struct):
@@ -13,6 +16,21 @@ class _Listed(Struct):
 
 class _Changed(Struct):
     quota: PrefixQuota | None
+
+
+class CheckedRoom(Struct):
+    problem: str
+    cursor: str
+
+
+def check_room(
+    transactions: Sequence[Sequence[PlannedWrite]], cursor: str, *, may_fill: bool
+) -> Call[CheckedRoom]:
+    def read(response: Response) -> CheckedRoom:
+        return decoded(response, CheckedRoom)
+
+    content = json.encode({"transactions": transactions, "cursor": cursor, "mayFill": may_fill})
+    return Call("check_room", "POST", "/quotas/check", read, content=content)
 
 
 def list_quotas() -> Call[tuple[PrefixQuota, ...]]:

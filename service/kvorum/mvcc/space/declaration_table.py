@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import QuotaCommand, RemoveQuota, SetQuota
 from kvorum.mvcc.folders import folder_of
-from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.format_level import FAIR_SHARING_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.head import Head
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.keys.store_table import STORE
-from kvorum.mvcc.space.declarations import Declarations, DeclaredPrefix, PrefixLimits
+from kvorum.mvcc.space.declarations import DeclaredPrefix, DeclaredPrefixes, PrefixLimits
 from kvorum.mvcc.space.usage import charge_of
 from kvorum.mvcc.table import (
     AdmitBudget,
@@ -44,14 +44,14 @@ class DeclarationBlock(Row, frozen=True, tag=22):
     declared: Sequence[DeclaredPrefix]
 
 
-class _Declarations(Table[Declarations]):
+class _Declarations(Table[DeclaredPrefixes]):
     """It is empty below format level 12, where only the retained histories have their limits."""
 
     blocks = frozendict({DeclarationBlock: TEAMS_LEVEL})
     commands = (SetQuota, RemoveQuota)
 
-    def create(self) -> Declarations:
-        return Declarations()
+    def create(self) -> DeclaredPrefixes:
+        return DeclaredPrefixes()
 
     def digests(self, state: State) -> Sequence[int]:
         declared = state[self].by_prefix.values()
@@ -59,22 +59,25 @@ class _Declarations(Table[Declarations]):
         return [state[self].limits_digest, crc32(msgpack.encode(counts))] if declared else []
 
     def freeze(self, state: State) -> Frozen:
-        table = state[self]
-        require_intact(table.compute_limits_digest() == table.limits_digest, "declarations")
-        copies = [replace(each) for each in table.by_prefix.values()]
+        copies = _verified_copies(state[self])
         return Frozen([DeclarationBlock(copies)] if copies else ())
 
     def load(self, state: State, head: Head) -> Loader:
         def add(block: DeclarationBlock) -> None:
-            state[self] = Declarations(block.declared)
+            state[self] = DeclaredPrefixes(block.declared, limits_locks=_limits_locks(state))
 
         return EachBlock(add)
 
     def forget(self, state: State, key: bytes) -> None:
         """Do nothing: this table stores no values of keys."""
 
-    def for_new_cluster(self, state: State) -> Declarations:
+    def for_backup(self, state: State) -> DeclaredPrefixes:
+        """Leave out the prefixes of locks, which level 12 lacks. An upgrade counts them again."""
+        return DeclaredPrefixes(_verified_copies(state[self]))
+
+    def for_new_cluster(self, state: State) -> DeclaredPrefixes:
         """Count the keys again, because a point-in-time restore does not maintain the sizes."""
+        _declare(state)
         for declared in state[self].by_prefix.values():
             declared.size_bytes, declared.uncounted = 0, declared.limits.prefix
             while declared.uncounted is not None:
@@ -91,6 +94,10 @@ class _Declarations(Table[Declarations]):
         quota_bytes = command.quota_bytes if isinstance(command, SetQuota) else 0
         _declare(state, replace(limits, quota_bytes=quota_bytes))
         return 0
+
+    def upgrade(self, state: State, former_level: int) -> None:
+        if former_level < FAIR_SHARING_LEVEL <= state.level:
+            _declare(state)
 
     def due_ms(self, state: State) -> int | None:
         return 0 if _first_uncounted(state[self]) is not None else None
@@ -117,15 +124,29 @@ def declare_histories(state: State, retained: Sequence[RetentionDeclaration]) ->
             _declare(state, limits)
 
 
-def _declare(state: State, limits: PrefixLimits) -> None:
-    table, prefix = state[DECLARATIONS], limits.prefix
-    table.declare(limits)
-    declared = table.by_prefix.get(prefix)
-    if declared is not None and declared.uncounted is not None and prefix == folder_of(prefix):
-        declared.size_bytes, declared.uncounted = state[STORE].usage.folders.size_of(prefix), None
+def _limits_locks(state: State) -> bool:
+    return state.level >= FAIR_SHARING_LEVEL
 
 
-def _first_uncounted(table: Declarations) -> DeclaredPrefix | None:
+def _declare(state: State, *changed: PrefixLimits) -> None:
+    """Change limits, and finish the counts that are known at once."""
+    table, store = state[DECLARATIONS], state[STORE]
+    former = set(table.by_prefix)
+    table.declare(*changed, limits_locks=_limits_locks(state))
+    for prefix in table.by_prefix.keys() - former:
+        declared = table.by_prefix[prefix]
+        if prefix == folder_of(prefix):
+            declared.size_bytes, declared.uncounted = store.usage.folders.size_of(prefix), None
+        elif not (declared.limits.has_any or store.first_keys(prefix_range(prefix), 1)):
+            declared.uncounted = None  # Most prefixes have no locks.
+
+
+def _verified_copies(table: DeclaredPrefixes) -> list[DeclaredPrefix]:
+    require_intact(table.compute_limits_digest() == table.limits_digest, "declarations")
+    return [replace(each) for each in table.by_prefix.values()]
+
+
+def _first_uncounted(table: DeclaredPrefixes) -> DeclaredPrefix | None:
     return next((each for each in table.by_prefix.values() if each.uncounted is not None), None)
 
 

@@ -1,34 +1,35 @@
-"""Decides whether there is room for a write: in the quotas of its prefixes, and in the store.
+"""Admits the writes of a batch by the rule in :mod:`.admission`, and records a full store.
 
-Once a write reaches the store's quota, the store is full until it is relieved
-(:mod:`kvorum.schemas.space`). Without this hysteresis, writes near the limit would succeed at
-random. A full store grows only into its reserve (:mod:`kvorum.mvcc.space.reserve`), and below
-format level 12 not at all. The store's quota is not replicated state: it comes with each batch.
+Most writes are far from every limit, which an upper bound of their size shows without the rule. The
+store's quota is not replicated state: it comes with each batch.
 """
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from msgspec.structs import replace
-
 from kvorum.mvcc.commands import UNSTAMPED, Put, PutOp, Stamp
-from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.keys.store_table import STORE
 from kvorum.mvcc.leases.lease_table import LEASES, lease_cost_bytes
+from kvorum.mvcc.space.admission import (
+    Demand,
+    Room,
+    decide,
+    demand_of_keys,
+    demand_of_lease,
+    store_limit,
+)
+from kvorum.mvcc.space.consumers import Sizes
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.space.fullness_tables import ALARMS, FULLNESS
-from kvorum.mvcc.space.usage import charge_of, charge_of_put
+from kvorum.mvcc.space.usage import Cost, charge_of_put, cost_of, growth_between, padded
 from kvorum.mvcc.table import State
 from kvorum.mvcc.types import (
     FULL_MESSAGE,
     PREFIX_FULL_MESSAGE,
     CommandRejected,
-    Consumer,
-    Exceeded,
     Status,
 )
-from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES, Limit, is_relieved, reserve_bytes
+from kvorum.schemas.space import KEY_BYTES, LEASE_BYTES, is_relieved
 
 
 class Quota:
@@ -45,6 +46,7 @@ class Quota:
         "_fullness",
         "_lease_bytes",
         "_leases",
+        "_level",
         "_store",
         "_usage",
         "has_reserve",
@@ -59,6 +61,7 @@ class Quota:
         self._alarms = state[ALARMS]
         self._declarations = state[DECLARATIONS]
         self.has_reserve = False
+        self._level = state.level
         self._lease_bytes = 0
         self._budgets_bytes = 0  # the size of all tables but the keys and the leases
         self._entry_bytes = 0
@@ -77,6 +80,7 @@ class Quota:
     def recount(self, state: State) -> None:
         """Read the sizes again, after a change to the level or to a table other than these two."""
         self._lease_bytes = lease_cost_bytes(state.level)
+        self._level = state.level
         self.has_reserve = state.level >= TEAMS_LEVEL
         self._budgets_bytes += state.size_bytes - self.used_bytes
 
@@ -118,17 +122,11 @@ class Quota:
             self._declarations.with_quota and self._may_exceed_a_prefix(puts, added_bytes)
         ):
             return  # This spares most writes the lookups below.
-        store = self._store
-        growths = [
-            (put.key, charge_of_put(put) - charge_of(put.key, store.get(put.key))) for put in puts
-        ]
-        growths += [(key, -charge_of(key, store.get(key))) for key in deleted]
-        if exceeded := self._declarations.exceeded_by(self._declarations.growth_by_prefix(growths)):
-            raise CommandRejected(Status.FULL, PREFIX_FULL_MESSAGE, exceeded)
-        by_folder = Counter[Consumer]()
-        for key, growth_bytes in growths:
-            by_folder[Consumer(folder_of(key))] += growth_bytes
-        self._admit_to_store(by_folder)
+        costs = [(put.key, padded(charge_of_put(put), len(put.value))) for put in puts]
+        costs += [(key, Cost()) for key in deleted]
+        store, room = self._store, self.room(self.max_bytes)
+        growths = [growth_between(key, cost_of(key, store.get(key)), new) for key, new in costs]
+        self._apply(room, demand_of_keys(room, growths))
 
     def admit_put(self, put: Put) -> None:
         """Like :meth:`admit`, but faster, for a put that is no larger than the batch's entry."""
@@ -139,36 +137,27 @@ class Quota:
     def admit_lease(self, owner: str) -> None:
         """Raise ``CommandRejected`` unless there is room for one more lease of a user."""
         if not self.has_room(self._lease_bytes):
-            self._admit_to_store(Counter({Consumer(lease_owner=owner): self._lease_bytes}))
+            self._apply(self.room(self.max_bytes), demand_of_lease(owner, self._lease_bytes))
 
     def admit_budget(self, growth_bytes: int, message: str) -> None:
         """Like :meth:`admit`, but for a table's growth, which does not mark the store full."""
         if growth_bytes > 0 and not self.has_room(growth_bytes):
-            raise CommandRejected(
-                Status.FULL, message, self.exceeded_by(growth_bytes, self.max_bytes)
-            )
+            exceeded = store_limit(self.room(self.max_bytes), growth_bytes)
+            raise CommandRejected(Status.FULL, message, exceeded)
 
-    def exceeded_by(self, growth_bytes: int, max_bytes: int) -> Exceeded | None:
-        """Return the limit that growth would exceed under a quota, if any. This changes nothing."""
-        used_bytes = self.used_bytes
-        if self._alarms:
-            limit = Limit.ALARM
-        elif max_bytes and self._fullness.is_full and not is_relieved(used_bytes, max_bytes):
-            limit = Limit.FULL
-        elif max_bytes and (self._fullness.is_full or used_bytes + growth_bytes > max_bytes):
-            limit = Limit.STORE
-        else:
-            return None
-        return self._exceeded(limit, growth_bytes, max_bytes)
-
-    def largest(self) -> tuple[int, Consumer]:
-        """Return the size of the largest consumer, and that consumer."""
-        size_bytes, folder = self._usage.folders.largest()
-        granted_by = self._leases.granted_by
-        count, owner = max(zip(granted_by.values(), granted_by, strict=True), default=(0, ""))
-        if count * self._lease_bytes > size_bytes:
-            return count * self._lease_bytes, Consumer(lease_owner=owner)
-        return size_bytes, Consumer(folder)
+    def room(self, max_bytes: int) -> Room:
+        """Return what the rule reads, for a store that has this quota."""
+        leases = self._leases.granted_by
+        return Room(
+            level=self._level,
+            max_bytes=max_bytes,
+            used_bytes=self.used_bytes,
+            budgets_bytes=self._budgets_bytes,
+            has_alarm=self.has_alarm,
+            is_full=self._fullness.is_full,
+            reserve=self._fullness.reserve,
+            sizes=Sizes(self._usage.folders, self._declarations, leases, self._lease_bytes),
+        )
 
     def _may_exceed_a_prefix(self, puts: Sequence[Put | PutOp], most_bytes: int) -> bool:
         """Return False only if no quota of the keys' prefixes has less than ``most_bytes`` left."""
@@ -176,45 +165,15 @@ class Quota:
         if not declarations.with_quota:
             return False
         for put in puts:
-            for declared in declarations.covering(put.key):
-                if 0 < declared.limits.quota_bytes < declared.size_bytes + most_bytes:
+            for each in declarations.limiting(put.key):  # ``used_bytes`` would cost a call.
+                if each.max_bytes < each.first.size_bytes + each.second.size_bytes + most_bytes:
                     return True
         return False
 
-    def _admit_to_store(self, growths: Counter[Consumer]) -> None:
-        """Admit a write by which these consumers grow or shrink. It may mark the store full."""
-        growth_bytes = growths.total()
-        if not self._alarms:
-            if growth_bytes <= 0:
-                return
-            self.settle()
-            if self.has_room(growth_bytes):
-                return
-            self._fullness.is_full = True
-        exceeded = self.exceeded_by(growth_bytes, self.max_bytes)
-        assert exceeded is not None, "there is no room"
-        if self.has_reserve and not self._alarms and exceeded.largest not in +growths:
-            end_bytes = self.max_bytes + reserve_bytes(self.max_bytes)
-            left_bytes = end_bytes - self.used_bytes - growth_bytes
-            if self._fullness.reserve.take(+growths, left_bytes, self._size_of):
-                return
-            if exceeded.limit is Limit.FULL:
-                exceeded = replace(exceeded, limit=Limit.RESERVE)
-        raise CommandRejected(Status.FULL, FULL_MESSAGE, exceeded)
-
-    def _size_of(self, consumer: Consumer) -> int:
-        if consumer.lease_owner is None:
-            return self._usage.folders.size_of(consumer.folder)
-        return self._leases.granted_by.get(consumer.lease_owner, 0) * self._lease_bytes
-
-    def _exceeded(self, limit: Limit, growth_bytes: int, max_bytes: int) -> Exceeded:
-        largest_bytes, largest = self.largest()
-        return Exceeded(
-            limit,
-            self.used_bytes,
-            max_bytes,
-            growth_bytes,
-            budgets_bytes=self._budgets_bytes,
-            largest=largest if largest_bytes else None,
-            largest_bytes=largest_bytes,
-        )
+    def _apply(self, room: Room, demand: Demand) -> None:
+        """Record the rule's decision, and raise it if it is a rejection."""
+        exceeded, after = decide(room, demand)
+        self._fullness.is_full, self._fullness.reserve = after.is_full, after.reserve
+        if exceeded is not None:
+            message = PREFIX_FULL_MESSAGE if exceeded.is_of_prefix else FULL_MESSAGE
+            raise CommandRejected(Status.FULL, message, exceeded)

@@ -1,8 +1,8 @@
 """The reserve above the quota, which keeps a full store usable for all but its cause (level 12).
 
-Space is used by *consumers*: each folder, and the leases of each user. While the store is full, the
-largest consumer cannot grow. Any other may grow as long as it has then taken no more than remains
-free, so one consumer gets at most half of the reserve, and the next half of the rest.
+While the store is full, its largest consumer (:mod:`.consumers`) cannot grow. Any other may grow as
+long as it has then taken no more than remains free, so one consumer gets at most half of the
+reserve, and the next half of the rest.
 
 What a consumer has taken is its growth since it first used the reserve, so its deletes count. New
 folders share one such allowance, or a client could get the whole reserve by inventing names.
@@ -11,6 +11,7 @@ folders share one such allowance, or a client could get the whole reserve by inv
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
+from kvorum.mvcc.folders import folder_of
 from kvorum.mvcc.types import Consumer, Row
 
 INTERNAL_FOLDERS: Final = frozenset(
@@ -35,7 +36,10 @@ class Share(Row, frozen=True):
 
 
 class Reserve:
-    """The shares of the consumers that have used the reserve since the store became full."""
+    """The shares of the consumers that have used the reserve since the store became full.
+
+    It is immutable.
+    """
 
     __slots__ = ("_own", "_pooled")
 
@@ -43,17 +47,17 @@ class Reserve:
         self._own: dict[Consumer, Share] = {}
         self._pooled: dict[Consumer, Share] = {}
         for share in shares:
-            self._add(share)
+            (self._pooled if share.is_pooled else self._own)[share.consumer] = share
 
     @property
     def shares(self) -> list[Share]:
         """All shares, in an order that follows from the log."""
         return [*self._own.values(), *self._pooled.values()]
 
-    def take(
+    def after(
         self, growths: Mapping[Consumer, int], left_bytes: int, size_of: Callable[[Consumer], int]
-    ) -> bool:
-        """Let consumers grow, if the shares of all of them allow that. Otherwise change nothing.
+    ) -> Reserve | None:
+        """Return the reserve after these consumers have grown, or None if a share forbids that.
 
         ``left_bytes`` is what remains free afterwards, and ``size_of`` gives the present sizes.
         """
@@ -64,24 +68,24 @@ class Reserve:
             return max(size_bytes - share.baseline_bytes, 0)
 
         if any(taken_bytes(share) > left_bytes for share in shares):
-            return False
+            return None
+        pooled = self._pooled
         if joining := {share.consumer: share for share in shares if share.is_pooled}:
-            kept = {name: share for name, share in self._pooled.items() if size_of(name)}
-            pooled = kept | joining
+            pooled = {name: share for name, share in pooled.items() if size_of(name)} | joining
             if len(pooled) > POOLED_MAX or sum(map(taken_bytes, pooled.values())) > left_bytes:
-                return False
-            self._pooled = pooled
-        for share in shares:
-            self._add(share)
-        return True
+                return None
+        own = {share.consumer: share for share in shares if not share.is_pooled}
+        if not joining and own.keys() <= self._own.keys():
+            return self
+        after = Reserve()
+        after._own, after._pooled = self._own | own, pooled
+        return after
 
     def _share_of(self, consumer: Consumer, size_bytes: int) -> Share:
         known = self._own.get(consumer) or self._pooled.get(consumer)
         if known is not None:
             return known
-        is_exempt = consumer.lease_owner is not None or consumer.folder in INTERNAL_FOLDERS
+        is_internal = folder_of(consumer.folder) in INTERNAL_FOLDERS  # also a prefix's locks
+        is_exempt = consumer.lease_owner is not None or is_internal
         is_pooled = not is_exempt and (not size_bytes or len(self._own) >= OWN_SHARES_MAX)
         return Share(consumer, size_bytes, is_pooled)
-
-    def _add(self, share: Share) -> None:
-        (self._pooled if share.is_pooled else self._own)[share.consumer] = share

@@ -3,14 +3,14 @@
 from collections import Counter
 from collections.abc import Sequence
 from operator import attrgetter
-from typing import Final
+from typing import Final, NamedTuple
 
 from kvorum.mvcc.commands import Put, PutOp
 from kvorum.mvcc.folders import TOP_FOLDER, folder_of
-from kvorum.mvcc.space.declarations import Declarations
+from kvorum.mvcc.space.declarations import DeclaredPrefixes
 from kvorum.mvcc.space.folder_sizes import FolderSizes
 from kvorum.mvcc.types import Record, is_implicit
-from kvorum.schemas.space import charge
+from kvorum.schemas.space import VALUE_BYTES_PADDED, charge
 
 _value_of: Final = attrgetter("value")
 _attributes_of: Final = attrgetter("lease", "content_type")
@@ -39,6 +39,34 @@ def charge_of_put(put: Put | PutOp) -> int:
     return charge(put.key, len(put.value), put.content_type, has_ttl=has_ttl)
 
 
+class Cost(NamedTuple):
+    """What a key counts toward a quota, and what its value lacks to ``VALUE_BYTES_PADDED``."""
+
+    size_bytes: int = 0
+    padding_bytes: int = 0
+
+
+class Growth(NamedTuple):
+    """The difference between a key's cost after and before a write."""
+
+    key: bytes
+    size_bytes: int
+    padding_bytes: int = 0
+
+
+def padded(size_bytes: int, value_bytes: int) -> Cost:
+    """Return the cost of a key that counts ``size_bytes``, given the length of its value."""
+    return Cost(size_bytes, max(VALUE_BYTES_PADDED - value_bytes, 0))
+
+
+def cost_of(key: bytes, record: Record | None) -> Cost:
+    return Cost() if record is None else padded(charge_of(key, record), len(record.value))
+
+
+def growth_between(key: bytes, old: Cost, new: Cost) -> Growth:
+    return Growth(key, new.size_bytes - old.size_bytes, new.padding_bytes - old.padding_bytes)
+
+
 class Usage:
     """The size of a store's keys: in total, by folder, and by each prefix in ``declarations``.
 
@@ -51,7 +79,7 @@ class Usage:
         self.size_bytes = 0
         self.folders = FolderSizes()
         self.top_keys = 0
-        self.declarations = Declarations()
+        self.declarations = DeclaredPrefixes()
 
     def account(self, key: bytes, old: Record | None, new: Record | None) -> None:
         """Count the change of a key's record, where None is a missing key.

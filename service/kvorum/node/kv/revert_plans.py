@@ -9,10 +9,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.errors import (
-    InvalidRequest,
-    PermissionDenied,
-)
+from kvorum.errors import Full, InvalidRequest, PermissionDenied
 from kvorum.mvcc.commands import (
     Access,
     RevivedLease,
@@ -23,7 +20,7 @@ from kvorum.mvcc.history.net_changes import (
     NetChanges,
     absence_of,
 )
-from kvorum.mvcc.space.usage import charge_of
+from kvorum.mvcc.space.usage import Growth, charge_of, cost_of, growth_between
 from kvorum.mvcc.types import (
     Attribution,
     AuthorKind,
@@ -42,7 +39,7 @@ from kvorum.node.kv.revert_rules import (
     is_lock_change,
     page_of,
 )
-from kvorum.node.kv.revert_space import RevertSpace
+from kvorum.node.kv.space_forecast import SpaceForecast
 from kvorum.node.kv.writes import WriteChecks
 
 _CHECKED_AT_ONCE: Final = 2000
@@ -61,8 +58,9 @@ class RevertItem(Struct, frozen=True, gc=False):
     attribution: Attribution | None = None
 
     @property
-    def growth_bytes(self) -> int:
-        return charge_of(self.key, self.restored) - charge_of(self.key, self.current)
+    def growth(self) -> Growth:
+        key = self.key
+        return growth_between(key, cost_of(key, self.current), cost_of(key, self.restored))
 
 
 class RevertPage(Struct, frozen=True):
@@ -114,16 +112,18 @@ class RevertPlanner:
 
     async def check_quotas(self, changeset: NetChanges, start: RevertPosition) -> None:
         """Raise ``Full`` if any step would exceed the quota of a prefix or of the store."""
-        space = RevertSpace(self._machine, self._quota_bytes)
-        position = None if space.certainly_fits(changeset.changes) else start
+        forecast = SpaceForecast(self._machine, self._quota_bytes)
+        sizes_bytes = (charge_of(change.key, change.before) for change in changeset.changes)
+        position = None if forecast.certainly_fits(sizes_bytes) else start
         while position is not None:
             page = self.plan(changeset, position, self._machine.complete_revision)
-            space.add_step(
-                [(item.key, item.growth_bytes) for item in page.items if item.action.writes]
-            )
+            written = [item for item in page.items if item.action.writes]
+            has_put = any(item.restored is not None for item in written)
+            forecast.add_step([item.growth for item in written], has_put=has_put)
             position = page.rest
             await sleep(0)
-        space.check()
+        if forecast.exceeded is not None:
+            raise Full(forecast.exceeded.describe())
 
     def _check_readable(self, changeset: NetChanges, key: bytes) -> None:
         """Raise ``PermissionDenied`` without naming the key, which the caller may not know."""

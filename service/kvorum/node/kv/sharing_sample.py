@@ -11,6 +11,7 @@ from kvorum.telemetry.metrics.sharing import FOLDERS_MAX, PrefixSample, SharingS
 
 
 def sharing_sample(machine: StateMachine, watches: Iterable[Watch]) -> SharingSample:
+    declarations = machine.table(DECLARATIONS)
     return SharingSample(
         folders=[
             PrefixSample(folder, size_bytes, keys)
@@ -22,8 +23,10 @@ def sharing_sample(machine: StateMachine, watches: Iterable[Watch]) -> SharingSa
                 declared.size_bytes,
                 machine.count(prefix_range(prefix)),
                 declared.limits.quota_bytes or None,
+                declarations.locks[prefix].used_bytes if prefix in declarations.locks else None,
             )
-            for prefix, declared in machine.table(DECLARATIONS).by_prefix.items()
+            for prefix, declared in declarations.by_prefix.items()
+            if declared.limits.has_any
         ],
         leases=machine.leases_by_owner,
         watches=Counter(watch.permissions.user for watch in watches),

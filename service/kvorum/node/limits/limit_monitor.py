@@ -9,7 +9,7 @@ from typing import Final
 
 from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.keys.store import StoreReads
-from kvorum.mvcc.types import FULL_MESSAGE
+from kvorum.mvcc.types import FULL_MESSAGE, Exceeded
 from kvorum.net.shared_limits import SharedLimit, top_prefix
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
@@ -69,6 +69,15 @@ class LimitMonitor:
             self._warnings.restart(name)
             text = issue.describe() if self._context.options.slow_request_keys else issue.text
             _log.warning("near a limit: %s", text, extra={"limit": name})
+
+    def log_etcd_rejection(self, exceeded: Exceeded, user: str) -> None:
+        """Log the quota of a prefix that has rejected a write, which etcd's error cannot name."""
+        if self._warnings.allows((exceeded.limit, exceeded.prefix)):
+            _log.warning(
+                "an etcd client got 'database space exceeded': %s",
+                exceeded.describe(),
+                extra={"prefix": exceeded.prefix.decode(errors="backslashreplace"), "user": user},
+            )
 
     def issues(self) -> tuple[LimitIssue, ...]:
         return tuple(issue for _, issue in self._issues(lambda _: True))

@@ -26,6 +26,7 @@ from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.history_reads import describe_retention
+from kvorum.node.kv.quotas import describe_quotas
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.joining import Joining
@@ -56,6 +57,7 @@ from kvorum.schemas.health_issues import (
     worst_first,
 )
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
+from kvorum.schemas.quotas import QuotaItem, check_quotas
 from kvorum.schemas.retention import RetentionItem, check_retention
 
 # --- This node's report ---------------------------------------------------------------
@@ -208,6 +210,9 @@ class OwnReport:
     def retention(self) -> list[RetentionItem]:
         """Describe the prefixes that retain their history."""
         return describe_retention(self._context.machine, self._context.unix_ms())
+
+    def quotas(self, may_read: Callable[[KeyRange], bool]) -> list[QuotaItem]:
+        return describe_quotas(self._context.machine, may_read)
 
     def is_excluded(self) -> bool:
         """Return whether this node is empty, and exchanges no messages because peers reject it."""
@@ -385,6 +390,7 @@ class Overview(Struct, frozen=True):
     notices: tuple[HealthIssue, ...] = ()
     margin: int = 0
     retention: tuple[RetentionItem, ...] = ()
+    quotas: tuple[QuotaItem, ...] = ()
 
 
 class Overviews:
@@ -429,8 +435,13 @@ class Overviews:
             issues = list(stalemate.explain(issues))
         unknown = _kinds_unknown_to(condition, heard)
         findings = worst_first([issue for issue in issues if issue.kind not in unknown])
-        notices = (*self._notices(members, reports), *health_issues.check_budgets(own.store))
-        return Overview(membership, members, tuple(findings), notices, margin, retention)
+        quotas = tuple(self._reports.own.quotas(self._may_read_keys))
+        notices = (
+            *self._notices(members, reports),
+            *health_issues.check_budgets(own.store),
+            *check_quotas(quotas),
+        )
+        return Overview(membership, members, tuple(findings), notices, margin, retention, quotas)
 
     def _rows(
         self, membership: MembersView, own: MemberReport, heard: dict[str, Condition]

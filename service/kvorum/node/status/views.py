@@ -103,7 +103,7 @@ def cluster_info(
 
 
 def _stopped_folder(machine: StateMachine) -> str | None:
-    if not machine.is_full or machine.level < TEAMS_LEVEL:
+    if not machine.is_full:
         return None
     _, consumer = machine.largest_consumer
     if consumer.lease_owner is not None:

@@ -29,6 +29,7 @@ from kvorum.rest.openapi import BODY_ERRORS, Json, errors
 from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
 from kvorum.schemas import member_status
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad
+from kvorum.schemas.quotas import QuotaItem
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.schemas.retention import RetentionItem
 from kvorum.util.addresses import canonical_address, loopback_aliases, peer_address
@@ -159,6 +160,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
         list[RetentionItem],
         doc("The prefixes that retain their history, if the caller may read them."),
     ]
+    quotas: Annotated[list[QuotaItem], doc("The prefixes with a quota that the caller may read.")]
     members: list[member_status.MemberStatusItem]
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
     notices: Annotated[
@@ -192,6 +194,7 @@ class ClusterController(Controller):
             margin=overview.margin,
             store=convert(kv.store_info(), StoreItem, from_attributes=True),
             retention=list(overview.retention),
+            quotas=list(overview.quotas),
             members=list(overview.members),
             findings=convert(overview.findings, list[FindingItem], from_attributes=True),
             notices=convert(overview.notices, list[FindingItem], from_attributes=True),

@@ -20,6 +20,7 @@ class PrefixSample(Struct, frozen=True):
     size_bytes: int
     keys: int
     quota_bytes: int | None = None
+    lock_bytes: int | None = None
 
 
 class SharingSample(Struct, frozen=True, kw_only=True):
@@ -69,6 +70,13 @@ class SharingMetrics(SampledTopic[SharingSample]):
             "Value of kvorum_prefix_bytes that no write may exceed; absent without a quota.",
             _DECLARED,
             lambda sample: _by_prefix(sample.declared, attrgetter("quota_bytes")),
+        )
+        self.gauges(
+            "kvorum_prefix_lock_bytes",
+            "Size of the locks and elections whose names start with a prefix. Its quota limits "
+            "this separately; absent without a quota.",
+            _DECLARED,
+            lambda sample: _by_prefix(sample.declared, attrgetter("lock_bytes")),
         )
         self.gauges(
             "kvorum_user_leases",

@@ -15,7 +15,7 @@ import pytest
 
 from kvorum.bulk.formats.entries import INCOMPLETE, Entry
 from kvorum.bulk.key_changes import KeyChange
-from kvorum.bulk.planning.space import growth_bytes
+from kvorum.bulk.planning.room import growth_bytes
 from kvorum.bulk.writing.import_batches import SUFFIX, ImportState, job_of, save_state
 from kvorum.cli.arguments import parse
 from kvorum.cli.parsers.common import load as load_command
@@ -267,7 +267,10 @@ class TestNearlyFullStore:
         self, kvorum: CommandLine, old: dict[str, object]
     ) -> None:
         file = lines(self.values("new", 1100))
-        assert "does not fit" in kvorum(*self.REPLACE, "--dry-run", redirected=file).err
+        assert (
+            "does not fit"
+            in kvorum(*self.REPLACE, "--dry-run", redirected=file, code=Exit.FAILED).err
+        )
         error = json.loads(
             kvorum(*self.REPLACE, "-o", "json", redirected=file, code=Exit.FAILED).err
         )

@@ -8,8 +8,10 @@ from pathlib import Path
 import httpx
 import pytest
 
+from kvorum.bulk.planning import room
 from kvorum.client import Client, Full, NotFound
 from kvorum.client.txn import put
+from kvorum.util.sizes import size_text
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
 
@@ -79,7 +81,7 @@ def test_an_import_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
     arguments = "import", str(file), "--prefix", "team/", *options
     revision = client.put("team/k0", 1).revision
 
-    assert "the prefix 'team/' has no room" in kvorum(*arguments, "--dry-run").err
+    assert "the prefix 'team/' has no room" in kvorum(*arguments, "--dry-run", code=1).err
     assert "the prefix 'team/' has no room" in kvorum(*arguments, code=1).err
     assert client.put("team/k0", 2).revision == revision + 1
 
@@ -93,6 +95,46 @@ def test_an_import_that_needs_no_more_space_works_at_the_quota(
     file.write_text(json.dumps({"a": LARGE.upper()}))
     kvorum("import", str(file), "--prefix", "team/")
     assert client.get("team/a").value == LARGE.upper()
+
+
+def test_an_import_is_checked_across_requests_and_counts_a_repeated_key_once(
+    kvorum: CommandLine, client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(room, "CHECKED_WRITES_MAX", 2)
+    client.quotas.set("team/", bytes_max=4000)
+    file = tmp_path / "keys.jsonl"
+
+    def run(names: str, *options: str, code: int) -> None:
+        rows = (json.dumps({"key": f"team/{name}", "value": LARGE}) for name in names)
+        file.write_text("\n".join(rows))
+        kvorum("import", str(file), "--batch", "2", *options, code=code)
+
+    for options in (("--dry-run",), ()):
+        run("abcd", *options, code=1)
+        assert client.count(prefix="team/") == 0
+        run("abcabc", *options, code=0)
+
+
+def test_both_uses_of_a_quota_are_shown_and_its_locks_are_limited(
+    kvorum: CommandLine, client: Client, node: NodeProcess
+) -> None:
+    client.quotas.set("team/", bytes_max=1200)
+    assert "note: the prefix" not in kvorum("status").out
+    client.put("team/a", LARGE)
+    with client.lock("team/job"):
+        assert 256 < client.quotas.list()[0].lock_bytes < 600
+    with pytest.raises(Full, match="the locks and elections of the prefix 'team/' have no room"):
+        [client.once(f"team/{number}", 1) for number in range(5)]
+    (quota,) = client.quotas.list()
+    used = size_text(quota.lock_bytes)
+    assert f"{used} ({quota.lock_bytes // 12} %)" in kvorum("quota", "list").out
+    status = kvorum("status").out
+    assert f"quota of team/: 1.2 KiB; keys use 1.1 KiB, locks use {used}" in status
+    assert "the prefix 'team/' is at its quota" in status
+    metrics = httpx.get(f"{node.url}/metrics").text
+    assert f'kvorum_prefix_lock_bytes{{prefix="team/"}} {quota.lock_bytes}' in metrics
+    assert 'kvorum_prefix_bytes{prefix="_locks' not in metrics
+    client.delete_range(prefix="_locks/team%2F")
 
 
 def test_a_revert_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
@@ -119,7 +161,7 @@ def test_the_dry_run_of_a_rollback_reports_a_quota(kvorum: CommandLine, client: 
     assert "the prefix 'team/' has no room" in warning
 
 
-def test_a_dry_run_in_a_full_store_warns_only_the_largest_folder(tmp_path: Path) -> None:
+def test_a_dry_run_in_a_full_store_fails_if_the_import_would(tmp_path: Path) -> None:
     file = tmp_path / "settings.json"
     file.write_text('{"on": false}')
     with closing(NodeProcess(tmp_path)) as node:
@@ -129,8 +171,13 @@ def test_a_dry_run_in_a_full_store_warns_only_the_largest_folder(tmp_path: Path)
             with pytest.raises(Full):
                 client.put("search/b", "x" * 100_000)
         kvorum, arguments = CommandLine(node.url), ("import", str(file), "--dry-run", "--prefix")
-        assert "The store is full" in kvorum(*arguments, "search/").err
-        assert not kvorum(*arguments, "pay/").err
+        for options in ((), ("--replace",)):
+            assert "the store is full" in kvorum(*arguments, "search/new/", *options, code=1).err
+            assert not kvorum(*arguments, "pay/", *options).err
+        with Client(node.url) as client, pytest.raises(Full, match="share of the reserve"):
+            [client.put(f"pay/{number}", "x" * 5000) for number in range(20)]
+        file.write_text(json.dumps({"large": "x" * 5000}))
+        assert "share of the reserve" in kvorum(*arguments, "pay/", code=1).err
 
 
 def test_a_store_that_leases_have_filled_accepts_keys_without_a_folder(tmp_path: Path) -> None:

@@ -68,6 +68,7 @@ class TestOutput:
             "votersWell": 2,
             "margin": 0,
             "store": STORE,
+            "quotas": (),
             "retention": (),
             "notes": [],
         }
