@@ -45,6 +45,8 @@ class Valid(NamedTuple):
 
     keys: SavedKeys
     content: bytes
+    is_complete: bool
+    """Whether no registration was left out."""
 
 
 class Progress(NamedTuple):
@@ -94,6 +96,7 @@ class _State(MirrorState[bytes]):
         super().__init__(prefix, validate, _HEARTBEAT_S, None, client.executor)
         self.progress: Progress | None = None
         self.is_unchecked = False
+        self._accepted: Valid | None = None
 
     def start_from(self, copies: list[SavedKeys]) -> None:
         self._take_newest(copies)
@@ -104,10 +107,14 @@ class _State(MirrorState[bytes]):
     ) -> list[Callback]:
         callbacks = super().publish(checked, copies, is_first=is_first)
         newest = SavedKeys(self.prefix, self._read_revision, list(self._items.values()))
-        valid = None if self._valid is None else Valid(self._valid, self.value)
-        self.progress = Progress(newest, valid)
+        self.progress = Progress(newest, self._accepted)
         self.is_unchecked = _is_unchecked(checked)
         return callbacks
+
+    @override
+    def _accept(self, checked: Checked, keys: SavedKeys) -> None:
+        super()._accept(checked, keys)
+        self._accepted = Valid(keys, checked.value, is_complete=not checked.warnings)
 
     @override
     def _new_keys(self, items: Iterable[KeyValue]) -> _Items:
@@ -242,7 +249,7 @@ class _Worker(MirrorWorker):
         report = self._mirror.state.report
         if self._recorder is not None and report is not None:
             version = Version.of(keys)
-            self._recorder.submit(ValidationReport(report.verdict, keys, version, False))
+            self._recorder.submit(ValidationReport(report.verdict, keys, version, gives_verdict=False))
         self.close()
 
     @override

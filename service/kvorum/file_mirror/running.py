@@ -8,10 +8,12 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
+from itertools import filterfalse
 from queue import Empty, SimpleQueue
 from time import monotonic
 
 from kvorum.client.errors import ClientError, NotSignedIn, WrongCluster
+from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.model import Change, KeyValue
 from kvorum.client.recipes import is_outage
 from kvorum.client.tool_client import ToolClient
@@ -21,18 +23,22 @@ from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid
 from kvorum.file_mirror.reloading import POLL_S, Installer, reload, retry_delay_s
 from kvorum.file_mirror.schedule import Schedule
 from kvorum.file_mirror.validation import is_registration
+from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
 _log = logging.getLogger("kvorum.mirror")
 
 
-def _with_newest_registrations(valid: Valid, newest: list[KeyValue]) -> list[KeyValue] | None:
-    """Return the valid settings with other registrations, or None if those are the same."""
-    registrations = list(filter(is_registration, newest))
-    if set(registrations) == set(filter(is_registration, valid.keys.items)):
-        return None
-    return [*(item for item in valid.keys.items if not is_registration(item)), *registrations]
+def _has_same_registrations(valid: Valid, newest: SavedKeys) -> bool:
+    old, new = (set(filter(is_registration, keys.items)) for keys in (valid.keys, newest))
+    return old == new
+
+
+def _with_registrations(valid: Valid, newest: SavedKeys) -> list[KeyValue]:
+    """Return the valid settings, and the newest registrations."""
+    settings = filterfalse(is_registration, valid.keys.items)
+    return [*settings, *filter(is_registration, newest.items)]
 
 
 # --- Once ------------------------------------------------------------------------------------
@@ -67,9 +73,9 @@ def _read_content(client: ToolClient, definition: Definition) -> bytes:
     newest, valid = mirror.read_once()
     if valid is None:
         raise ToolError(f"{definition.target.name} was not written: {mirror.error}")
-    if (items := _with_newest_registrations(valid, newest.items)) is None:
+    if _has_same_registrations(valid, newest):
         return valid.content
-    checked = validate(items)
+    checked = validate(_with_registrations(valid, newest))
     return valid.content if checked.error else bytes(checked.value)
 
 
@@ -95,6 +101,7 @@ class Service(Listener):
         self._chosen: Valid | None = None  # The settings that the file should have.
         self._retry_s = math.inf  # When to check the newest registrations with them again.
         self._failures = 0
+        self._logged: set[Remark] = set()
 
     def run(self) -> None:
         """Run until an exception, such as ``KeyboardInterrupt``, ends it."""
@@ -122,32 +129,38 @@ class Service(Listener):
 
     def _update(self, new: Valid | None) -> None:
         """Install the chosen settings with the newest registrations."""
-        self._retry_s = math.inf
-        if new is not None:
-            self._chosen = new
-            self._mirror.keep(new.keys)
-        if self._chosen is None or self._progress is None:
+        chosen = self._chosen = new or self._chosen
+        if chosen is None or self._progress is None:
             return
         newest = self._progress.newest
-        items = _with_newest_registrations(self._chosen, newest.items)
-        checked = None if items is None else self._validator.validate(items)
-        if checked is not None and checked.error is None:
-            self._installer.install(checked.value, newest.revision)
-        elif checked is None or new is not None:
-            self._installer.install(self._chosen.content, self._chosen.keys.revision)
-        if checked is not None and checked.error is not None and not checked.problems:
-            self._failures += 1
-            self._retry_s = monotonic() + retry_delay_s(self._failures)
+        if _has_same_registrations(chosen, newest) and (new is not None or chosen.is_complete):
+            self._installer.install(chosen.content, chosen.keys.revision)
+            is_final = chosen.is_complete
         else:
-            self._failures = 0
+            checked = self._validator.validate(_with_registrations(chosen, newest))
+            self._log_once(checked)
+            if checked.error is None:
+                self._installer.install(checked.value, newest.revision)
+            elif new is not None:
+                self._installer.install(chosen.content, chosen.keys.revision)
+            is_final = checked.error is None and not checked.warnings
+        # A check can pass later, for example once the host name of a registration resolves.
+        self._failures = 0 if is_final or not self._validator.has_check else self._failures + 1
+        self._retry_s = monotonic() + retry_delay_s(self._failures) if self._failures else math.inf
+        if new is not None:
+            self._mirror.keep(new.keys)
+
+    def _log_once(self, checked: Checked) -> None:
+        remarks = {*checked.problems, *checked.warnings}
+        for remark in remarks - self._logged:
+            _log.warning("with the last valid settings, %s", printable(remark.text))
+        self._logged = remarks
 
     def _note_progress(self, progress: Progress) -> None:
-        previous = self._progress and self._progress.valid
+        previous = None if self._progress is None else self._progress.valid
         self._progress = progress
         valid = progress.valid
-        state = None
-        if valid is not None and (previous is None or valid.keys is not previous.keys):
-            state = valid.keys.revision, valid
+        state = None if valid is None or valid is previous else (valid.keys.revision, valid)
         self._schedule.validated(progress.newest.revision, state, monotonic())
 
     # --- Called by the mirror's threads ----------------------------------------------------

@@ -65,7 +65,7 @@ class Schedule[State]:
         self._changesets.clear()
         self._arrived_revision = 0
         if self._validated_revision:
-            self._quiet_s = now_s + QUIET_S
+            self._quiet_s = max(self._quiet_s, now_s + QUIET_S)
 
     def validated(self, revision: int, valid: tuple[int, State] | None, now_s: float) -> None:
         """Note how far the mirror has come, and its new valid state and revision, if any."""

@@ -21,6 +21,7 @@ from kvorum.util.text import printable
 _ABANDONED_S = 300
 """The age at which a staged file cannot be in use, because each command has a time limit."""
 _STEM_CHARACTERS_MAX = 40
+_MOUNTS = Path("/proc/self/mountinfo")
 _ESCAPED = re.compile(rb"\\([0-7]{3})")
 
 _log = logging.getLogger("kvorum.mirror")
@@ -136,7 +137,7 @@ class Target:
 def _is_mount_point(path: Path) -> bool:
     """Return whether Linux lists a mount there. ``Path.is_mount`` misses bind mounts."""
     try:
-        lines = Path("/proc/self/mountinfo").read_bytes().splitlines()
+        lines = _MOUNTS.read_bytes().splitlines()
     except OSError:
         return False
     places = (line.split(b" ")[4] for line in lines)

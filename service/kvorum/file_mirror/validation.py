@@ -65,6 +65,7 @@ class Validator:
         self._renderer = renderer
         self._prefix = renderer.prefix
         self._check = check
+        self.has_check = check is not None
         self._valid: _Attempt | None = None
         self._logged_output = ""
 

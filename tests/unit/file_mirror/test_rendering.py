@@ -1,0 +1,147 @@
+"""The content of a mirrored file, in each format and with templates."""
+
+import json
+import random
+from pathlib import Path
+
+import pytest
+import yaml
+
+from kvorum.bulk.settings_types.documents import InvalidSettings
+from kvorum.client.model import KeyValue
+from kvorum.file_mirror.rendering import Renderer
+from kvorum.file_mirror.templates import Template
+from kvorum.util.reporting import InvalidOption
+
+VALUES = {
+    "on": "true",
+    "items": "12.50",
+    "name": '"a <b>"',
+    "lines": '"hunter2\\nadmin yes"',
+    "code": '"{{ 7 * 7 }}"',
+    "list": '[true,null,"a"]',
+    "servers/values": '"a:1"',
+    "servers/get": '"b:2"',
+}
+
+
+def items_of(values: dict[str, str]) -> list[KeyValue]:
+    return [KeyValue(f"app/{name}", raw.encode(), 1, 1, 1) for name, raw in values.items()]
+
+
+def template_of(folder: Path, text: str) -> Template:
+    (path := folder / "t.j2").write_bytes(text.encode())
+    return Template(path)
+
+
+def rendered(form: Template | str, values: dict[str, str]) -> str:
+    return Renderer("app/", form).render(items_of(values)).decode()
+
+
+def problem_of(form: Template | str, values: dict[str, str]) -> str:
+    with pytest.raises(InvalidSettings) as raised:
+        rendered(form, values)
+    [problem] = raised.value.problems
+    return problem.text
+
+
+@pytest.mark.parametrize(
+    ("form", "text"),
+    [
+        ("json", '{\n  "a": 12.50,\n  "b": "no way"\n}\n'),
+        ("yaml", "a: 12.50\nb: no way\n"),
+        ("env", "a=12.50\nb='no way'\n"),
+    ],
+)
+def test_formats_are_sorted_and_keep_digits(form: str, text: str) -> None:
+    assert rendered(form, {"b": '"no way"', "a": "12.50", "folder/": "1"}) == text
+
+
+def test_json_and_yaml_read_back_as_the_nested_keys() -> None:
+    chance = random.Random(1)
+    for _ in range(50):
+        text = "".join(chance.choices("no08 '\"\n#:-\\\u2028é", k=chance.randrange(6)))
+        values = {"db": json.dumps({text: [text]}), "db/host": json.dumps(text), "e": "{}"}
+        expected = {"db": {text: [text], "host": text}, "e": {}}
+        assert json.loads(rendered("json", values)) == expected
+        assert yaml.safe_load(rendered("yaml", values)) == expected
+
+
+def test_what_a_format_cannot_hold_is_invalid() -> None:
+    assert "db/host cannot be in an env file" in problem_of("env", {"db/host": "1"})
+    assert "is below the field 'db'" in problem_of("json", {"db": "1", "db/host": "1"})
+    assert "--allow-empty" in problem_of("json", {})
+    assert Renderer("app/", "json", allows_empty=True).render([]) == b"{}\n"
+
+
+def test_a_value_from_etcd_is_text_unless_it_is_binary() -> None:
+    def render(raw: bytes) -> bytes:
+        item = KeyValue("app/a", raw, 1, 1, 1, content_type="application/octet-stream")
+        return Renderer("app/", "env").render([item])
+
+    assert render(b"10.0.0.7:80") == b"a=10.0.0.7:80\n"
+    with pytest.raises(InvalidSettings, match="not UTF-8 text"):
+        render(b"\xff")
+
+
+@pytest.mark.parametrize(
+    ("template", "text"),
+    [
+        ("{{ settings.on }} {{ settings.items }} {{ settings.name }}\n", "true 12.50 a <b>\n"),
+        ("{{ settings.code }}", "{{ 7 * 7 }}"),
+        ("{{ settings.list }} {{ settings.list | join(',') }}", '[true,null,"a"] true,null,a'),
+        ("{{ 'on=' ~ settings.on }}", "on=true"),
+        ("{{ settings.servers.values() | join(' ') }} {{ settings.servers.get }}", "b:2 a:1 b:2"),
+        ("{{ settings.servers.values() | join('\n' | safe) }}", "b:2\na:1"),
+        ("{{ settings.keys | default(3) }} {{ settings.get('pop', 4) }}", "3 4"),
+        ("{{ settings.lines | safe }}", "hunter2\nadmin yes"),
+        ("{{ settings.lines | tojson }}", '"hunter2\\nadmin yes"'),
+        ("{% macro m(x) %}a\n{{ x }}{% endmacro %}{{ m(settings.name) }}", "a\na <b>"),
+        ("{{ 'x' if not settings.on }}{{ settings.name.upper() }}", "A <B>"),
+        ("\ufeffa\r\n{{ 1 }}\r\n", "a\r\n1\r\n"),
+    ],
+)
+def test_a_template_prints_values_as_a_file_needs_them(
+    tmp_path: Path, template: str, text: str
+) -> None:
+    assert rendered(template_of(tmp_path, template), VALUES) == text
+
+
+@pytest.mark.parametrize(
+    ("expression", "reason"),
+    [
+        ("settings.lines", "prints a value with a line break"),
+        ("'a' | safe ~ settings.lines", "prints a value with a line break"),
+        ("[settings.lines] | join('\n' | safe)", "prints a value with a line break"),
+        ("settings.keys", "needs keys, which does not exist"),
+        ("settings['max-size']", "needs max-size, which does not exist"),
+        ("settings[settings.lines[:7]]", "needs a key that does not exist"),
+        ("settings.lines + 1", "fails with TypeError"),
+        ("settings.name.upper", "prints something that is neither"),
+        ("settings.name.__class__.__mro__", "does something that the sandbox forbids"),
+        ("settings.clear()", "does something that the sandbox forbids"),
+        ("'x' * 10 ** 10", "computes a value that is too large"),
+    ],
+)
+def test_a_problem_names_a_line_and_no_value(tmp_path: Path, expression: str, reason: str) -> None:
+    text = problem_of(template_of(tmp_path, "first\n{{ " + expression + " }}"), VALUES)
+    assert text.startswith(f"line 2 of the template {reason}")
+    assert "hunter2" not in text
+
+
+def test_the_size_of_a_file_is_limited(tmp_path: Path) -> None:
+    template = "{% for _ in range(99999) %}" + "x" * 100_000 + "{% endfor %}"
+    assert "would exceed 32" in problem_of(template_of(tmp_path, template), VALUES)
+
+
+@pytest.mark.parametrize(
+    ("template", "reason"),
+    [
+        ("\n{{ settings.a", "line 2: unexpected end"),
+        ("{% include 'other' %}", "cannot load other files"),
+        ("{{ [1] | random }}", "No filter named 'random'"),
+    ],
+)
+def test_an_unusable_template_is_refused(tmp_path: Path, template: str, reason: str) -> None:
+    with pytest.raises(InvalidOption, match=reason):
+        template_of(tmp_path, template)

@@ -1,0 +1,171 @@
+"""Replacing the mirrored file, and the options that are refused before any request."""
+
+import errno
+import os
+import stat
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kvorum.file_mirror import reloading, target
+from kvorum.file_mirror.definition import define
+from kvorum.file_mirror.reloading import Installer
+from kvorum.file_mirror.target import Target
+from kvorum.util.reporting import InvalidOption
+from kvorum.util.timed_commands import Finished
+from tests.support.wait import eventually
+
+
+def mode_of(path: Path) -> int:
+    return stat.S_IMODE(path.stat().st_mode)
+
+
+def test_a_new_file_is_private_and_an_old_one_keeps_its_attributes(tmp_path: Path) -> None:
+    real = tmp_path / "real"
+    (link := tmp_path / "app.json").symlink_to(real)
+    Target(link).replace(b"1", needs_reload=False)
+    assert mode_of(real) == 0o600
+    real.chmod(0o640)
+    owner = (1234, 5678) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
+    os.chown(real, *owner)
+    with Target(link).staged(b"2") as staged:
+        assert (staged.parent, staged.name[0], staged.suffix) == (tmp_path, ".", ".json")
+        assert mode_of(staged) == 0o640
+    Target(link).replace(b"2", needs_reload=False)
+    assert (link.is_symlink(), real.read_bytes(), mode_of(real)) == (True, b"2", 0o640)
+    assert (real.stat().st_uid, real.stat().st_gid) == owner
+    assert sorted(tmp_path.iterdir()) == [link, real]
+
+
+def test_only_old_candidates_are_removed(tmp_path: Path) -> None:
+    names = (".app.kvorum-0123abcd.json", ".app.kvorum-4567abcd.json", ".app.json.kvorum-reload")
+    old, recent, marker = (tmp_path / name for name in names)
+    for path in (old, recent, marker):
+        path.touch()
+    for path in (old, marker):
+        os.utime(path, (0, 0))
+    Target(tmp_path / "app.json").prepare()
+    assert set(tmp_path.iterdir()) == {recent, marker}
+
+
+def test_a_mount_point_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    mounts = tmp_path / "mountinfo"
+    mounts.write_text(f"36 35 98:0 /a {tmp_path}/my\\040app.json rw - ext4 /dev/a rw\n")
+    monkeypatch.setattr(target, "_MOUNTS", mounts)
+    with pytest.raises(InvalidOption, match="is a mount point"):
+        Target(tmp_path / "my app.json").prepare()
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "reason"),
+    [
+        ("app.json", {"check": "nginx -t"}, "must contain"),
+        ("app.conf", {}, "cannot tell the format"),
+        ("app.toml", {}, "cannot tell the format"),
+        ("missing/app.json", {}, "cannot create files"),
+        ("folder.json", {}, "not a regular file"),
+        ("schema.json", {"schema": Path("schema.json")}, "would overwrite"),
+        ("app.conf", {"template": Path("missing")}, "No such file"),
+    ],
+)
+def test_mistakes_are_usage_errors(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, options: Any, reason: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("folder.json").mkdir()
+    Path("schema.json").write_text("{}")
+    with pytest.raises(InvalidOption, match=reason):
+        define("app/", Path(name), **options)
+
+
+def test_the_type_is_what_decides_about_validity(tmp_path: Path) -> None:
+    def type_of(name: str = "a.json", **options: Any) -> str:
+        return define("app/", tmp_path / name, **options).type_name
+
+    check = "test -s $KVORUM_FILE"
+    assert type_of(reload="true", allows_empty=True) == ""
+    assert type_of(check=check) == type_of("b.json", check=check, reload="true")
+    others = [
+        type_of("a.yaml", check=check),
+        type_of(check=f"! {check}"),
+        type_of(check=check, allows_empty=True),
+    ]
+    assert len({type_of(check=check), *others}) == 4
+
+
+class Program:
+    """Runs an installer in virtual time, with a reload that records the file."""
+
+    def __init__(self, path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.path = path
+        self.now_s = 0.0
+        self.is_up = True
+        self.reloads: list[tuple[float, bytes]] = []
+        monkeypatch.setattr(reloading, "monotonic", lambda: self.now_s)
+        monkeypatch.setattr(reloading, "run_timed", self._reload)
+        self.installer = Installer(Target(path), "reload", lambda: None)
+
+    def _reload(self, _command: str, **_options: object) -> Finished:
+        self.reloads.append((self.now_s, self.path.read_bytes()))
+        return Finished(0, "") if self.is_up else Finished(1, "failed")
+
+    def run_until(self, end_s: float) -> None:
+        while self.installer.due_s <= end_s:
+            self.now_s = max(self.now_s, self.installer.due_s)
+            eventually("the reload ends", lambda: self.installer.step() or not self.installer.is_reloading)
+        self.now_s = end_s
+
+    def restart(self) -> None:
+        self.installer.close()
+        self.installer = Installer(Target(self.path), "reload", lambda: None)
+
+
+@pytest.fixture
+def program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
+    program = Program(tmp_path / "app.json", monkeypatch)
+    yield program
+    program.installer.close()
+
+
+def test_reloads_are_a_second_apart_and_edits_are_undone(program: Program) -> None:
+    for number, content in enumerate((b"a", b"b", b"c", b"c")):
+        program.installer.install(content, 1)
+        assert program.path.read_bytes() == content
+        program.run_until((number + 1) / 4)
+    program.run_until(5)
+    program.path.write_bytes(b"edited")
+    program.run_until(10)
+    assert program.reloads == [(0, b"a"), (1, b"c"), (5.5, b"c")]
+
+
+def test_a_failed_reload_is_repeated_also_after_a_restart(program: Program) -> None:
+    program.is_up = False
+    program.installer.install(b"a", 1)
+    program.run_until(50)
+    program.is_up = True
+    for end_s in (60, 70):
+        program.restart()
+        program.installer.install(b"a", 1)
+        program.run_until(end_s)
+    assert [time_s for time_s, _ in program.reloads] == [0, 1, 3, 7, 15, 30, 45, 50]
+
+
+def test_a_failed_write_keeps_the_file_and_is_repeated(
+    program: Program, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def full(_descriptor: int) -> None:
+        raise OSError(errno.ENOSPC, "No space left")
+
+    program.path.write_bytes(b"old")
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "fsync", full)
+        program.installer.install(b"new", 1)
+        program.run_until(5)
+    assert (program.path.read_bytes(), list(program.path.parent.iterdir())) == (
+        b"old",
+        [program.path],
+    )
+    assert caplog.text.count("No space left") == 1
+    program.run_until(6)
+    assert program.reloads == [(6, b"new")]

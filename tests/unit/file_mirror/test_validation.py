@@ -1,0 +1,156 @@
+"""What a check's results prove, and which registrations are left out."""
+
+import json
+import random
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kvorum.bulk.settings_types.json_schema import Schema
+from kvorum.client.model import KeyValue
+from kvorum.client.typed_settings.fields import Checked
+from kvorum.file_mirror import validation
+from kvorum.file_mirror.rendering import Renderer
+from kvorum.file_mirror.validation import Validator
+from kvorum.util.timed_commands import Finished
+
+
+class Bench:
+    """A validator whose check rejects "bad", unless ``script`` has its next exit codes."""
+
+    def __init__(self, schema: Schema | None = None) -> None:
+        self.script: list[int | None] = []
+        self.rejects: Callable[[bytes], bool] = lambda content: b"bad" in content
+        self.runs = 0
+        self.validator = Validator(Renderer("app/", "json", schema), self._check)
+
+    def _check(self, content: bytes) -> Finished:
+        self.runs += 1
+        code = self.script.pop(0) if self.script else int(self.rejects(content))
+        return Finished(code, "failed", content.decode())
+
+    def validate(self, mode: object, lease: str = "7", **servers: object) -> Checked:
+        items = [KeyValue("app/mode", json.dumps(mode).encode(), 1, 1, 1)]
+        for name, value in servers.items():
+            items.append(
+                KeyValue(f"app/servers/{name}", json.dumps(value).encode(), 1, 1, 1, lease)
+            )
+        return self.validator.validate(items)
+
+
+def outcome(checked: Checked) -> str:
+    if checked.error is None:
+        return "accepted"
+    return "rejected" if checked.problems else "unchecked"
+
+
+def servers_of(checked: Checked) -> dict[str, Any]:
+    return json.loads(checked.value).get("servers", {})
+
+
+def left_out(checked: Checked) -> set[str]:
+    return {warning.key.removeprefix("app/servers/") for warning in checked.warnings}
+
+
+def schema_of(folder: Path, **properties: Any) -> Schema:
+    (path := folder / "schema.json").write_text(json.dumps({"properties": properties}))
+    return Schema(path)
+
+
+@pytest.fixture
+def bench() -> Bench:
+    bench = Bench()
+    assert outcome(bench.validate("first")) == "accepted"
+    return bench
+
+
+@pytest.mark.parametrize(
+    ("codes", "expected"),
+    [
+        ([0], "accepted"),
+        ([1, 0, 0], "accepted"),
+        ([1, 0, 1], "rejected"),
+        ([1, 1], "unchecked"),
+        ([None], "unchecked"),
+        ([1, 0, None], "unchecked"),
+    ],
+)
+def test_only_a_repeated_failure_of_a_working_check_rejects(
+    bench: Bench, codes: list[int | None], expected: str
+) -> None:
+    bench.script = codes
+    assert outcome(bench.validate("off")) == expected
+    assert bench.script == []
+
+
+def test_a_check_that_has_never_passed_rejects_nothing() -> None:
+    assert outcome(Bench().validate("bad")) == "unchecked"
+
+
+def test_the_last_valid_content_needs_no_check(bench: Bench) -> None:
+    bench.script = [1]
+    assert outcome(bench.validate("first")) == "accepted"
+
+
+def test_the_output_is_only_in_the_log(bench: Bench, caplog: pytest.LogCaptureFixture) -> None:
+    checked = bench.validate("bad-hunter2")
+    assert "hunter2" not in f"{checked.error}{checked.problems}"
+    assert "hunter2" in caplog.text
+
+
+@pytest.mark.parametrize("needs_a_server", [False, True])
+def test_exactly_the_invalid_registrations_are_left_out(needs_a_server: bool) -> None:
+    chance = random.Random(1)
+    bench = Bench()
+    bench.rejects = lambda text: b"bad" in text or (needs_a_server and b"good" not in text)
+    servers = {}
+    for _ in range(60):
+        for name in chance.sample("abcdefgh", 3):
+            servers[name] = chance.choice(["good", "bad", None])
+        present = {"z": "good"} | {name: value for name, value in servers.items() if value}
+        checked = bench.validate(chance.randrange(3), **present)
+        assert servers_of(checked) == {n: value for n, value in present.items() if value == "good"}
+        assert left_out(checked) == {name for name, value in present.items() if value == "bad"}
+
+
+def test_a_key_with_its_own_ttl_is_a_setting(bench: Bench) -> None:
+    assert outcome(bench.validate("first", lease="ttl-1", a="bad")) == "rejected"
+
+
+def test_a_chance_failure_leaves_no_registration_out(bench: Bench) -> None:
+    bench.script = [1, 1]
+    assert servers_of(bench.validate("first", a="good")) == {"a": "good"}
+
+
+def test_a_broken_check_leaves_no_registration_out(bench: Bench) -> None:
+    bench.rejects = lambda _content: True
+    assert outcome(bench.validate("first", a="good")) == "unchecked"
+
+
+def test_a_setting_that_breaks_valid_registrations_is_rejected(bench: Bench) -> None:
+    bench.validate("first", a="good")
+    bench.rejects = lambda content: b"tls" in content and b"good" in content
+    assert outcome(bench.validate("tls", a="good")) == "rejected"
+
+
+def test_a_registration_that_has_become_invalid_freezes_nothing(bench: Bench) -> None:
+    bench.validate("first", a="gone", b="good")
+    bench.rejects = lambda content: b"gone" in content
+    checked = bench.validate("second", a="gone", b="good")
+    assert (servers_of(checked), left_out(checked)) == ({"b": "good"}, {"a"})
+
+
+def test_registrations_that_a_schema_names_need_no_search(tmp_path: Path) -> None:
+    bench = Bench(schema_of(tmp_path, servers={"additionalProperties": {"type": "integer"}}))
+    checked = bench.validate("first", good=1, **{f"s{number}": "x" for number in range(100)})
+    assert (servers_of(checked), len(checked.warnings), bench.runs) == ({"good": 1}, 100, 1)
+
+
+def test_a_runaway_pattern_is_interrupted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(validation, "VALIDATION_CPU_S", 0.1)
+    bench = Bench(schema_of(tmp_path, mode={"pattern": "^(a+)+$"}))
+    assert outcome(bench.validate("a")) == "accepted"
+    [problem] = bench.validate("a" * 80 + "!").problems
+    assert problem.text == "validation takes more than 0.1 s"
