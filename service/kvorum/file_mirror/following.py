@@ -245,12 +245,11 @@ class _Worker(MirrorWorker):
         return ValidationReport(verdict, self._chosen, self._chosen_version)
 
     def record_copy(self, keys: SavedKeys) -> None:
-        """Store a copy without a verdict, and stop."""
+        """Store a copy without a verdict."""
         report = self._mirror.state.report
         if self._recorder is not None and report is not None:
-            version = Version.of(keys)
-            self._recorder.submit(ValidationReport(report.verdict, keys, version, gives_verdict=False))
-        self.close()
+            copy = ValidationReport(report.verdict, keys, Version.of(keys), gives_verdict=False)
+            self._recorder.record_once(copy)
 
     @override
     def finish(self, _since_s: float) -> None:

@@ -113,7 +113,9 @@ class Program:
     def run_until(self, end_s: float) -> None:
         while self.installer.due_s <= end_s:
             self.now_s = max(self.now_s, self.installer.due_s)
-            eventually("the reload ends", lambda: self.installer.step() or not self.installer.is_reloading)
+            eventually(
+                "the reload ends", lambda: self.installer.step() or not self.installer.is_reloading
+            )
         self.now_s = end_s
 
     def restart(self) -> None:

@@ -78,6 +78,11 @@ class Recorder:
         else:
             self._changed.set()
 
+    async def record_once(self, report: ValidationReport) -> None:
+        """Record a report before this returns, within the client's timeout, and start nothing."""
+        self._latest = report
+        await self._proceed(plan.Woken(), lease_clock() + self._executor.limits.timeout_s)
+
     async def stop(self) -> None:
         self._background.stopped.set()
         self._changed.set()
@@ -187,7 +192,7 @@ class Recorder:
 
     def _timeout_s(self, deadline_s: float) -> float:
         if (left_s := deadline_s - lease_clock()) <= 0:
-            raise DeadlineExceeded(f"it took longer than {FLUSH_S:g} s")
+            raise DeadlineExceeded("the cluster did not respond in time")
         return min(left_s, self._executor.limits.timeout_s)
 
     def _log_failure(self, error: Exception) -> None:

@@ -58,6 +58,27 @@ def verdict_after(changes: dict[str, Any]) -> StoredVerdict:
     return state_after(items_of(VALID), items_of(VALID | changes)).report.verdict
 
 
+@pytest.mark.parametrize(("today", "valid_revision"), [(1, 1), (9, 0)])
+def test_no_change_is_blamed_if_the_earlier_settings_fail_too(
+    today: int, valid_revision: int
+) -> None:
+    calendar = [1]
+
+    @dataclass
+    class Offer:
+        ends: int
+        rate: int = 0
+
+        def __post_init__(self) -> None:
+            if self.ends < calendar[0] or self.rate < 0:
+                raise ValueError("invalid")
+
+    state = state_after(items_of({"ends": 5}), kind=Offer)
+    calendar[0] = today
+    state.publish(state.load(items_of({"ends": 5, "rate": -1}), 2))
+    assert state.report.verdict.valid_revision == valid_revision
+
+
 def test_a_revision_that_the_cluster_has_lost_is_not_named() -> None:
     state = state_after()
     state.publish(state.load(items_of(VALID), 90))

@@ -1,0 +1,179 @@
+"""`kvorum mirror`, as a process beside a real node."""
+
+import json
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kvorum.cli.keys import verdict_wait
+from kvorum.client import Client
+from tests.support.cli.command_line import CommandLine, ended
+from tests.support.processes.nodes import NodeProcess
+from tests.support.wait import eventually
+
+SCHEMA = {"required": ["rate"], "properties": {"rate": {"type": "integer"}}}
+CHECK = """
+while [ -e hold ]; do sleep 0.05; done
+[ ! -e broken ] && ! grep hunter2 "$KVORUM_FILE"
+"""
+
+
+class Site:
+    """A prefix, and a file that mirrors it with a schema and a check."""
+
+    def __init__(self, node: NodeProcess, client: Client, prefix: str) -> None:
+        self.node = node
+        self.client = client
+        self.prefix = prefix
+        self.kvorum = CommandLine(node.url)
+        Path("schema.json").write_text(json.dumps(SCHEMA))
+        self.put("rate", 1)
+
+    def words(self, file: str = "app.json") -> tuple[str, ...]:
+        return ("mirror", self.prefix, file, "--schema", "schema.json", "--check", CHECK)
+
+    @contextmanager
+    def mirrored(self, *options: str) -> Iterator[None]:
+        with self.kvorum.started(*self.words(), *options) as process:
+            self.await_file(rate=1)
+            self.await_verdict("isCurrent")
+            yield
+            process.terminate()
+            code, _out, log = ended(process)
+            assert code == 0
+            assert "Traceback" not in log
+
+    def put(self, name: str, value: object, **options: Any) -> None:
+        """Write a key, and wait for no verdict."""
+        self.client.put(self.prefix + name, value, **options)
+
+    def verdicts(self) -> list[dict[str, Any]]:
+        return self.node.request("GET", f"/verdicts?prefix={self.prefix}").json()["verdicts"]
+
+    def await_verdict(self, flag: str) -> dict[str, Any]:
+        return eventually(flag, lambda: [each for each in self.verdicts() if each[flag]])[0]
+
+    def await_file(self, **settings: object) -> None:
+        eventually(f"the file has {settings}", lambda: content_of("app.json") == settings)
+
+
+def content_of(name: str) -> Any:
+    return json.loads(Path(name).read_text()) if Path(name).exists() else None
+
+
+@pytest.fixture
+def site(
+    node: NodeProcess, own: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Site]:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
+    with Client(node.url) as client:
+        yield Site(node, client, own)
+        client.delete_range(prefix=f"_mirrors/{own}")
+
+
+def test_a_typo_is_taken_back_and_a_broken_check_takes_nothing_back(site: Site) -> None:
+    with site.mirrored("--reload", 'cat "$KVORUM_FILE" >> reloaded'):
+        for name in ("rate", "mode"):
+            failed = site.kvorum("put", site.prefix + name, "hunter2", code=1)
+            assert "kvorum mirror rejects this change" in failed.err
+            assert "hunter2" not in failed.err
+
+        Path("hold").touch()
+        site.put("rate", "2")
+        assert site.await_verdict("isPending")["isAccepted"]
+        Path("broken").touch()
+        Path("hold").unlink()
+        verdict = site.await_verdict("cannotCheck")
+        assert (verdict["isAccepted"], verdict["isPending"]) == (True, False)
+        assert content_of("app.json") == {"rate": 1}
+
+        Path("broken").unlink()
+        site.await_file(rate=2)
+        assert not site.await_verdict("isCurrent")["cannotCheck"]
+        eventually("a reload", lambda: Path("reloaded").read_text().count("rate") == 2)
+    assert "hunter2" not in Path("reloaded").read_text()
+
+
+def test_a_rejected_import_reaches_no_file_and_stops_no_registration(site: Site) -> None:
+    with site.mirrored():
+        Path("hold").touch()  # So both batches have arrived before the first is accepted.
+        changeset = site.client.changeset()
+        site.put("rate", 2, changeset=changeset)
+        site.put("mode", "hunter2", changeset=changeset)
+        site.await_verdict("isPending")
+        Path("hold").unlink()
+        assert not site.await_verdict("isCurrent")["isAccepted"]
+
+        with site.client.lease(60) as lease:
+            site.put("servers/bad", "hunter2", lease=lease)
+            site.put("servers/good", "a:1", lease=lease)
+            site.await_file(rate=1, servers={"good": "a:1"})
+            site.kvorum(*site.words("new.json"), "--once")
+            assert content_of("new.json") == content_of("app.json")
+        site.await_file(rate=1)
+
+
+def test_once_leaves_a_copy_but_no_verdict(site: Site) -> None:
+    site.kvorum(*site.words(), "--once")
+    site.put("rate", "many")
+    assert "rate does not match" in site.kvorum(*site.words("new.json"), "--once").err
+    assert (content_of("new.json"), site.verdicts()) == ({"rate": 1}, [])
+
+
+def test_without_a_validation_nothing_is_recorded_or_wiped(site: Site) -> None:
+    site.kvorum("mirror", site.prefix, "app.json", "--once")
+    assert site.client.count(prefix=f"_mirrors/{site.prefix}") == 0
+    failed = site.kvorum("mirror", f"{site.prefix}typo/", "app.json", "--once", code=1)
+    assert "--allow-empty" in failed.err
+    assert content_of("app.json") == {"rate": 1}
+
+
+def test_once_in_an_outage_needs_a_file_and_repeats_a_failed_reload(
+    site: Site, nobody: CommandLine
+) -> None:
+    words = (*site.words(), "--once", "--reload", "rm works")
+    nobody(*words, "--timeout", "50ms", code=5)
+    assert "the reload exited with code 1" in site.kvorum(*words, code=1).err
+    Path("works").touch()
+    for _ in range(2):  # A second reload would fail.
+        assert "keeping app.json" in nobody(*words, "--timeout", "50ms").err
+    assert not Path("works").exists()
+
+
+def test_a_watch_names_the_changeset_that_a_revision_continues(site: Site) -> None:
+    with site.client.watch(prefix=site.prefix) as watch:
+        changeset = site.client.changeset()
+        site.put("a", 1, changeset=changeset)
+        site.put("b", 1, changeset=changeset)
+        first, second = next(watch), next(watch)
+    assert (first.changeset, second.changeset) == (0, first.revision)
+
+
+@pytest.mark.long
+def test_a_user_that_may_only_read_gives_verdicts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
+    Path("users").mkdir()
+    Path("t.j2").write_text("{{ settings.name }}")
+    applications = {"web": {"read": ["app/"], "passwordFile": "web"}}
+    Path("apps.json").write_text(json.dumps({"applications": applications}))
+    with closing(NodeProcess(tmp_path)) as node:
+        node.environ["AUTH_SETUP_DIR"] = str(tmp_path / "users")
+        root, web = CommandLine(node.url), CommandLine(node.url)
+        for run, file in ((root, tmp_path / "users/root"), (web, tmp_path / "web")):
+            file.write_text("correct horse battery")
+            run.environ |= {"KVORUM_USER": file.name, "KVORUM_PASSWORD_FILE": str(file)}
+        node.start()
+        root("auth", "apply", "apps.json")
+        root("put", "app/name", "shop")
+        with web.started("mirror", "other/", "other.json") as denied:
+            assert ended(denied)[0] == 1
+        with web.started("mirror", "app/", "app.conf", "--template", "t.j2"):
+            eventually("a verdict", lambda: "accepts" in root("put", "app/a", "1").err)
+            assert "web mirror rejects this change" in root("del", "app/name", code=1).err
