@@ -158,7 +158,7 @@ STEPS = (
         "kind-test",
         Lane.ALONE,
         Build.COMPILED_IMAGE,
-        (programs("kind", "kubectl", "helm"), kind_engine),
+        (programs("kind", "kubectl", "helm", "node"), kind_engine),
         reads=Reads.DEPLOY | Reads.DOCS,
         sample=samples.KIND,
     ),

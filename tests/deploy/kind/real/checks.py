@@ -27,6 +27,7 @@ from tests.deploy.kind.real.restores import (
     restore_and_undo,
     undo_a_delete,
 )
+from tests.deploy.kind.real.sidecar import sidecar
 from tests.deploy.kind.real.upgrades import upgrade_default, upgrade_open, upgrade_secured
 
 RESUME_LIMIT_S = 4.0
@@ -176,5 +177,6 @@ CHECKS = {
     "rollback": rollback,
     "restore": restore_and_undo,
     "bootstrap": bootstrap,
+    "sidecar": sidecar,
     "dns": dns,
 }

@@ -136,7 +136,9 @@ def save_diagnostics(name):
         kubectl -n kvorum get nodes,all,pvc,events -o wide; kubectl -n kvorum describe pods
         kubectl -n kvorum logs --prefix --tail=200 --all-containers --ignore-errors \
           -l app.kubernetes.io/instance=kvorum
-        kubectl -n shop logs --tail=200 load
+        kubectl -n shop logs --tail=200 load; kubectl -n shop describe pods
+        kubectl -n shop logs --prefix --tail=200 --all-containers --ignore-errors \
+          -l app.kubernetes.io/name=greeter
     """
     done = attempt("sh", "-c", script)
     return write(f"{name}.txt", done.stdout + done.stderr)
