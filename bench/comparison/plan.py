@@ -19,6 +19,7 @@ from bench.comparison.secured import Secured
 from bench.comparison.throughput import Throughput
 from bench.comparison.watching import Watching
 from bench.load.dialects import Keys
+from bench.operations.mirror import Mirroring
 from bench.report.targets import GO_RATIOS, GRPC_WATCH, LIMITED_RATIOS, SINGLE_RATIOS, ZONE_RATIOS
 
 CONNECTIONS = (1, 16, 64, 256)
@@ -63,6 +64,7 @@ def full_plan() -> Sequence[Step]:
         *_other_loads(),
         *_followers(),
         Neighbours(),
+        Mirroring(),
         *(Secured(load, BASE) for load in ("put", "get")),
         Watching("watch", keys=1000, puts_per_s=1000),
         Watching("fanout", keys=1, puts_per_s=10),

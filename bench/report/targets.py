@@ -23,6 +23,11 @@ WATCH = "put to event"
 GRPC_WATCH = "put to event over gRPC"
 WATCH_AT = "1,000 watchers, 1,000 keys, 1,000 puts/s"
 
+MIRROR = "kvorum mirror"
+MIRROR_DELAY = "1,000 keys and a schema, put to file"
+MIRROR_MEMORY = "1,000 keys and a schema, resident memory"
+MIRROR_IDLE = "1,000 keys and a schema, CPU time in 10 idle seconds"
+
 PLAIN = "kvorum, plain"
 SECURED_AT = "64 connections, TLS and users"
 
@@ -231,6 +236,9 @@ TARGETS = (
     *_pauses(),
     Target("1,000 watchers, 1,000 puts/s: put to event, p99", WATCH, WATCH_AT, "p99 ms", 50),
     Target("the same over gRPC", GRPC_WATCH, WATCH_AT, "p99 ms", 1.0, ETCD),
+    Target(f"{MIRROR}, {MIRROR_DELAY}", MIRROR, MIRROR_DELAY, "s", 0.5),
+    Target(f"{MIRROR}, {MIRROR_MEMORY}", MIRROR, MIRROR_MEMORY, "MiB", 50),
+    Target(f"{MIRROR}, {MIRROR_IDLE}", MIRROR, MIRROR_IDLE, "ms", 10),  # one clock tick
 )
 
 
