@@ -4,6 +4,7 @@ Nothing runs except the cluster and the programs that the page starts. The clust
 that the README allows, three of five nodes, on free ports.
 """
 
+import json
 import os
 import re
 import shlex
@@ -46,8 +47,7 @@ class Reader:
         }
         self.job: subprocess.Popen[bytes] | None = None
 
-    def follow(self, page: Path) -> None:
-        text = page.read_text(encoding="utf-8")
+    def follow(self, text: str) -> None:
         for number in (1, 2, 3):
             address = self._cluster[number].environ["REST_ADDRESS"]
             text = text.replace(f"localhost:808{number}", address)
@@ -91,14 +91,14 @@ class Reader:
 
     def _start_job(self, command: str) -> str:
         """Start the application, and return what it has printed when the cluster knows of it."""
-        output = Path("job.out")
+        output, is_quiet = Path("job.out"), command.startswith("kvorum mirror ")
         with output.open("wb") as file:
             job = self.job = subprocess.Popen(shlex.split(command), env=self._environ, stdout=file)
 
         def has_started() -> bool:
             assert job.poll() is None, f"{command} has exited"
             verdicts = self._cluster[1].request("GET", "/verdicts").json()["verdicts"]
-            return bool(verdicts) and output.read_text().endswith("\n")
+            return bool(verdicts) and (is_quiet or output.read_text().endswith("\n"))
 
         eventually(f"{command} has started", has_started, within_s=COMMAND_S)
         return output.read_text()
@@ -134,7 +134,15 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
             reader.stop_job()
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/getting-started/tutorial.md"])
-def test_a_reader_can_follow_the_page(page: str, reader: Reader) -> None:
-    reader.follow(ROOT / page)
+def test_a_reader_can_follow_the_readme(reader: Reader) -> None:
+    """The opening's example runs last, because it needs the quick start's cluster and key."""
+    opening, _, rest = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Quick start")
+    Path("examples").symlink_to(ROOT / "examples")
+    reader.follow(rest)
+    reader.follow(opening)
+    assert json.loads(Path("shop.json").read_bytes()) == {"rate": 50}
+
+
+def test_a_reader_can_follow_the_tutorial(reader: Reader) -> None:
+    reader.follow((ROOT / "docs/getting-started/tutorial.md").read_text(encoding="utf-8"))
     assert reader.job is None, "the page leaves a program running"

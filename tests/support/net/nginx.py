@@ -37,6 +37,17 @@ def _site(node_address: str, port: int, directory: Path) -> str:
     return site
 
 
+def nginx_program() -> str:
+    program = shutil.which("nginx", path=os.pathsep.join([os.environ["PATH"], *SYSTEM_DIRECTORIES]))
+    assert program, "nginx is missing; run: make programs"
+    return program
+
+
+def temporary_paths() -> str:
+    """Return the directives that keep nginx's temporary files below its prefix."""
+    return "".join(f"{name}_temp_path {name};\n" for name in _TEMPORARY_FILES)
+
+
 def _is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex((LOCAL, port)) == 0
@@ -53,13 +64,10 @@ def nginx(node_address: str, directory: Path) -> Iterator[str]:
 @contextmanager
 def running_nginx(site: str, port: int, directory: Path) -> Iterator[None]:
     """Run nginx for the duration of the block. ``site`` configures it to listen on ``port``."""
-    program = shutil.which("nginx", path=os.pathsep.join([os.environ["PATH"], *SYSTEM_DIRECTORIES]))
-    assert program, "nginx is missing; run: make programs"
-    file = directory / "nginx.conf"
-    temporary = "".join(f"{name}_temp_path {name};\n" for name in _TEMPORARY_FILES)
+    program, file = nginx_program(), directory / "nginx.conf"
     file.write_text(
         "daemon off; master_process off; pid nginx.pid; error_log stderr; events {}\n"
-        f"http {{\naccess_log off;\n{temporary}{site}}}\n"
+        f"http {{\naccess_log off;\n{temporary_paths()}{site}}}\n"
     )
     with subprocess.Popen([program, "-e", "stderr", "-p", directory, "-c", file]) as process:
         try:
