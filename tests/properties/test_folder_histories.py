@@ -1,7 +1,8 @@
 """Folder histories and retained histories on random logs, against the simulator's model.
 
-Each log starts at format level 11 and is upgraded. One replica applies it in the smallest steps,
-and another is replaced by its own snapshot now and then. In the end, it is backed up and restored.
+Each log starts at format level 11 and is upgraded twice. One replica applies it in the smallest
+steps, and another is replaced by its own snapshot now and then. In the end, it is backed up and
+restored.
 """
 
 from random import Random
@@ -27,7 +28,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL, encode_level
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL, FAIR_SHARING_LEVEL, TEAMS_LEVEL, encode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import KeyRange, Label, prefix_range, single_key
@@ -50,7 +51,10 @@ NO_LIMIT = 1 << 62
 class RandomLog:
     def __init__(self, random: Random) -> None:
         self.random = random
-        self.thresholds = Thresholds(folder_histories_max=random.choice((2, 4, 256)))
+        self.thresholds = Thresholds(
+            folder_histories_max=random.choice((2, 4, 8, 256)),
+            empty_folders_kept=random.choice((0, 1, 2)),
+        )
         self.machine = StateMachine()
         self.machine.use_thresholds(self.thresholds)
         self.entries: list[Entry] = []
@@ -115,6 +119,9 @@ class RandomLog:
             return Txn(request_id, (), tuple(PutOp(name, value) for name in names))
         if kind == 2:
             return Delete(request_id, self._key())
+        if kind == 3:  # These folders are often empty.
+            key = b"pr-%d/k" % random.randrange(12)
+            return Put(request_id, key, value, ttl_ms=random.choice((100, 1500)))
         return Put(request_id, self._key(), value, ttl_ms=random.choice((*[0] * 9, 1500)))
 
     def _key(self) -> bytes:
@@ -127,10 +134,11 @@ def test_histories_agree_with_the_model_across_snapshots_and_restores(seed: int)
     log = RandomLog(random)
     log.upgrade(CHANGESETS_LEVEL)
     upgrade_at, backup_at = random.choice((0, 15)), random.randrange(20, 80)
+    upgrades = {upgrade_at: TEAMS_LEVEL, upgrade_at + random.choice((0, 30)): FAIR_SHARING_LEVEL}
     hashes, feed, base, fed = {}, b"", StateMachine(), 0
     for number in range(ENTRIES):
-        if number == upgrade_at:
-            log.upgrade(TEAMS_LEVEL)
+        if number in upgrades:
+            log.upgrade(upgrades[number])
         log.write()
         machine = log.machine
         hashes[machine.applied_index] = machine.state_hash

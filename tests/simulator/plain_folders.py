@@ -5,7 +5,7 @@ The rows are derived from the reference store, which keeps every revision.
 
 import re
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from operator import itemgetter
 
 from tests.simulator.plain_retention import Revision
@@ -34,22 +34,40 @@ class PlainFolders:
     def start_of(self, folder: bytes) -> int | None:
         return None if folder in _WITHOUT_HISTORY else self.starts.get(folder, self.default_start)
 
-    def see(self, until: int) -> None:
-        """Note the writes up to a revision. Each gives its folder a history, if one is free."""
+    def see(self, until: int, keys: Collection[bytes], empty_max: int | None) -> None:
+        """Note the writes up to a revision, and then give their folders a history if possible.
+
+        While over ``empty_max`` former histories belong to folders without ``keys``, the one that
+        was written longest ago gives way. None means that none does.
+        """
+        new: dict[bytes, list[tuple[int, int]]] = {}
         for number in range(self._seen + 1, until + 1):
-            revision, default_start = self._revisions[number - 1], self.default_start
+            revision = self._revisions[number - 1]
             sizes: dict[bytes, int] = {}
             for key, size in revision.sizes_bytes.items():
                 sizes[folder_of(key)] = sizes.get(folder_of(key), revision.message_bytes) + size
             for folder, size in sizes.items():
-                if folder in _WITHOUT_HISTORY:
-                    continue
-                if folder not in self.starts and len(self.starts) == self._count_max:
-                    self.default_start = number
-                else:
-                    self.starts.setdefault(folder, default_start)
-                    self._changes.setdefault(folder, []).append((number, size))
+                if folder not in _WITHOUT_HISTORY:
+                    changes = self._changes if folder in self.starts else new
+                    changes.setdefault(folder, []).append((number, size))
         self._seen = until
+        if new:
+            self._place(new, self.starts.keys() - map(folder_of, keys), empty_max)
+
+    def _place(
+        self, new: dict[bytes, list[tuple[int, int]]], empty: set[bytes], empty_max: int | None
+    ) -> None:
+        start = self.default_start
+        for folder, changes in new.items():
+            is_full = len(self.starts) == self._count_max
+            if is_full and empty_max is not None and len(empty) > empty_max:
+                written, oldest = min((self._changes[each][-1][0], each) for each in empty)
+                empty.remove(oldest)
+                self._cut(oldest, written)
+            if len(self.starts) < self._count_max:
+                self.starts[folder], self._changes[folder] = start, changes
+            else:
+                self.default_start = max(self.default_start, changes[-1][0])
 
     def compact(self, until: int, share_bytes: int) -> None:
         """Apply the share to each folder that loses a change from the shared history."""

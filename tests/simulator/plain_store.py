@@ -104,6 +104,7 @@ class PlainStore:
         """The records that each revision overwrote or deleted."""
         self.retention = PlainRetention()
         self.folders: PlainFolders | None = None  # from format level 12 on
+        self._empty_folders_max: int | None = None
         self.leases: dict[str, _Lease] = {}
         self.last_leases: dict[str, _Lease] = {}
         """The last state of every lease that a key has had."""
@@ -182,6 +183,10 @@ class PlainStore:
             count_max = self._thresholds.folder_histories_max
             self.folders = PlainFolders(self._revisions, self.compacted, count_max)
 
+    def reuse_places(self) -> None:
+        """From now on, the histories of empty folders give way to those of new ones."""
+        self._empty_folders_max = self._thresholds.empty_folders_kept
+
     def add_message(self, message: str) -> None:
         """Charge the histories for the message of the newest revision."""
         if message and self.folders is not None:
@@ -218,7 +223,7 @@ class PlainStore:
         """Let the folders keep what was just compacted, judged by the writes up to ``newest``."""
         if self.folders is not None:
             bytes_max = 1 << 62 if self._stamp == UNSTAMPED else self._stamp.history_bytes_max
-            self.folders.see(newest)
+            self.folders.see(newest, self._keys, self._empty_folders_max)
             self.folders.compact(self.compacted, bytes_max // 16)
 
     def _compact(self, command: Compact) -> None:
@@ -230,7 +235,7 @@ class PlainStore:
             self.compacted = max(self.compacted, until)
             self._keep_in_folders(self._begun_at)
             return
-        folders.see(self._begun_at)
+        folders.see(self._begun_at, self._keys, self._empty_folders_max)
         oldest = min(self.compacted, folders.default_start, *folders.starts.values())
         _require(revision >= oldest, Status.COMPACTED)
         self.compacted = max(self.compacted, until)

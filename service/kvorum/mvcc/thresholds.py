@@ -23,6 +23,8 @@ class Thresholds(Struct, frozen=True, kw_only=True):
     """The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
     folder_histories_max: int = 256
     """The most folders that have a history of their own."""
+    empty_folders_kept: int = 64
+    """The most recently emptied folders, whose histories never give way to a new folder's."""
 
     # These decide only how the work is done.
     step_keys: int = 1024

@@ -21,6 +21,7 @@ from kvorum.mvcc.commands import (
     Command,
     CompactShared,
     CompareAndSet,
+    Delete,
     DeleteUser,
     ForgetKey,
     GrantPermission,
@@ -71,7 +72,7 @@ TEXTS = (
 
 
 def record(directory: Path) -> None:
-    logs = [_log(Random(seed)) for seed in range(LOGS)]
+    logs = [*(_log(Random(seed)) for seed in range(LOGS)), _log_of_empty_folders()]
     recorded = [
         {"level": NEWEST_LEVEL, "entries": log, "hashes": hashes_of(NEWEST_LEVEL, log)}
         for log in logs
@@ -90,6 +91,18 @@ def _log(random: Random) -> list[str]:
         commands = [encode_command(_command(random, each)) for each in ids]
         checked_index = random.choice((None, number))
         log.append(encode_batch(commands, stamp, checked_index).hex())
+    return log
+
+
+def _log_of_empty_folders() -> list[str]:
+    """Empty more folders than have a place for a history, some before and some after compaction."""
+    log = []
+    for number in range(ENTRIES):
+        keys = [b"pr-%d/k" % (5 * number + each) for each in range(5)]
+        writes = [Put(f"put-{key!r}", key, b"1") for key in keys]
+        writes += [Delete(f"delete-{key!r}", key) for key in keys[1:]]
+        stamp = Stamp(number, 40, 1000, 480, 3, 1 << 20, 0, unix_ms=1_800_000_000_000 + number)
+        log.append(encode_batch([encode_command(write) for write in writes], stamp).hex())
     return log
 
 

@@ -1,12 +1,13 @@
 """Mutants of times, authors and retained histories, each with the check that must detect it."""
 
-from kvorum.mvcc.history import retention_table
+from kvorum.mvcc.history import folder_places, retention_table
 from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.folder_histories import FolderHistories
 from kvorum.mvcc.history.folder_history_table import FOLDER_HISTORIES
 from kvorum.mvcc.history.history_sources import PrefixSource
 from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.history.retention import Retention
+from kvorum.mvcc.history.rows import RowQueue
 from kvorum.mvcc.keys.store_table import STORE
 from kvorum.mvcc.state_machine import StateMachine
 from tests.faults.mutants.mutant import Edit, Mutant
@@ -30,10 +31,10 @@ RETENTION_VERDICTS = (
             "half-a-revision-retained",
             "the budget drops single changes instead of whole revisions",
             Edit(
-                PrefixHistory,
-                "_whole_revisions",
-                "self.until(self._rows[count - 1].revision)",
-                "Discards(count, 0, self._rows[count - 1])",
+                RowQueue,
+                "oldest_revisions",
+                "rows[count].revision == last.revision",
+                "False",
             ),
         ),
         "the history of|the table of|list of tables|not in order|same state",
@@ -71,9 +72,17 @@ RETENTION_VERDICTS = (
         _mutant(
             "busy-folder-keeps-stale-rows",
             "a folder that skips changes keeps its start, which leaves a hole in its history",
-            Edit(FolderHistories, "_move_start", "history.move_start(start)", "0"),
+            Edit(FolderHistories, "_move_start", "history.move_start(start)", "pass"),
         ),
         "the folders after|the history of|the state of",
+    ),
+    (
+        _mutant(
+            "newest-empty-folder-gives-way",
+            "a new folder takes the history of the one that was emptied last, and so its undo",
+            Edit(folder_places, "spare_places", "sorted(empty, reverse=True)", "sorted(empty)"),
+        ),
+        "the folders after",
     ),
     (
         _mutant(

@@ -24,7 +24,9 @@ from tests.simulator.workloads.reverts import RevertedChanges
 from tests.simulator.workloads.values import Values
 
 SECONDS = 12.0
-SMALL = Thresholds(delete_keys_max=4, step_keys=2, puts_min=2)
+SMALL = Thresholds(
+    delete_keys_max=4, folder_histories_max=10, empty_folders_kept=2, step_keys=2, puts_min=2
+)
 NODE = replace(NODE_OPTIONS, thresholds=SMALL, long_slice_s=0.0, range_slice_keys=3)
 CLUSTER = ClusterOptions(
     node=NODE, spares=1, clients=ClientOptions(clients=1, coordinators=0), apply_step_s=0.004

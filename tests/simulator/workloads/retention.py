@@ -58,7 +58,7 @@ from tests.simulator.workloads.base import Workload
 _OWN = (b"r/a/", b"r/b/")
 # Some overlap each other, and some have the keys of other workloads and of the user.
 _PREFIXES = (*_OWN, *_OWN, b"r/", b"r/a/1", b"b/", b"k", b"t/", b"visited/")
-_CHECKED = tuple(map(prefix_range, (*_OWN, b"r/", b"quiet/", b"q")))
+_CHECKED = tuple(map(prefix_range, (*_OWN, b"r/", b"quiet/", b"q", b"pr-1/")))
 _NAMES = 12
 
 
@@ -68,6 +68,7 @@ class Retention(Workload):
         self._revision = 1
         self.add_client(self._declare, self._declare, self._declare, self._discard, pause_s=0.7)
         self.add_client(self._put, self._put, self._put, self._write_many, pause_s=0.15)
+        self.add_client(self._preview, pause_s=0.4)
         self.add_client(self._list_changes, self._list_keys, self._list_versions, pause_s=0.2)
 
     def check(self, oracle: Oracle) -> None:
@@ -119,6 +120,12 @@ class Retention(Workload):
     async def _put(self) -> None:
         key, value, ttl_ms = self._key(), self._value(), self.random.choice((0, 0, 0, 1000))
         self._note(await self.write(lambda kv, id_: kv.put(id_, key, value, ttl_ms=ttl_ms)))
+
+    async def _preview(self) -> None:
+        """Create a folder and empty it again, so that others can take the place of its history."""
+        key = b"pr-%d/k" % self.random.randrange(_NAMES)
+        await self.write(lambda kv, id_: kv.put(id_, key, b"1"))
+        await self.write(lambda kv, id_: kv.delete(id_, key))
 
     async def _write_many(self) -> None:
         keys = prefix_range(self.random.choice(_OWN))

@@ -26,6 +26,7 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         step_keys=draw(THRESHOLDS.step_keys, 2, 3, 7),
         puts_min=draw(THRESHOLDS.puts_min, 2, 3),
     )
+    thresholds = replace(thresholds, empty_folders_kept=thresholds.folder_histories_max // 4)
     node = options.node
     node = replace(
         node,

@@ -1,6 +1,6 @@
 """Reading the shared history in short chunks, each with its size by folder."""
 
-from collections.abc import Container, Generator, Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from itertools import islice
 from operator import attrgetter
 from typing import Final
@@ -12,6 +12,7 @@ from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import Event
 
 _key_of: Final = attrgetter("key")
+_record_of: Final = attrgetter("record")
 
 
 class Chunk:
@@ -23,7 +24,16 @@ class Chunk:
     the order in which they are first changed. A revision's message counts in each of its folders.
     """
 
-    __slots__ = ("_attributions", "_entries", "_totals", "after", "sizes", "until")
+    __slots__ = (
+        "_attributions",
+        "_entries",
+        "_last_revisions",
+        "_totals",
+        "_unsearched",
+        "after",
+        "sizes",
+        "until",
+    )
 
     def __init__(
         self, after: int, entries: list[Entry], totals: list[int], attributions: Attributions
@@ -33,6 +43,8 @@ class Chunk:
         self.sizes: dict[bytes, int] = {}
         self._entries = entries
         self._totals = totals
+        self._last_revisions: dict[bytes, int] = {}
+        self._unsearched = len(entries)
         self._attributions = attributions
 
     def revisions(self) -> Iterator[tuple[int, list[Event]]]:
@@ -45,16 +57,22 @@ class Chunk:
             return self.sizes
         return {} if revision >= self.until else self.measure(revision - self.after)
 
-    def last_revision_in(self, folders: Container[bytes]) -> int:
-        """Return the last revision that changes any of some of this chunk's folders."""
-        if len(self.sizes) > 1:
-            for position in range(len(self._entries) - 1, 0, -1):
-                entry = self._entries[position]
-                for event in [entry] if isinstance(entry, Event) else entry:
-                    if folder_of(event.key) in folders:
-                        return self.after + 1 + position
-            return self.after + 1
-        return self.until
+    def may_delete(self) -> bool:
+        """Return False only if no revision deletes a key."""
+        entries = self._entries
+        return list in map(type, entries) or not all(map(_record_of, entries))
+
+    def last_revision_of(self, folder: bytes) -> int:
+        """Return the last revision that changes one of this chunk's folders."""
+        if len(self.sizes) == 1 or len(self._entries) == 1:
+            return self.until
+        found = self._last_revisions
+        while folder not in found:  # Search backwards, from where the last search has ended.
+            self._unsearched -= 1
+            entry, revision = self._entries[self._unsearched], self.after + 1 + self._unsearched
+            for event in [entry] if isinstance(entry, Event) else entry:
+                found.setdefault(folder_of(event.key), revision)
+        return found[folder]
 
     def measure(self, first: int) -> dict[bytes, int]:
         """Return the sizes by folder from the revision at position ``first`` on."""

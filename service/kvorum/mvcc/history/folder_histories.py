@@ -1,19 +1,18 @@
 """The history that each folder keeps beyond the shared one (format level 12).
 
 A change is kept while it is among the newest bytes of its own folder's changes, so the traffic of
-other folders cannot push it out. A folder's history has two chunks, which meet at the compacted
-revision::
+other folders cannot push it out. A folder's own history ends where the shared one starts::
 
-    start          compacted revision                 revision
+    start               compacted revision                revision
       |-- the folder's history --|-- the shared history --|
 
-Rows are copied into the history only when the shared history is about to drop them, and only if the
-folder's later changes do not fill its share already. A busy folder therefore copies nothing. To
-decide that, each history counts the bytes that its folder has in the shared history.
+Rows are copied only when the shared history is about to drop them, and only if the folder's later
+changes do not fill its share already. A busy folder therefore copies nothing. To decide that, each
+history counts the bytes that its folder has in the shared history.
 
-A folder gets a history with its first write, if one is free, and returns it when it has no changes
-left. ``default_start`` is the start of all folders without a history: none of them has changed
-since. A write that finds no free history raises it.
+A folder gets a history with its first write, if there is a place (:mod:`.folder_places`), and loses
+it when it has no changes left. ``default_start`` is the start of all folders without a history:
+none of them has changed since. It rises when a write finds no place, or a folder loses its own.
 
 Each revision is measured by folder twice: when it is written, and before it is compacted. While
 only one folder is written, both take constant time for a whole entry, apart from one comparison of
@@ -23,7 +22,6 @@ histories may reach beyond the compacted revision, where they agree with the sha
 
 from collections import deque
 from collections.abc import Iterable, Iterator
-from itertools import filterfalse
 from typing import Final
 
 from kvorum.mvcc.commands import UNSTAMPED, Stamp
@@ -33,14 +31,14 @@ from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.event_history import EVENT_BYTES, EventHistory
 from kvorum.mvcc.history.folder_chunks import Chunk, chunks_of, sole_folder
 from kvorum.mvcc.history.folder_history import FolderHistory
+from kvorum.mvcc.history.folder_places import WITHOUT_HISTORY, NewFolders, spare_places
 from kvorum.mvcc.history.prefix_history import Discards, Sweeper, is_within, start_digest
+from kvorum.mvcc.history.size_ranking import SizeRanking
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import KeyRange, Start, StartReason, prefix_range, single_key
 
 SHARES: Final = 16
 """A folder's share is the size limit of the shared history, divided by this."""
-WITHOUT_HISTORY: Final = frozenset((b"_elections/", b"_locks/", b"_mirrors/"))
-"""Mirrors store copies of other keys, which erasing those keys would miss. Locks need no undo."""
 
 _NEVER: Final = 1 << 61
 """A size or time that is never reached. Compiled code handles larger integers more slowly."""
@@ -61,16 +59,21 @@ class FolderHistories:
     """The histories of the folders that have a history of their own.
 
     ``default_start`` is None until :meth:`begin`. ``size_bytes`` is the size of all histories.
+    ``reuses_places`` follows from the format level: whether empty folders give up their places.
     """
 
     __slots__ = (
         "_bytes_max",
         "_counted",
+        "_last_writes",
         "_oldest_ms",
+        "_ranking",
+        "_resized",
         "_spans",
         "_sweeper",
         "by_folder",
         "default_start",
+        "reuses_places",
         "size_bytes",
     )
 
@@ -80,6 +83,11 @@ class FolderHistories:
         self.default_start = default_start
         self.by_folder = {history.folder: history for history in histories}
         self.size_bytes = sum([history.size_bytes for history in self.by_folder.values()])
+        self.reuses_places = False
+        # For each empty folder, this is its last revision, once the shared history is counted.
+        self._last_writes = {each.folder: each.newest_revision for each in self.by_folder.values()}
+        self._ranking = SizeRanking()
+        self._resized = set(self.by_folder.values())  # Their sizes in the ranking are outdated.
         self._sweeper = Sweeper()
         self._counted = 0  # The histories' shared_bytes include the revisions up to this one.
         self._spans: deque[_Span] = deque()
@@ -241,7 +249,7 @@ class FolderHistories:
         if history is None:
             return False
         history.shared_bytes += shared.size_after(after)
-        self._counted = store.revision
+        self._counted = self._last_writes[history.folder] = store.revision
         if spans and spans[-1].until == after and spans[-1].history is history:
             spans[-1].until = store.revision
         else:
@@ -258,31 +266,57 @@ class FolderHistories:
 
         After a snapshot is loaded, this goes through the whole shared history once.
         """
+        assert self.default_start is not None, "the histories have begun"
         after = max(self._counted, store.compacted_revision)
+        new: NewFolders | None = None
         for chunk in chunks_of(store, attributions, after, until):
             if chunk is None:
                 yield
                 continue
-            if not chunk.sizes.keys() <= self.by_folder.keys():
-                self._give_out_histories(chunk, store, attributions)
-            for history, size_bytes in self._histories_in(chunk):
+            found = self._histories_in(chunk)
+            for history, size_bytes in found:
                 history.shared_bytes += size_bytes
+            if found and chunk.may_delete():  # The last write of an empty folder is a deletion.
+                for history, _ in found:
+                    self._last_writes[history.folder] = chunk.last_revision_of(history.folder)
+            if len(found) < len(chunk.sizes):
+                count_max = store.thresholds.folder_histories_max
+                new = new or NewFolders(self.default_start.revision, count_max)
+                new.add(chunk, self.by_folder)
         self._counted = until
+        if new is not None and new.sizes:
+            self._give_out_places(new, store, attributions)
 
-    def _give_out_histories(self, chunk: Chunk, store: Store, attributions: Attributions) -> None:
-        default_start, histories = self.default_start, self.by_folder
-        assert default_start is not None, "the histories have begun"
-        folders = chunk.sizes_after(default_start.revision)
-        rejected = set(filterfalse(histories.__contains__, folders)) - WITHOUT_HISTORY
-        for folder in folders:
-            if len(histories) >= store.thresholds.folder_histories_max:
-                break
-            if folder in rejected:
-                rejected.remove(folder)
-                histories[folder] = FolderHistory(folder, default_start)
+    def _give_out_places(self, new: NewFolders, store: Store, attributions: Attributions) -> None:
+        start, count_max = self.default_start, store.thresholds.folder_histories_max
+        assert start is not None, "the histories have begun"
+        spare: list[tuple[int, bytes]] = []
+        if self.reuses_places and len(self.by_folder) + len(new.sizes) > count_max:
+            spare = spare_places(self._last_writes, store)
+        rejected = new.surplus_revision  # the last revision of a folder that gets no place
+        for folder, size_bytes in new.sizes.items():
+            if spare and len(self.by_folder) >= count_max:
+                revision, empty = spare.pop()
+                self._evict(self.by_folder[empty], revision, store, attributions)
+            if len(self.by_folder) < count_max:
+                history = self.by_folder[folder] = FolderHistory(folder, start)
+                history.shared_bytes = size_bytes
+                self._last_writes[folder] = new.revisions[folder]
+            else:
+                rejected = max(rejected, new.revisions[folder])
         if rejected:
-            revision = chunk.last_revision_in(rejected)
-            self.default_start = _start_at(revision, store, attributions, StartReason.BUDGET)
+            self._raise_default_start(_start_at(rejected, store, attributions, StartReason.BUDGET))
+
+    def _evict(
+        self, history: FolderHistory, revision: int, store: Store, attributions: Attributions
+    ) -> None:
+        """Discard the history of a folder whose last write is ``revision``, and free its place."""
+        if revision > store.compacted_revision:
+            self._move_start(history, _start_at(revision, store, attributions, StartReason.BUDGET))
+        else:  # Only its own rows still have the time of that revision.
+            self._shorten(history, 0)
+        history.shared_bytes = 0
+        self._release_if_unused(history)
 
     def _histories_in(self, chunk: Chunk) -> list[tuple[FolderHistory, int]]:
         """Return each history that a chunk has changes for, with the size of those changes."""
@@ -338,14 +372,14 @@ class FolderHistories:
                 if history.shared_bytes + last_bytes <= share_bytes:
                     receivers[history.folder] = history
                 else:
-                    last = chunk.last_revision_in({history.folder})
+                    last = chunk.last_revision_of(history.folder)
                     start = _start_at(last, store, attributions, StartReason.BUDGET)
                     self._move_start(history, start)
             if receivers or attributions.labels.has_any(chunk.after, chunk.until):
                 yield from self._copy_rows(chunk, receivers, store, attributions)
             for history in receivers.values():
-                discards = history.beyond_budget(share_bytes - history.shared_bytes)
-                self._drop(history, discards, StartReason.BUDGET)
+                self._resized.add(history)
+                self._shorten(history, share_bytes - history.shared_bytes)
             if self._sweeper.has_work:
                 self._sweeper.sweep(store.thresholds.step_keys)
         for folder in sorted(emptied):
@@ -394,6 +428,7 @@ class FolderHistories:
         if bytes_max < self._bytes_max:
             for history in self.in_order():
                 self._shorten(history, bytes_max // SHARES)
+                self._release_if_unused(history)
         self._bytes_max = bytes_max
         if self.size_bytes > bytes_max:
             self._enforce_total(bytes_max)
@@ -408,45 +443,50 @@ class FolderHistories:
 
     def _enforce_total(self, bytes_max: int) -> None:
         """Cut histories to their fair size, the largest first, until all fit ``bytes_max``."""
-        sizes = sorted([(history.size_bytes, folder) for folder, history in self.by_folder.items()])
-        fair_bytes = fair_size([size_bytes for size_bytes, _ in sizes], bytes_max)
+        ranking = self._ranking
+        for history in self._resized:
+            ranking.update(history.folder, history.size_bytes)
+        self._resized.clear()
+        fair_bytes = ranking.fair_size(self.size_bytes - bytes_max)
         while self.size_bytes > bytes_max:
-            self._shorten(self.by_folder[sizes.pop()[1]], fair_bytes)
+            largest = self.by_folder[ranking.pop_largest()]
+            self._shorten(largest, fair_bytes)
+            self._release_if_unused(largest)
 
     def _shorten(self, history: FolderHistory, bytes_max: int) -> None:
-        self._drop(history, history.beyond_budget(bytes_max), StartReason.BUDGET)
-        self._release_if_unused(history)
+        size_bytes = history.size_bytes
+        if size_bytes > bytes_max:
+            history.shorten(bytes_max)
+            self._note_cut(history, size_bytes)
 
     def _drop(self, history: FolderHistory, discards: Discards, reason: StartReason) -> None:
         if discards.changes:
-            self.size_bytes -= discards.size_bytes
+            size_bytes = history.size_bytes
             history.drop(discards, reason)
-            self._sweeper.note(history)
+            self._note_cut(history, size_bytes)
 
     def _move_start(self, history: FolderHistory, start: Start) -> None:
-        if dropped_bytes := history.move_start(start):
-            self.size_bytes -= dropped_bytes
-            self._sweeper.note(history)
+        size_bytes = history.size_bytes
+        history.move_start(start)
+        if size_bytes:
+            self._note_cut(history, size_bytes)
+
+    def _note_cut(self, history: FolderHistory, former_bytes: int) -> None:
+        self.size_bytes -= former_bytes - history.size_bytes
+        self._resized.add(history)
+        self._sweeper.note(history)
 
     def _release_if_unused(self, history: FolderHistory) -> None:
         if not (history.shared_bytes or history.size_bytes):
             del self.by_folder[history.folder]
+            self._last_writes.pop(history.folder, None)
+            self._resized.discard(history)
+            self._ranking.update(history.folder, 0)
             self._raise_default_start(history.start)
 
     def _raise_default_start(self, start: Start) -> None:
         if self.default_start is not None and start.revision > self.default_start.revision:
             self.default_start = start
-
-
-def fair_size(sizes_bytes: list[int], bytes_max: int) -> int:
-    """Return the largest size to which histories can be cut so that together they fit a limit."""
-    left_bytes, count = bytes_max, len(sizes_bytes)
-    for size_bytes in sorted(sizes_bytes):
-        if size_bytes * count > left_bytes:
-            return left_bytes // count
-        left_bytes -= size_bytes
-        count -= 1
-    return bytes_max
 
 
 def _bytes_max_of(stamp: Stamp) -> int:

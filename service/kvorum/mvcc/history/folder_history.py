@@ -37,11 +37,12 @@ class StartedView(Struct, frozen=True):
 class StartedChangesets:
     """The changesets that start in one history, each with the number of its outside writes."""
 
-    __slots__ = ("_changesets", "_total", "_writes")
+    __slots__ = ("_changesets", "_first", "_total", "_writes")
 
     def __init__(self) -> None:
         self._changesets = array("Q")  # sorted
         self._writes = array("Q")
+        self._first = 0  # The earlier items are dropped.
         self._total = 0
 
     @property
@@ -50,11 +51,11 @@ class StartedChangesets:
 
     @property
     def newest(self) -> int:
-        return self._changesets[-1] if self._changesets else 0
+        return self._changesets[-1] if self._first < len(self._changesets) else 0
 
     def outside_writes_of(self, changeset: int) -> int | None:
         """Return the number of a changeset's writes in other folders, or None if it is not here."""
-        position = bisect_left(self._changesets, changeset)
+        position = bisect_left(self._changesets, changeset, self._first)
         is_found = position < len(self._changesets) and self._changesets[position] == changeset
         return self._writes[position] if is_found else None
 
@@ -71,13 +72,18 @@ class StartedChangesets:
 
     def drop(self, oldest: int) -> None:
         """Discard the changesets up to ``oldest``, whose start has left the history."""
-        if count := bisect_right(self._changesets, oldest):
-            self._total -= started_total(self._changesets[:count], self._writes[:count])
-            del self._changesets[:count]
-            del self._writes[:count]
+        first = self._first
+        end = self._first = bisect_right(self._changesets, oldest, first)
+        for position in range(first, end):
+            self._total -= _started_digest(self._changesets[position], self._writes[position])
+        if 8 * end > len(self._changesets):  # This moves the rest, so it must be rare.
+            del self._changesets[:end]
+            del self._writes[:end]
+            self._first = 0
 
     def view(self) -> StartedView:
-        return StartedView(self._changesets[:], self._writes[:], self.digest)
+        first = self._first
+        return StartedView(self._changesets[first:], self._writes[first:], self.digest)
 
 
 def started_total(changesets: Iterable[int], writes: Iterable[int]) -> int:
@@ -109,11 +115,11 @@ class FolderHistory(PrefixHistory):
         # Only its first revision needs no label, and so may be yielded without having rows here.
         return sum(r != changeset or self.first_of(r) is not None for r in revisions)
 
-    def move_start(self, start: Start) -> int:
-        if not self.size_bytes:  # A busy folder gets here with every entry.
+    def move_start(self, start: Start) -> None:
+        if self.size_bytes:
+            super().move_start(start)
+        else:  # A busy folder gets here with every entry.
             self._set_head(self.declaration, start)
-            return 0
-        return super().move_start(start)
 
     def _cut(self, count: int, start: Start) -> None:
         self.started.drop(start.revision)

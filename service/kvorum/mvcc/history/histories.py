@@ -19,6 +19,7 @@ from kvorum.mvcc.commands import UNSTAMPED, Compact, CompactShared, PinChangeset
 from kvorum.mvcc.format_level import (
     ATTRIBUTION_LEVEL,
     CHANGESETS_LEVEL,
+    FAIR_SHARING_LEVEL,
     TEAMS_LEVEL,
 )
 from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
@@ -85,6 +86,7 @@ class Histories:
         """Follow the rules of a format level from the next entry on."""
         self._level = level
         self._ended_leases.is_recording = level >= TEAMS_LEVEL
+        self._folders.reuses_places = level >= FAIR_SHARING_LEVEL
         self.needs_begin = level >= TEAMS_LEVEL and self._folders.default_start is None
 
     def begin(self) -> None:

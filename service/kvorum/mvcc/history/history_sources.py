@@ -28,8 +28,9 @@ from kvorum.mvcc.history.attribution import Attributions
 from kvorum.mvcc.history.changesets import UNLABELLED
 from kvorum.mvcc.history.folder_histories import FolderHistories
 from kvorum.mvcc.history.folder_history import FolderHistory
-from kvorum.mvcc.history.prefix_history import PrefixHistory, RetainedChange, is_within
+from kvorum.mvcc.history.prefix_history import PrefixHistory, is_within
 from kvorum.mvcc.history.retention import Retention
+from kvorum.mvcc.history.rows import RetainedChange
 from kvorum.mvcc.keys.store import STEPS_MAX, StoreReads, check_readable
 from kvorum.mvcc.types import (
     Attribution,

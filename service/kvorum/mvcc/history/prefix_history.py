@@ -14,10 +14,10 @@ however much it discards. :meth:`PrefixHistory.sweep` frees the memory later. Un
 rows stay in the index, where no read at or after the start can find them.
 """
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import deque
-from collections.abc import Callable, Iterator
-from itertools import chain, groupby
+from collections.abc import Iterator
+from itertools import groupby
 from operator import attrgetter
 from typing import Final
 from zlib import crc32
@@ -35,7 +35,7 @@ from kvorum.mvcc.history.changesets import (
     PartialView,
 )
 from kvorum.mvcc.history.event_history import event_bytes
-from kvorum.mvcc.ordered import OrderedKeys
+from kvorum.mvcc.history.rows import KeyIndex, RetainedChange, RowQueue
 from kvorum.mvcc.types import (
     Attribution,
     Event,
@@ -46,31 +46,13 @@ from kvorum.mvcc.types import (
     StartReason,
 )
 
-CHUNK_ROWS: Final = 256
+FREED_AT_ONCE: Final = 8
+"""Up to this many dropped rows are freed at once, which costs less than a later sweep."""
 
 _revision_of: Final = attrgetter("revision")
 _ordinal_of: Final = attrgetter("ordinal")
 _time_of: Final = attrgetter("time_ms")
-_size_before: Final = attrgetter("size_before")
-
-
-class RetainedChange(Struct, frozen=True, gc=False, order=True):
-    """A row of a history. Its first three fields are unique, and order the index.
-
-    ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
-    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A
-    history's first row of a revision is charged the ``message_bytes`` of that revision's message.
-    """
-
-    key: bytes
-    revision: int
-    ordinal: int = -1
-    previous: Record | None = None
-    time_ms: int = 0
-    attribution: Attribution | None = None
-    message_bytes: int = 0
-    size_before: int = 0
-    digest_before: int = 0
+_BUDGET: Final = StartReason.BUDGET  # Cached, because enum member lookup is slow.
 
 
 class Discards(Struct, frozen=True):
@@ -95,62 +77,14 @@ class PrefixHistoryView(Struct, frozen=True):
     partial: PartialView
 
 
-class _Rows:
-    """An indexable queue of rows, which is copied and shortened a chunk at a time."""
-
-    __slots__ = ("_chunks", "_gone", "_len")
-
-    def __init__(self) -> None:
-        self._chunks: list[list[RetainedChange]] = []  # Only the last one is ever modified.
-        self._gone = 0  # the rows that the first chunk has lost
-        self._len = 0
-
-    def __len__(self) -> int:
-        return self._len
-
-    def __getitem__(self, position: int) -> RetainedChange:
-        place = position + self._gone
-        if place < CHUNK_ROWS:  # The first chunk no longer has its lost rows.
-            return self._chunks[0][position]
-        return self._chunks[place // CHUNK_ROWS][place % CHUNK_ROWS]
-
-    def count_below(self, field: Callable[[RetainedChange], int], value: int) -> int:
-        """Count the rows whose ``field``, by which they are sorted, is below ``value``."""
-        if not self._len:
-            return 0
-        first = self._chunks[0]
-        if field(first[-1]) >= value:  # Limits drop few rows at a time, so this is the usual case.
-            return bisect_left(first, value, key=field)
-        return bisect_left(self, value, len(first), key=field)
-
-    def append(self, row: RetainedChange) -> None:
-        if (self._gone + self._len) % CHUNK_ROWS:
-            self._chunks[-1].append(row)
-        else:
-            self._chunks.append([row])
-        self._len += 1
-
-    def take_first(self, count: int) -> list[list[RetainedChange]]:
-        """Remove the first ``count`` rows, and return them in chunks."""
-        whole, gone = divmod(self._gone + count, CHUNK_ROWS)
-        taken = self._chunks[:whole]
-        del self._chunks[:whole]
-        cut = gone if whole else count
-        if cut:
-            taken.append(self._chunks[0][:cut])
-            self._chunks[0] = self._chunks[0][cut:]
-        self._gone = gone
-        self._len -= count
-        return taken
-
-    def view(self) -> Iterator[RetainedChange]:
-        """Iterate over the present rows. Later changes do not affect the iterator."""
-        return chain.from_iterable([*self._chunks[:-1], *map(list, self._chunks[-1:])])
-
-
 def _head_digest(declaration: RetentionDeclaration, start: Start) -> int:
     """Return the hash of a history's declaration and start."""
     return crc32(msgpack.encode((declaration, start)))
+
+
+def _start_after(row: RetainedChange, reason: StartReason) -> Start:
+    unix_ms = 0 if row.attribution is None else row.attribution.unix_ms
+    return Start(row.revision, row.time_ms, unix_ms, reason)
 
 
 def start_digest(start: Start) -> int:
@@ -175,24 +109,24 @@ class PrefixHistory:
         "_dropped",
         "_head_digest",
         "_index",
-        "_newest",
         "_rows",
         "_size",
         "declaration",
         "labels",
+        "newest_revision",
         "partial",
         "size_bytes",
         "start",
     )
 
     def __init__(self, declaration: RetentionDeclaration, start: Start) -> None:
-        self._rows = _Rows()
-        self._index: OrderedKeys[RetainedChange] = OrderedKeys()
+        self._rows = RowQueue()
+        self._index = KeyIndex()
         self._dropped: deque[list[RetainedChange]] = deque()
         self._size = 0  # running totals, including dropped rows
         self._digest = 0
         self.size_bytes = 0
-        self._newest = 0  # the revision of the last row that was added
+        self.newest_revision = 0  # the revision of the last row that was added
         self.labels = Labels()
         self.partial = PartialChangesets()
         self._set_head(declaration, start)
@@ -263,8 +197,9 @@ class PrefixHistory:
 
     def first_after(self, key: bytes, revision: int) -> RetainedChange | None:
         """Return the first change of ``key`` after a revision that is not before the start."""
-        row = self._index.ceiling(RetainedChange(key, revision + 1))
-        return row if row is not None and row.key == key else None
+        rows = self._index.rows_of(key)
+        position = bisect_right(rows, revision, key=_revision_of)
+        return rows[position] if position < len(rows) else None
 
     def first_of(self, revision: int) -> RetainedChange | None:
         """Return the first row of a revision, if it has any."""
@@ -273,22 +208,25 @@ class PrefixHistory:
 
     def next_of_key(self, row: RetainedChange) -> RetainedChange | None:
         """Return the change of the same key that follows ``row``."""
-        following = self._index.higher(row)
-        return following if following is not None and following.key == row.key else None
+        rows = self._index.rows_of(row.key)
+        position = bisect_right(rows, row)
+        return rows[position] if position < len(rows) else None
 
     def of_key(self, key: bytes, before: int | None = None) -> Iterator[RetainedChange]:
         """Iterate over the changes of ``key`` before a revision, or all of them, newest first."""
-        end = RetainedChange(key + b"\0", 0) if before is None else RetainedChange(key, before)
-        return self._index.between(RetainedChange(key, self.start.revision + 1), end, reverse=True)
+        rows = self._index.rows_of(key)
+        first = bisect_right(rows, self.start.revision, key=_revision_of)
+        end = len(rows) if before is None else bisect_left(rows, before, key=_revision_of)
+        return map(rows.__getitem__, reversed(range(first, end)))
 
     def firsts_after(
         self, keys: KeyRange, revision: int
     ) -> Iterator[tuple[bytes, RetainedChange | None]]:
         """Yield each key of a range that is in the index, with its :meth:`first_after`."""
-        row = self._index.ceiling(RetainedChange(keys.start, 0))
-        while row is not None and row.key in keys:
-            yield row.key, row if row.revision > revision else self.first_after(row.key, revision)
-            row = self._index.ceiling(RetainedChange(row.key + b"\0", 0))
+        key = self._index.key_from(keys.start)
+        while key is not None and key in keys:
+            yield key, self.first_after(key, revision)
+            key = self._index.key_from(key + b"\0")
 
     def back_from(self, revision: int, ordinal: int) -> Iterator[RetainedChange]:
         """Yield the rows of ``revision`` from position ``ordinal``, then those of earlier ones."""
@@ -324,21 +262,19 @@ class PrefixHistory:
         """Return the fewest oldest whole revisions without which the rest fit in ``bytes_max``."""
         if self.size_bytes <= bytes_max:
             return _NO_DISCARDS
-        return self._whole_revisions(self._rows.count_below(_size_before, self._size - bytes_max))
+        return self.until(self._rows.oldest_revisions(self._size - bytes_max)[1].revision)
 
     def beyond_age(self, age_s_max: int, now_ms: int) -> Discards:
         """Return the rows that are older than ``age_s_max`` in log time. 0 means no limit."""
         if not age_s_max:
             return _NO_DISCARDS
-        return self._whole_revisions(self._rows.count_below(_time_of, now_ms - age_s_max * 1000))
+        count = self._rows.count_below(_time_of, now_ms - age_s_max * 1000)
+        return self.until(self._rows[count - 1].revision) if count else _NO_DISCARDS
 
     def until_last_change_of(self, key: bytes) -> Discards:
         """Return the rows up to the last revision that changed ``key``."""
         last = next(self.of_key(key), None)
         return _NO_DISCARDS if last is None else self.until(last.revision)
-
-    def _whole_revisions(self, count: int) -> Discards:
-        return self.until(self._rows[count - 1].revision) if count else _NO_DISCARDS
 
     # --- Writing --------------------------------------------------------------------------
 
@@ -360,7 +296,7 @@ class PrefixHistory:
         row = RetainedChange(
             key, revision, ordinal, previous, time_ms, attribution, message_bytes, size, digest
         )
-        self._newest = revision
+        self.newest_revision = revision
         self._rows.append(row)
         self._index.add(row)
         size_bytes = event_bytes(key, previous) + message_bytes
@@ -374,7 +310,7 @@ class PrefixHistory:
     ) -> int:
         """Append an event with its revision's author and label, and return its size."""
         revision, message_bytes = event.revision, 0
-        if revision != self._newest:
+        if revision != self.newest_revision:
             label = attributions.labels.find(revision)
             if label is not UNLABELLED:
                 self.labels.add(revision, label)
@@ -400,24 +336,29 @@ class PrefixHistory:
 
     def drop(self, discards: Discards, reason: StartReason) -> None:
         """Move the start past ``discards``, if there are any."""
-        last = discards.last
-        if last is not None:
-            unix_ms = 0 if last.attribution is None else last.attribution.unix_ms
-            self._cut(discards.changes, Start(last.revision, last.time_ms, unix_ms, reason))
+        if discards.last is not None:
+            self._cut(discards.changes, _start_after(discards.last, reason))
 
-    def move_start(self, start: Start) -> int:
-        """Move the start to a later one, and return the size of the rows that this drops."""
-        discards = self.until(start.revision)
-        self._cut(discards.changes, start)
-        return discards.size_bytes
+    def shorten(self, bytes_max: int) -> None:
+        """Drop what :meth:`beyond_budget` returns. A full history does this for each new row."""
+        if self.size_bytes <= bytes_max:
+            return
+        count, last = self._rows.oldest_revisions(self._size - bytes_max)
+        self._cut(count, _start_after(last, _BUDGET))
+
+    def move_start(self, start: Start) -> None:
+        """Move the start to a later one."""
+        self._cut(self._rows.count_below(_revision_of, start.revision + 1), start)
 
     def _cut(self, count: int, start: Start) -> None:
         """Drop the first ``count`` rows, which are those up to ``start``."""
-        rows = self._rows
-        self._dropped.extend(rows.take_first(count))
-        self.size_bytes = self._size - rows[0].size_before if rows else 0
+        self._dropped.extend(self._rows.take_first(count))
+        first = self._rows.first
+        self.size_bytes = 0 if first is None else self._size - first.size_before
         self._set_head(self.declaration, start)
         self.partial.drop(start.revision)
+        if 0 < count <= FREED_AT_ONCE and len(self._dropped) == 1:
+            self.sweep()
 
     def drop_all(self) -> None:
         """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""
@@ -428,7 +369,7 @@ class PrefixHistory:
         """Free one chunk of dropped rows, and return their number. This changes no result."""
         rows = self._dropped.popleft()
         for row in rows:
-            self._index.remove(row)
+            self._index.remove_oldest(row.key)
         self.labels.trim(rows[-1].revision)
         return len(rows)
 
@@ -458,7 +399,7 @@ class Sweeper:
         """Remember a history if it has dropped rows."""
         if history.needs_sweep:
             self._histories[history] = None
-        self.has_work = bool(self._histories)
+            self.has_work = True
 
     def sweep(self, count: int) -> None:
         """Free about ``count`` dropped rows."""
@@ -466,6 +407,7 @@ class Sweeper:
             history = self._histories.popitem()[0]
             count -= history.sweep()
             self.note(history)
+        self.has_work = bool(self._histories)
 
     def drain(self) -> Iterator[None]:
         """Free all dropped rows, yielding after each chunk."""

@@ -266,7 +266,7 @@ class Retention:
 
     def _enforce_budgets(self, histories: list[PrefixHistory]) -> None:
         for history in histories:
-            history.drop(history.beyond_budget(history.declaration.bytes_max), StartReason.BUDGET)
+            history.shorten(history.declaration.bytes_max)
             self._sweeper.note(history)
 
     def _enforce_limits(self, histories: list[PrefixHistory], now_ms: int, unix_ms: int) -> None:

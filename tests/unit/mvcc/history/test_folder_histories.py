@@ -20,10 +20,9 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL, FAIR_SHARING_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.history.event_history import EVENT_BYTES
 from kvorum.mvcc.history.folder_chunks import sole_folder
-from kvorum.mvcc.history.folder_histories import fair_size
 from kvorum.mvcc.history.histories import HISTORY_STEP_MS
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import Event, Label, Outcome, Status, prefix_range
@@ -77,15 +76,12 @@ def test_another_folders_traffic_leaves_the_history_but_not_the_watches() -> Non
         log.machine.events(2, 1)
 
 
-def test_a_busy_folder_copies_nothing() -> None:
+def test_a_busy_folder_keeps_nothing_beyond_the_shared_history() -> None:
     log = team_log()
     flood(log)
-    busy = log.machine.folder_histories.by_folder[b"busy/"]
-    assert busy._size == 0
-    assert (
-        log.machine.history_of(prefix_range(b"busy/")).oldest_revision
-        == log.machine.compacted_revision
-    )
+    machine = log.machine
+    assert machine.folder_histories.size_bytes == 0
+    assert revisions(log, b"busy/") == [*range(machine.revision, machine.compacted_revision, -1)]
 
 
 @pytest.mark.parametrize(
@@ -110,7 +106,6 @@ def test_a_folder_that_is_no_longer_busy_keeps_its_last_changes() -> None:
     log = team_log()
     for _ in range(100):
         log.apply(*[Put("", b"shop/a", b"1")] * 5)
-    assert log.machine.folder_histories._spans, "whole entries are counted at once"
     twin = loaded(blocks_of(log.machine))
     flood(log)
     for data in log.entries[100:]:
@@ -125,14 +120,14 @@ def test_a_folder_keeps_exactly_its_share() -> None:
     assert len(revisions(log)) == SHARE_BYTES // (EVENT_BYTES + len(b"shop/a1"))
 
 
-def test_a_revision_above_the_share_is_not_copied_and_is_read_in_steps() -> None:
+def test_a_revision_above_the_share_is_not_kept_and_is_read_in_steps() -> None:
     log = team_log(Thresholds(step_keys=10))
     log.apply(EtcdTxn("", (), tuple(PutOp(b"shop/%d" % n, b"1") for n in range(500))))
-    shop, pauses = log.machine.folder_histories.by_folder[b"shop/"], 0
+    pauses = 0
     outcomes = log.machine.start(2, log.batch())
     while outcomes is None:
         outcomes, pauses = log.machine.resume(), pauses + 1
-    assert (log.machine.compacted_revision, shop._size) == (1, 0)
+    assert (log.machine.compacted_revision, revisions(log)) == (1, [])
     assert pauses >= 50
 
 
@@ -160,13 +155,6 @@ def test_the_largest_history_gives_way_first() -> None:
     assert revisions(log) == [1]
 
 
-@pytest.mark.parametrize(
-    ("sizes", "expected"), [([1, 2, 3], 10), ([1, 20, 3], 6), ([1, 20, 30], 4), ([9, 9], 5)]
-)
-def test_the_fair_size(sizes: list[int], expected: int) -> None:
-    assert fair_size(sizes, 10) == expected
-
-
 def test_further_folders_use_the_shared_history_until_a_place_is_free() -> None:
     log = team_log(Thresholds(folder_histories_max=3))
     log.apply(*(Put("", b"%d/a" % number, b"1") for number in range(4)))
@@ -180,6 +168,67 @@ def test_further_folders_use_the_shared_history_until_a_place_is_free() -> None:
     [outcome] = log.apply(Put("", b"3/a", b"2"))
     flood(log)
     assert revisions(log, b"3/") == [outcome.revision]
+
+
+def create_and_empty(log: DatedLog, count: int) -> None:
+    for number in range(count):
+        log.apply(Put("", b"pr-%d/k" % number, b"1"), Delete("", b"pr-%d/k" % number))
+
+
+def with_places(log: DatedLog) -> set[bytes]:
+    return set(log.machine.folder_histories.by_folder)
+
+
+def few_places_log() -> DatedLog:
+    """Return a log with four places, of which two may stay with empty folders."""
+    return team_log(Thresholds(folder_histories_max=4, empty_folders_kept=2), FAIR_SHARING_LEVEL)
+
+
+def test_empty_folders_give_up_their_places_from_level_13_on() -> None:
+    log = DatedLog(level=TEAMS_LEVEL)
+    create_and_empty(log, 256)
+    log.apply(Put("", b"shop/rate", b"1"))
+    assert b"shop/" not in with_places(log)
+    log.machine.apply_level(log.machine.applied_index + 1, FAIR_SHARING_LEVEL)
+    [outcome] = log.apply(Delete("", b"shop/rate"))
+    log.apply(CompactShared("", log.machine.revision))
+    assert has_changeset(log, outcome.revision)
+    log.apply(*(Put("", b"new-%d/k" % number, b"1") for number in range(300)))
+    kept = {b"shop/", *(b"pr-%d/" % number for number in range(193, 256))}
+    assert {folder for folder in with_places(log) if not folder.startswith(b"new")} == kept
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+@pytest.mark.parametrize("is_reloaded", [False, True])
+def test_the_empty_folder_that_was_written_longest_ago_gives_way(
+    *, is_compacted: bool, is_reloaded: bool
+) -> None:
+    log = few_places_log()
+    log.apply(Put("", b"old/k", b"1"))
+    create_and_empty(log, 3)
+    create_and_empty(log, 1)
+    if is_compacted:
+        log.apply(CompactShared("", log.machine.revision))
+    if is_reloaded:
+        log.machine.adopt(loaded(blocks_of(log.machine)))
+    log.apply(Put("", b"shop/k", b"1"), Put("", b"late/k", b"1"))
+    assert with_places(log) == {b"old/", b"pr-0/", b"pr-2/", b"shop/"}
+    log.apply(CompactShared("", log.machine.revision))
+    assert (revisions(log), revisions(log, b"pr-1/"), revisions(log, b"pr-2/")) == (
+        [10],
+        [],
+        [7, 6],
+    )
+
+
+def test_a_folder_that_is_emptied_later_in_the_same_entry_keeps_its_undo() -> None:
+    log = few_places_log()
+    log.apply(Put("", b"old/k", b"1"))
+    create_and_empty(log, 3)
+    _, deleted = log.apply(Put("", b"new/k", b"1"), Delete("", b"old/k"))
+    log.apply(CompactShared("", log.machine.revision))
+    assert with_places(log) == {b"old/", b"pr-1/", b"pr-2/", b"new/"}
+    assert has_changeset(log, deleted.revision)
 
 
 def test_of_equal_histories_only_as_many_give_way_as_must() -> None:

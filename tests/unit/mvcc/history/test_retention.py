@@ -21,7 +21,7 @@ from kvorum.mvcc.commands import (
     SetRetention,
     Txn,
 )
-from kvorum.mvcc.history import history_sources, prefix_history
+from kvorum.mvcc.history import history_sources, rows
 from kvorum.mvcc.history.event_history import EVENT_BYTES, SEGMENT_BYTES
 from kvorum.mvcc.history.histories import HISTORY_STEP_MS
 from kvorum.mvcc.history.history_sources import PageLimits, PrefixSource, SharedSource
@@ -284,7 +284,7 @@ def assert_same_reads(machine: StateMachine, window: StateMachine, random: Rando
 def test_a_table_equals_the_filtered_window_in_any_steps_and_pages(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(prefix_history, "CHUNK_ROWS", 4)
+    monkeypatch.setattr(rows, "CHUNK_ROWS", 4)
     monkeypatch.setattr(history_sources, "EXAMINED_MAX", 5)
     monkeypatch.setattr(history_sources, "EXAMINED_KEYS_MAX", 3)
     random, budget = Random(seed), (12 * ROW_BYTES, 40 * ROW_BYTES)[seed % 2]
