@@ -20,7 +20,13 @@ from typing import Final
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 
-FOLDERS: Final = {"1 folder": 1, "4 folders": 4, "64 folders": 64, "a folder each": 1 << 20}
+FOLDERS: Final = {
+    "1 folder": 1,
+    "4 folders": 4,
+    "64 folders": 64,
+    "250 folders": 250,
+    "a folder each": 1 << 20,
+}
 """With 64, each folder's part of the shared history is below its share, so every row is copied."""
 HISTORY_BYTES: Final = 1 << 20
 WARM_UP_PUTS, MEASURED_PUTS = 5760, 960

@@ -409,8 +409,7 @@ class StateMachine(StateReads):
 
     def applying_request_ids(self) -> set[str]:
         """Return the request IDs in the partly applied entry, if there is one."""
-        _, commands, _ = self._entry
-        return {command.request_id for command in commands}
+        return {command.request_id for command in self._entry[1]}
 
     @property
     def state_hash(self) -> int:
