@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
 from kvorum.bulk.formats.writers import env_line
@@ -10,8 +11,10 @@ from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.sizes import size_text
 lazy from kvorum.bulk.formats.yaml_export import yaml_of_json
-lazy from kvorum.bulk.settings_types.json_schema import Schema
-lazy from kvorum.file_mirror.templates import Template
+
+if TYPE_CHECKING:  # A dataclass reads its annotations, which would load lazy imports.
+    from kvorum.bulk.settings_types.json_schema import Schema
+    from kvorum.file_mirror.templates import Template
 
 FORMATS = ("json", "yaml", "env")
 

@@ -19,7 +19,7 @@ import sys
 from importlib.abc import MetaPathFinder
 
 OURS = ("kvorum.version", "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.util",
-    "kvorum.schemas", "kvorum.bulk", "kvorum.rollout")
+    "kvorum.schemas", "kvorum.bulk", "kvorum.file_mirror", "kvorum.rollout")
 LIBRARIES = {"google_crc32c", "httptools", "httpx", "msgspec", "httpcore", "h11", "anyio", "idna",
     "certifi", "typing_extensions", "sniffio", "dotenv", "javaproperties", "jsonc", "yaml"}
 
@@ -62,6 +62,7 @@ ITS_COMMANDS = (
     "compact 1",
     "import x.json",
     "export",
+    "mirror a/ x.json",
     "history a",
     "retention forget a",
     "quota list",
