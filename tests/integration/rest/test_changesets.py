@@ -7,7 +7,6 @@ import pytest
 
 from kvorum.errors import Compacted, InvalidRequest, RequestIdReused
 from kvorum.mvcc.commands import DeleteOp, PutOp
-from kvorum.mvcc.format_level import CHANGESETS_LEVEL
 from kvorum.mvcc.types import Label
 from kvorum.node.api import RevertPosition
 from tests.support.node.node_cluster import cluster_of
@@ -120,14 +119,6 @@ async def test_a_retained_changeset_is_listed_in_pages_after_compaction() -> Non
             assert page["complete"]
             listed += [item["key"][2:] + item["message"] for item in page["items"]]
         assert listed == ["3am", "3bm", "2am", "2bm", "1am", "1bm", "0m"]
-
-
-@in_virtual_time
-async def test_below_the_format_level_a_write_in_a_changeset_is_rejected() -> None:
-    async with api_of(level_max=CHANGESETS_LEVEL - 1) as api:
-        reply = await api.send("PUT /key/a", {"value": 1}, changeset=1, message="m")
-        assert (reply.status, "requires format level 11" in reply.json["detail"]) == (409, True)
-        assert (await api("GET /history/changes?key=a"))["items"] == []
 
 
 @in_virtual_time

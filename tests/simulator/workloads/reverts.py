@@ -16,7 +16,7 @@ from typing import cast
 
 from kvorum.errors import Compacted, InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected
 from kvorum.mvcc.commands import Access, DeleteOp, PutOp, WriteOp
-from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.types import KeyRange, Label, Outcome
 from kvorum.node.access import Permissions
 from kvorum.node.kv.revert_plans import RevertPage
@@ -101,7 +101,11 @@ class RevertedChanges(Workload):
     async def _write_in(
         self, number: int, ask: Callable[[KvService, str, Label], asyncio.Future[Outcome]]
     ) -> int:
-        outcome = await self.write(lambda service, id_: ask(service, id_, Label(number)))
+        async def write(service: KvService, request_id: str) -> Outcome:
+            await service.formats.require(CHANGESETS_LEVEL, "a changeset")  # For `Upgrade`.
+            return await ask(service, request_id, Label(number))
+
+        outcome = await self.write(write)
         if outcome is not None and outcome.changeset not in (0, number):
             self._numbers.append(outcome.changeset)
         return 0 if outcome is None else outcome.changeset

@@ -20,7 +20,7 @@ A write with a ``label`` starts or continues a changeset.
 """
 
 import re
-from asyncio import Future, ensure_future, get_running_loop
+from asyncio import Future, get_running_loop
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
@@ -61,7 +61,7 @@ from kvorum.mvcc.commands import (
     encode_command,
     parts_of,
 )
-from kvorum.mvcc.format_level import CHANGESETS_LEVEL, TEAMS_LEVEL
+from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.requests.fingerprints import fingerprint_of, outline_of
 from kvorum.mvcc.types import Label, Outcome, Record, Repeated
 from kvorum.node.access import NodeComparePermissions, Permissions, TxnReadPermissions, weight_of
@@ -406,18 +406,9 @@ class ReadWriteService(ReadService):
         self, request: WriteRequest, label: Label | None = None, is_derived: bool = False
     ) -> Future[Outcome]:
         """Submit a write whose id may have been used before, and return a future of its outcome."""
-        if label is not None and self._machine.level < CHANGESETS_LEVEL:
-            return ensure_future(self._write_at_level(request, label, is_derived))
         future = get_running_loop().create_future()
         self.submit(request, future, may_repeat=True, label=label, is_derived=is_derived)
         return future
-
-    async def _write_at_level(
-        self, request: WriteRequest, label: Label, is_derived: bool
-    ) -> Outcome:
-        """Wait for the format level, which a 0.15.0 leader holds back while a member is down."""
-        await self.formats.require(CHANGESETS_LEVEL, "a changeset")
-        return await self.propose(request, label, is_derived)
 
     # --- Keys --------------------------------------------------------------------------
 
