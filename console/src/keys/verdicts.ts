@@ -57,7 +57,7 @@ export interface Verdict {
   isPending: boolean;
   /** Whether the mirror withholds newer keys, because its check is broken. */
   cannotCheck: boolean;
-  /** The user of a `kvorum mirror`, or "". */
+  /** The user of a mirror that writes a file, or "". */
   user: string;
 }
 

@@ -254,6 +254,16 @@ def test_a_change_whose_keys_were_all_written_since_stays(
     assert shop.stored()["rate"] == "x"
 
 
+def test_a_change_whose_earlier_lease_was_revoked_stays(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lease = shop.cli("lease", "grant", "600", "-o", "raw").out.strip()
+    shop.put("rate", "6", "--lease", lease)
+    before_the_take_back(monkeypatch, lambda: shop.cli("lease", "revoke", lease))
+    assert "not taken back, because the leases" in shop.put("rate", "x", code=7)
+    assert shop.stored()["rate"] == "x"
+
+
 @pytest.mark.parametrize("options", [(), ("--merge",)])
 @pytest.mark.parametrize(("rate", "reason"), [(6, "no longer rejects"), ("x", "a later deploy")])
 def test_a_deploy_stays_once_a_later_one_relies_on_it(

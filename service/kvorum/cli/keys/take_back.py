@@ -20,10 +20,9 @@ lazy from kvorum.bulk.take_back import RejectedChange, TakeBackResult, take_back
 type TakingBack = Callable[[], AbstractContextManager[TakeBack | None]]
 """Opens the context of one attempt, in which a deploy updates its base."""
 
-_WHY_IT_STAYS = {
+_DECLINED = {
     "notRejected": "the application no longer rejects its settings",
     "laterDeploy": "a later deploy of its keys has started",
-    None: "its keys have been written since",
 }
 
 
@@ -83,8 +82,8 @@ class TakeBackCommand:
         if result.decision.declined == "otherCause":
             return
         text = self._describe(result.decision.rejections or rejections, verdicts)
-        if result.stays and not result.done.lease_ended:
-            hint = f"It was not taken back, because {_WHY_IT_STAYS[result.decision.declined]}."
+        if result.stays:
+            hint = f"It was not taken back, because {_why_it_stays(result)}."
             raise SettingsRejected(Exit.REJECTED, text, hint=hint)
         # A worker that saw the next write together with the revert could not name that as a cause.
         self._wait.verdicts(replace(self._write, revision=result.revision))
@@ -132,6 +131,14 @@ class TakeBackCommand:
 
 def _record_of(verdict: Verdict) -> tuple[str, ...]:
     return verdict.prefix, verdict.application, verdict.release, verdict.type
+
+
+def _why_it_stays(result: TakeBackResult) -> str:
+    if result.decision.declined:
+        return _DECLINED[result.decision.declined]
+    if result.done.lease_ended:
+        return f"the leases of these keys have ended: {_first_of(result.done.lease_ended)}"
+    return "its keys have been written since"
 
 
 def _taken_back(result: TakeBackResult, text: str) -> TakenBack:
