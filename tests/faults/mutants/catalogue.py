@@ -7,6 +7,7 @@ from tests.faults.mutants.consensus import CONSENSUS
 from tests.faults.mutants.coordination import COORDINATION
 from tests.faults.mutants.copies import COPIES
 from tests.faults.mutants.corruption import CORRUPTION
+from tests.faults.mutants.deploys import DEPLOYS
 from tests.faults.mutants.disks import DISKS
 from tests.faults.mutants.early_commit import EARLY_COMMIT
 from tests.faults.mutants.late_voters import LATE_VOTERS
@@ -30,6 +31,7 @@ _ALL = (
     *REQUESTS,
     *RETENTION,
     *ROLLBACKS,
+    *DEPLOYS,
     *SHARING,
     *TIMING,
     *DISKS,

@@ -11,6 +11,7 @@ from tests.faults.exploration.search import Search
 from tests.faults.exploration.world import World
 from tests.faults.mutants.backup_kit import drill
 from tests.faults.mutants.corruption import corrupt
+from tests.faults.mutants.deploys import race_deploys
 from tests.faults.mutants.disk_kit import cut_power
 from tests.faults.mutants.rollbacks import check_rollbacks
 from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
@@ -137,6 +138,7 @@ KITS: Mapping[str, Kit] = {
     "shared space": compare_teams,
     "rules": keep_to,
     "rollbacks": check_rollbacks,
+    "deploys": race_deploys,
     "sharing": share,
     **WORKLOAD_KITS,
     **TIMING_KITS,

@@ -3,7 +3,7 @@
 import asyncio
 import socket
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from functools import cache
@@ -53,6 +53,8 @@ class Node:
             options = RestOptions(version="0")
             self._rest = create_app(running.member.auth, options, registry=CollectorRegistry())
         self._silent_until_s = 0.0
+        self.latency_s: Callable[[str], float] = lambda _path: 0.0
+        """Returns how long a request for a path takes to arrive."""
         self._server = WebServer(self._respond, connections_max=1000)
         self._sockets = bind("127.0.0.1", 0)
         # Nagle's algorithm would delay responses in real time, which the clock does not wait for.
@@ -63,6 +65,10 @@ class Node:
     def leased_keys(self) -> list[str]:
         """The registrations, and the entries of lock, semaphore and election queues."""
         return [key.decode() for key, record in self._machine._store if record.lease]
+
+    @property
+    def revision(self) -> int:
+        return self._machine.complete_revision
 
     @property
     def leases(self) -> list[str]:
@@ -87,6 +93,8 @@ class Node:
             await self._wait_out_silence()
             await send(message)
 
+        if latency_s := self.latency_s(scope["path"]):
+            await asyncio.sleep(latency_s)
         await self._wait_out_silence()
         await self._rest(scope, receive, send_when_audible)
 
