@@ -117,6 +117,11 @@ class _State(MirrorState[bytes]):
         self._accepted = Valid(keys, checked.value, is_complete=not checked.warnings)
 
     @override
+    def _consequence_of_error(self) -> str:
+        # ``revision`` can be within an import, which the file never gets.
+        return "Keeping the last valid ones" if self.has_accepted else "There are no earlier ones"
+
+    @override
     def _new_keys(self, items: Iterable[KeyValue]) -> _Items:
         return _Items(items)
 
@@ -143,7 +148,7 @@ class _Worker(MirrorWorker):
         super().__init__(mirror.client.executor, mirror.state)
         self._mirror = mirror
         self._listener = mirror.listener
-        self._lock = RLock()  # for the parts of the report, which four threads set
+        self._lock = RLock()  # for the parts of the report, which several threads set
         self._user = ""
         self._chosen: SavedKeys | None = None
         self._chosen_version: Version | None = None

@@ -324,10 +324,12 @@ class MirrorState[T]:
         self.error = error
         if not is_new:
             return []
-        kept = f"Keeping the value of revision {self.revision}"
-        consequence = kept if self.has_accepted else "There is no earlier value"
-        _log.warning("%s. %s", printable(str(error)), consequence)
+        _log.warning("%s. %s", printable(str(error)), self._consequence_of_error())
         return [partial(callback, error) for callback in self.on_error]
+
+    def _consequence_of_error(self) -> str:
+        kept = f"Keeping the value of revision {self.revision}"
+        return kept if self.has_accepted else "There is no earlier value"
 
     def _warn(self, warnings: list[Remark]) -> None:
         for warning in warnings:
