@@ -163,6 +163,19 @@ async def test_a_key_that_the_preview_has_kept_stays_kept() -> None:
 
 
 @in_virtual_time
+async def test_a_kept_key_stays_kept_if_it_expires_after_the_preview() -> None:
+    async with api_of() as api:
+        await write(api, PutOp(b"deleted", b"0"))
+        number = await write(api, DeleteOp(b"deleted"))
+        await write(api, PutOp(b"deleted", b"2", ttl_ms=2000))
+        preview = await pages(api, "GET", number)
+        await asyncio.sleep(5)
+        done = await pages(api, "POST", number, start=preview[-1]["revertCursor"])
+        assert actions(done) == actions(preview) == {"deleted": "keep"}
+        assert state(api) == {}
+
+
+@in_virtual_time
 async def test_a_change_of_only_the_lease_is_reverted() -> None:
     async with api_of() as api:
         await api.node.member.auth.internal.grant_lease("grant", "l", 60_000)

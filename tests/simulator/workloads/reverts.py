@@ -59,7 +59,7 @@ class RevertedChanges(Workload):
         self.add_client(
             self._change, self._replace_lease, self._revert_any, self._pin_any, pause_s=0.6
         )
-        self.add_client(self._revert_delete_of_ttl, pause_s=1.0)
+        self.add_client(self._revert_delete_of_ttl, self._revert_revocation, pause_s=0.7)
 
     def check(self, oracle: Oracle) -> None:
         for check in self._checks:
@@ -73,9 +73,7 @@ class RevertedChanges(Workload):
         if await self.write(lambda service, id_: service.grant_lease(id_, lease, 3000)):
             self._lease = lease
         if former and self.random.random() < 0.7:
-            await self._write_in(
-                0, lambda service, *rest: service.revoke_lease(rest[0], former, rest[1])
-            )
+            await self._write_in(0, partial(_revoke, former))
 
     async def _change(self) -> int:
         """Write a changeset of up to three transactions, and return its number or 0."""
@@ -122,6 +120,14 @@ class RevertedChanges(Workload):
         await self.write(lambda service, id_: service.put(id_, key, b"1", ttl_ms=1000))
         if number := await self._write_in(0, partial(_transact, [DeleteOp(key)])):
             await asyncio.sleep(self.random.uniform(0.5, 1.5))
+            await self._revert(number)
+
+    async def _revert_revocation(self) -> None:
+        """Revert the end of a lease, whose key cannot come back."""
+        key, lease = b"undo/leased", self.new_id()
+        await self.write(lambda service, id_: service.grant_lease(id_, lease, 3000))
+        await self.write(lambda service, id_: service.put(id_, key, b"1", lease=lease))
+        if number := await self._write_in(0, partial(_revoke, lease)):
             await self._revert(number)
 
     async def _revert_any(self) -> None:
@@ -224,6 +230,12 @@ class RevertedChanges(Workload):
             self.counts["reverts of several pages" if has_keys else "reverts that lost a race"] += 1
         for item in page.items:
             self.counts[f"reverted keys: {item.action.name.lower()}"] += 1
+
+
+def _revoke(
+    lease: str, service: KvService, request_id: str, label: Label
+) -> asyncio.Future[Outcome]:
+    return service.revoke_lease(request_id, lease, label)
 
 
 def _transact(

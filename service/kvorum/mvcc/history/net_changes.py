@@ -59,11 +59,12 @@ class Absence(Struct, frozen=True, gc=False):
     """How a key came to be missing.
 
     ``revision`` is that of the last write by a client, or 0 if the history lacks it. ``expired`` is
-    the record that an expiry has removed since.
+    the record that an expiry has removed since, at ``expired_revision``.
     """
 
     revision: int = 0
     expired: Record | None = None
+    expired_revision: int = 0
 
 
 class HistoryReads(Protocol):
@@ -84,7 +85,7 @@ def absence_of(history: HistorySource, revision: int) -> Absence:
         return Absence()
     attribution = changes[0].attribution
     if attribution is not None and attribution.author.kind is AuthorKind.EXPIRY:
-        return Absence(changes[-1].revision, changes[-1].record)
+        return Absence(changes[-1].revision, changes[-1].record, changes[0].revision)
     return Absence(changes[0].revision)
 
 

@@ -92,7 +92,10 @@ def is_lock_change(change: NetChange) -> bool:
 def _has_changed_since(change: NetChange, state: Record | Absence, seen_revision: int) -> bool:
     if isinstance(state, Record):
         return 0 < seen_revision < state.mod_revision or not change.has_left(state)
-    is_as_left = change.after is None or change.has_left(state.expired)
+    if 0 < seen_revision < state.expired_revision:  # The preview has seen the record that expired.
+        is_as_left = change.has_left(state.expired)
+    else:
+        is_as_left = change.after is None or change.has_left(state.expired)
     return 0 < seen_revision < state.revision or not is_as_left
 
 
