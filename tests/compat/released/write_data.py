@@ -157,6 +157,10 @@ def use_quotas(node: NodeProcess, name: str) -> None:
     for value, status in (("fits", 200), ("x" * 1024, 507)):
         response = node.request("PUT", f"/key/{name}-limited/inner/a", json={"value": value})
         assert response.status_code == status, response.text
+    for number, status in enumerate((200, 200, 507)):  # The quota limits the prefix's locks too.
+        path = f"/key/_locks/{name}-limited%252F{number}:once"
+        response = node.request("PUT", path, json={"value": "x" * 200}, auth=ADMIN)
+        assert response.status_code == status, response.text
 
 
 def use_reverts(node: NodeProcess, name: str) -> None:

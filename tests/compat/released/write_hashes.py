@@ -114,6 +114,9 @@ def _command(random: Random, request_id: str) -> Command:
     if random.random() < 0.04:
         prefix = random.choice(KEYS)
         return random.choice((SetQuota(request_id, prefix, 300), RemoveQuota(request_id, prefix)))
+    if random.random() < 0.06:  # A quota on the same name limits these, too.
+        folder = random.choice((b"_locks/", b"_elections/"))
+        return Put(request_id, folder + random.choice(KEYS) + b"/l", random.choice(TEXTS))
     if random.random() < 0.04:
         return PinChangeset(request_id, random.randrange(1, 80), random.random() < 0.3)
     command = _plain_command(random, request_id)

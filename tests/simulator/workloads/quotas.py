@@ -8,9 +8,10 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import DeleteOp, PutOp, QuotaCommand, RemoveQuota, SetQuota
 from kvorum.mvcc.format_level import TEAMS_LEVEL
-from kvorum.mvcc.types import Outcome, Status
+from kvorum.mvcc.types import Exceeded, Outcome, Status
 from kvorum.node.kv.txn_results import Transaction
 from kvorum.node.service import KvService
+from kvorum.schemas.space import Limit
 from tests.simulator.oracle import Oracle
 from tests.simulator.workloads.base import Workload
 
@@ -23,7 +24,7 @@ _PREFIXES = (b"q1/", b"q1/a/", b"q2/", b"q", b"r/a/")
 class Quotas(Workload):
     def start(self) -> None:
         self.add_client(self._set, self._set, self._remove, pause_s=0.8)
-        self.add_client(self._put, self._put, self._move, pause_s=0.15)
+        self.add_client(self._put, self._put, self._move, self._flip, pause_s=0.15)
 
     def check(self, oracle: Oracle) -> None:
         self.counts["quotas"] += len(oracle.store.quotas.limits)
@@ -52,6 +53,10 @@ class Quotas(Workload):
         key, value = self._key(), self._value()
         self._note(await self.write(lambda service, id_: service.put(id_, key, value)))
 
+    async def _flip(self) -> None:
+        key, value = self._key(), self.random.choice((b"1", b"true", b"false"))
+        self._note(await self.write(lambda service, id_: service.put(id_, key, value)))
+
     async def _move(self) -> None:
         old, new = self._key(), self._key()
         ops = (DeleteOp(old),) if old == new else (DeleteOp(old), PutOp(new, self._value()))
@@ -62,3 +67,5 @@ class Quotas(Workload):
     def _note(self, outcome: Outcome | None) -> None:
         if outcome is not None and outcome.status is Status.FULL:
             self.counts["writes without space"] += 1
+            if isinstance(outcome.result, Exceeded) and outcome.result.limit is Limit.LOCKS:
+                self.counts["locks without space"] += 1

@@ -131,7 +131,9 @@ class Quota:
     def admit_put(self, put: Put) -> None:
         """Like :meth:`admit`, but faster, for a put that is no larger than the batch's entry."""
         most_bytes = KEY_BYTES + LEASE_BYTES + self._entry_bytes
-        if self._declarations.with_quota or not self.has_room(most_bytes):
+        if not self.has_room(most_bytes) or (
+            self._declarations.with_quota and self._may_exceed_a_prefix((put,), most_bytes)
+        ):
             self.admit((put,))
 
     def admit_lease(self, owner: str) -> None:
