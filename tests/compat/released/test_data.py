@@ -48,6 +48,7 @@ MEMBERS = {
     "0.15.0": 1,
     "level-12": 1,
     "0.16.0": 1,
+    "level-13": 1,
 }
 """The number of data directories in each data set."""
 
@@ -290,14 +291,18 @@ def test_users_roles_and_tokens_are_in_the_backup(tmp_path: Path) -> None:
 
 
 def test_the_export_can_be_imported(kept: Kept, tmp_path: Path) -> None:
-    """The export contains all keys except those attached to leases."""
+    """The export contains all keys except those attached to leases, and those of locks."""
     exported = decompress(kept.directory / "export.jsonl.xz", tmp_path)
     node = NodeProcess(tmp_path)
     try:
         node.start()
         kvorum("import", str(exported), endpoint=f"http://{node.environ['REST_ADDRESS']}")
         found = all_keys(node)
-        wanted = {key: item for key, item in kept.keys.items() if "lease" not in item}
+        wanted = {
+            key: item
+            for key, item in kept.keys.items()
+            if "lease" not in item and not key.startswith("_locks/")
+        }
         assert found.keys() == wanted.keys()
         for key, item in wanted.items():
             for name in ("value", "valueBase64", "contentType"):

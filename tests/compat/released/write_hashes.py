@@ -111,12 +111,8 @@ def _command(random: Random, request_id: str) -> Command:
         return SetRetention(request_id, random.choice(KEYS), random.choice((700, 5000)))
     if random.random() < 0.12:
         return _folder_command(random, request_id)
-    if random.random() < 0.04:
-        prefix = random.choice(KEYS)
-        return random.choice((SetQuota(request_id, prefix, 300), RemoveQuota(request_id, prefix)))
-    if random.random() < 0.06:  # A quota on the same name limits these, too.
-        folder = random.choice((b"_locks/", b"_elections/"))
-        return Put(request_id, folder + random.choice(KEYS) + b"/l", random.choice(TEXTS))
+    if random.random() < 0.1:
+        return _quota_command(random, request_id)
     if random.random() < 0.04:
         return PinChangeset(request_id, random.randrange(1, 80), random.random() < 0.3)
     command = _plain_command(random, request_id)
@@ -124,6 +120,15 @@ def _command(random: Random, request_id: str) -> Command:
         number = random.choice((0, random.randrange(8), random.randrange(60)))
         return InChangeset(command, Label(number, random.choice(("", "deploy", "ключ"))))
     return command
+
+
+def _quota_command(random: Random, request_id: str) -> Command:
+    """Set or remove a quota, or write a lock or election that it limits."""
+    prefix, folder = random.choice(KEYS), random.choice((b"_locks/", b"_elections/"))
+    lock = Put(request_id, folder + prefix + b"/l", random.choice(TEXTS))
+    return random.choice(
+        (SetQuota(request_id, prefix, 300), RemoveQuota(request_id, prefix), lock, lock)
+    )
 
 
 def _folder_command(random: Random, request_id: str) -> Command:
