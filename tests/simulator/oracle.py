@@ -113,8 +113,6 @@ class Oracle:
                 self._has_changesets |= level >= CHANGESETS_LEVEL
                 self._has_folders |= level >= TEAMS_LEVEL
                 self._has_owners |= level >= TEAMS_LEVEL
-                if level >= FAIR_SHARING_LEVEL:
-                    self.store.reuse_places()
 
     @property
     def revision(self) -> int:

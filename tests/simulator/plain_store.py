@@ -183,10 +183,6 @@ class PlainStore:
             count_max = self._thresholds.folder_histories_max
             self.folders = PlainFolders(self._revisions, self.compacted, count_max)
 
-    def reuse_places(self) -> None:
-        """From now on, the histories of empty folders give way to those of new ones."""
-        self._empty_folders_max = self._thresholds.empty_folders_kept
-
     def add_message(self, message: str) -> None:
         """Charge the histories for the message of the newest revision."""
         if message and self.folders is not None:
@@ -260,7 +256,8 @@ class PlainStore:
         self.is_full, self._reserve = False, PlainReserve()
 
     def share_fairly(self) -> None:
-        """Start to use the rules for space of format level 13."""
+        """Start to use the rules of format level 13, for space and for the places of histories."""
+        self._empty_folders_max = self._thresholds.empty_folders_kept
         self._pads_values = self.quotas.limits_locks = True
         self._follow_declarations()
 

@@ -56,7 +56,7 @@ class _Span:
 
 
 class FolderHistories:
-    """The histories of the folders that have a history of their own.
+    """The folders' own histories, in ``by_folder``.
 
     ``default_start`` is None until :meth:`begin`. ``size_bytes`` is the size of all histories.
     ``reuses_places`` follows from the format level: whether empty folders give up their places.
@@ -97,7 +97,7 @@ class FolderHistories:
 
     @property
     def digest(self) -> int:
-        """The hash of the default_start and all histories, which is part of the state hash."""
+        """The hash of the default start and all histories, which is part of the state hash."""
         if self.default_start is None:
             return 0
         return combine(
@@ -192,8 +192,8 @@ class FolderHistories:
         shared = store.history
         if store.revision > self._counted and not self._count_at_once(store, shared):
             return False
-        if until > shared.compacted_revision and not self._skip_at_once(
-            store, attributions, until, _bytes_max_of(stamp) // SHARES
+        if until > shared.compacted_revision and not (
+            self._spans and self._skip_at_once(store, attributions, until, stamp)
         ):
             return False
         if self._oldest_ms != _NEVER or self._sweeper.has_work:  # Some history has rows.
@@ -206,9 +206,10 @@ class FolderHistories:
         """Do the work that :meth:`end_entry_at_once` has left."""
         if store.revision > self._counted:
             yield from self._count(store, attributions, store.revision)
-            if self.end_entry_at_once(store, attributions, until, stamp):
-                return
-        yield from self._copy(store, attributions, until, _bytes_max_of(stamp) // SHARES)
+        if until > store.history.compacted_revision and not (
+            self._spans and self._skip_at_once(store, attributions, until, stamp)
+        ):
+            yield from self._copy(store, attributions, until, _bytes_max_of(stamp) // SHARES)
         if self._oldest_ms != _NEVER or self._sweeper.has_work:
             self._enforce_limits(store, stamp)
 
@@ -262,7 +263,7 @@ class FolderHistories:
             self._spans.popleft()
 
     def _count(self, store: Store, attributions: Attributions, until: int) -> Iterator[None]:
-        """Add the revisions up to ``until`` to ``shared_bytes``, and give out histories.
+        """Add the revisions up to ``until`` to ``shared_bytes``, and give out places.
 
         After a snapshot is loaded, this goes through the whole shared history once.
         """
@@ -334,20 +335,21 @@ class FolderHistories:
     # --- Copying old revisions ------------------------------------------------------------
 
     def _skip_at_once(
-        self, store: Store, attributions: Attributions, until: int, share_bytes: int
+        self, store: Store, attributions: Attributions, until: int, stamp: Stamp
     ) -> bool:
         """Do what :meth:`_copy` would if a busy folder has all the changes; else return False."""
         shared = store.history
         after = shared.compacted_revision
-        self._forget_spans(after)
-        if not self._spans:
-            return False
+        if self._spans[0].until <= after:
+            self._forget_spans(after)
+            if not self._spans:
+                return False
         span = self._spans[0]
         if span.after > after or span.until < until or attributions.labels.has_any(after, until):
             return False
         history = span.history
         shared_bytes = history.shared_bytes - shared.size_bytes + shared.size_after(until)
-        if shared_bytes <= share_bytes:
+        if shared_bytes <= _bytes_max_of(stamp) // SHARES:
             return False
         history.shared_bytes = shared_bytes
         self._move_start(history, _start_at(until, store, attributions, StartReason.BUDGET))

@@ -147,9 +147,11 @@ class _FoldersLoader:
 
     def finish(self) -> None:
         self._state[FOLDER_HISTORIES] = FolderHistories(self._default_start, self._histories)
-        runs = self._state[ATTRIBUTIONS]
-        labelled = runs.labels.view(max(runs.charged_after, self._head.compacted_revision)).rows
-        self._state[STORE].charge_loaded([(at, runs.message_bytes(at)) for at, _ in labelled])
+        attributions = self._state[ATTRIBUTIONS]
+        after = max(attributions.charged_after, self._head.compacted_revision)
+        labelled = attributions.labels.view(after).rows
+        charges = [(revision, attributions.message_bytes(revision)) for revision, _ in labelled]
+        self._state[STORE].charge_loaded(charges)
 
     def _add_history(self, block: FolderBlock) -> None:
         folder = block.folder

@@ -361,7 +361,7 @@ class PrefixHistory:
             self.sweep()
 
     def drop_all(self) -> None:
-        """Leave all rows to :meth:`sweep`. The table must not be read afterwards."""
+        """Leave all rows to :meth:`sweep`. The history must not be read afterwards."""
         self._dropped.extend(self._rows.take_first(len(self._rows)))
         self.size_bytes = 0
 
