@@ -155,6 +155,7 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest("GET /retention")
     await rest("PUT /quotas?prefix=kept/", {"bytesMax": 1 << 30})
     await rest("GET /quotas")
+    await rest("POST /quotas/check", {"transactions": [[{"key": "kept/a", "valueBytes": 1}]]})
     await rest("DELETE /quotas?prefix=kept/&dryRun=true")
     await rest(f"POST /retention/forget?key=kept/{unique}/a&dryRun=true")  # Others read the past.
     await rest(f"DELETE /retention?prefix=kept/{unique}/")

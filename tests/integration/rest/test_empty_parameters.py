@@ -383,6 +383,8 @@ MEANINGS: dict[str, Check] = {
     "listKeys query.contains": as_if_omitted,
     "listTokens query.user": as_if_omitted,
     "list* query.cursor": as_if_omitted,
+    "checkRoom body.cursor": as_if_omitted,
+    "checkRoom body.transactions.contentType": as_if_omitted,
     "*[Rr]evert* query.cursor": as_if_omitted,
     "takeBackChangeset query.cursor": as_if_omitted,
     "list* query.after": as_if_omitted,
