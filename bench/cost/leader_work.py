@@ -1,10 +1,12 @@
 """Measure a leader's CPU time per put, without sockets or disk I/O.
 
-    python -m bench.cost.leader_work [--connections 64] [--puts 4000] [--rounds 6]
+    python -m bench.cost.leader_work [--connections 64] [--puts 4000] [--rounds 6] [--joined 0]
 
 One process parses the requests, runs a whole member, and encodes the responses and the messages for
 two followers. The fake disk and followers acknowledge immediately. This is less sensitive to other
 load than a ``wrk`` run. To compare versions, alternate runs and use the fastest round.
+
+With ``--joined``, each request carries that many puts of the Python client.
 """
 
 import argparse
@@ -13,10 +15,14 @@ import time
 from asyncio import Future
 from collections.abc import Sequence
 
+import msgspec
 import uvloop
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
+from kvorum.client.wire import calls
+from kvorum.client.wire.http import build_request
+from kvorum.client.wire.retry import Send
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.asgi import UnreadResponses
@@ -34,6 +40,7 @@ from kvorum.raft.messages import (
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
 from kvorum.rest.fastpath import FastPath, FastRequest
 from kvorum.rest.types import RestOptions
+from kvorum.schemas.joined import JOINED_TYPE
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.transport.codec import encode_batch
 from tests.simulator.sim_cluster import NODE_OPTIONS
@@ -43,6 +50,7 @@ MEMBERS = tuple(NodeId(f"node-{number}:8001") for number in (1, 2, 3))
 OPTIONS = replace(
     NODE_OPTIONS,
     member=MEMBERS[0],
+    node_id=MEMBERS[0],
     tick_s=0.05,
     request_timeout_s=10.0,
     snapshot_entries=100_000,
@@ -53,6 +61,22 @@ REQUEST = (
     b"PUT /key/key-%%d HTTP/1.1\r\nHost: localhost:8081\r\nContent-Type: application/json\r\n"
     b"Content-Length: %d\r\n\r\n%s"
 ) % (len(VALUE), VALUE)
+
+
+def _joined_request(numbers: range) -> bytes:
+    """Return a request that carries a put of the Python client for each number."""
+    headers = (("x-kvorum-after-index", str(2**62)),)  # No attempt is too old.
+    puts = [calls.put(f"key-{number % KEYS}", "x" * 254) for number in numbers]
+    steps = [Send("http://localhost:8081", put, 1, 1, 1, headers) for put in puts]
+    body = msgspec.msgpack.encode([build_request(step, ()) for step in steps])
+    head = f"Host: localhost:8081\r\nContent-Type: {JOINED_TYPE}\r\nContent-Length: {len(body)}"
+    return f"POST /joined HTTP/1.1\r\n{head}\r\n\r\n".encode() + body
+
+
+def _requests(puts: int, joined: int) -> list[bytes]:
+    if not joined:
+        return [REQUEST % (number % KEYS) for number in range(puts)]
+    return [_joined_request(range(puts)[at : at + joined]) for at in range(0, puts, joined)]
 
 
 class _Clock:
@@ -123,11 +147,12 @@ class _NoMetrics:
 
 
 class _Puts:
-    """A budget of puts that all connections share."""
+    """The requests that all connections share."""
 
-    def __init__(self, direct: FastPath, count: int) -> None:
+    def __init__(self, direct: FastPath, requests: list[bytes]) -> None:
         self.direct = direct
-        self.left = self._unanswered = count
+        self.left = requests
+        self._unanswered = len(requests)
         self.done: Future[None] = asyncio.get_running_loop().create_future()
 
     def answered(self) -> None:
@@ -152,8 +177,7 @@ class _Client:
     def send(self) -> None:
         puts = self._puts
         if puts.left:
-            puts.left -= 1
-            taken = puts.direct.take(REQUEST % (puts.left % KEYS), self)
+            taken = puts.direct.take(puts.left.pop(), self)
             assert taken, "the fast path accepts the request"
 
     def unsent_bytes(self) -> int:
@@ -161,12 +185,13 @@ class _Client:
 
     def respond(self, answer: bytes, *, last: bool) -> None:
         assert answer.startswith(b"HTTP/1.1 200 "), answer
+        assert b'"success":true' in answer, answer
         assert not last, "the connection stays open"
         self._puts.answered()
         asyncio.get_running_loop().call_soon(self.send)
 
 
-async def measure(connections: int, puts: int, rounds: int) -> list[float]:
+async def measure(connections: int, puts: int, rounds: int, joined: int = 0) -> list[float]:
     """Return the CPU microseconds per put for each round."""
     followers = _Followers()
     member = followers.leader = Member(
@@ -190,7 +215,7 @@ async def measure(connections: int, puts: int, rounds: int) -> list[float]:
         while not member.leadership.is_leader:  # noqa: ASYNC110 - once, before the measurement
             await asyncio.sleep(OPTIONS.tick_s)
         for _ in range(rounds):
-            load = _Puts(direct, puts)
+            load = _Puts(direct, _requests(puts, joined))
             start_s = time.process_time()
             for _ in range(connections):
                 _Client(load).send()
@@ -205,8 +230,9 @@ def main() -> None:
     parser.add_argument("--connections", type=int, default=64)
     parser.add_argument("--puts", type=int, default=4000, help="puts per round")
     parser.add_argument("--rounds", type=int, default=6)
+    parser.add_argument("--joined", type=int, default=0, help="puts per request")
     options = parser.parse_args()
-    found = uvloop.run(measure(options.connections, options.puts, options.rounds))
+    found = uvloop.run(measure(options.connections, options.puts, options.rounds, options.joined))
     print(f"{min(found):.1f} us per put;", "rounds:", *(f"{cost_us:.1f}" for cost_us in found))
 
 

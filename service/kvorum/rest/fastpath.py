@@ -143,6 +143,9 @@ _VARIABLE_HEADER: Final = re.compile(
 Apart from the X-Kvorum headers, the second group is added by proxies and tracing libraries. It
 includes all forwarding headers.
 """
+_REQUEST_ID_HEADER: Final = re.compile(rb"\nidempotency-key: ([\x21-\x7e]+)\r(?=\n)")
+"""The only header that differs between the writes of a Python client, spelled as that sends it."""
+_WRITE_HEADERS: Final = frozenset((b"authorization", b"idempotency-key", AFTER_INDEX))
 _UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
 _HOST: Final = re.compile(rb"\nhost: ?([^\r]*)", re.IGNORECASE)
 _LENGTH: Final = re.compile(rb"0|[1-9][0-9]{0,8}")
@@ -204,6 +207,7 @@ class RequestParser:
         self._knows_host = knows_host
         self._is_tracing = is_tracing
         self._heads: dict[bytes, ParsedHead] = {}
+        self._write_heads: dict[tuple[bytes, bytes], ParsedHead] = {}  # By the text around an ID.
 
     def parse(self, data: bytes) -> ParsedRequest | None:
         """Return the request if ``data`` is exactly one complete, supported request."""
@@ -226,13 +230,24 @@ class RequestParser:
         return _other_request(line, head, data[body_start:])
 
     def _parse_head(self, block: bytes) -> ParsedHead:
+        """Parse a header block, unless it differs from a cached one only in its request ID."""
+        found = _REQUEST_ID_HEADER.search(block)
+        if found is None:
+            return self._parse_variable(block, None)
+        around_id = block[: found.start()], block[found.end() :]
+        head = self._write_heads.get(around_id)
+        if head is None:
+            return self._parse_variable(block, around_id)
+        return replace(head, idempotency_key=found[1])
+
+    def _parse_variable(self, block: bytes, around_id: tuple[bytes, bytes] | None) -> ParsedHead:
         parts = _VARIABLE_HEADER.split(block)
         constant = b"".join(parts[::3])
         head = self._heads.get(constant)
         if head is None or head.authorization:
             if len(constant) > HEAD_BYTES_MAX or _UNCACHEABLE.search(constant):
                 return _UNSUPPORTED
-            head = self._cache(constant, self._parse_constant(constant))
+            head = _cache(self._heads, constant, self._parse_constant(constant))
         values = {parts[at].lower(): parts[at + 1] for at in range(1, len(parts), 3)}
         is_repeated = len(values) < len(parts) // 3
         if head is _UNSUPPORTED or is_repeated:
@@ -256,14 +271,12 @@ class RequestParser:
             not RAW_FORWARDING_HEADERS.isdisjoint(values),
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
-        if len(values) == 1 and head.authorization.startswith(b"Bearer "):
-            self._cache(block, head)
-        return head
-
-    def _cache(self, block: bytes, head: ParsedHead) -> ParsedHead:
-        if len(self._heads) >= HEADS_MAX:
-            self._heads.clear()
-        self._heads[block] = head
+        if head.authorization and not head.authorization.startswith(b"Bearer "):
+            return head
+        if around_id is not None and _WRITE_HEADERS.issuperset(values):
+            _cache(self._write_heads, around_id, head)
+        elif head.authorization and len(values) == 1:
+            _cache(self._heads, block, head)
         return head
 
     def _parse_constant(self, block: bytes) -> ParsedHead:
@@ -294,6 +307,13 @@ class RequestParser:
             cluster=values.get(EXPECTED_CLUSTER, b""),
             unknown_host=b"" if self._knows_host(values[b"host"]) else values[b"host"],
         )
+
+
+def _cache[K](heads: dict[K, ParsedHead], key: K, head: ParsedHead) -> ParsedHead:
+    if len(heads) >= HEADS_MAX:
+        heads.clear()
+    heads[key] = head
+    return head
 
 
 def _other_request(line: re.Match[bytes], head: ParsedHead, body: bytes) -> ParsedRequest:
@@ -415,8 +435,8 @@ def _staleness(staleness: Staleness) -> bytes:
 class FastRequest(ABC):
     """A fast path request in progress, which receives its result from the node like a future.
 
-    Writes with a client's id use the service's future-based methods, because only those look for
-    the outcome of an earlier attempt. So do the writes of a changeset.
+    The writes of a changeset use the service's future-based methods, which can wait for the format
+    level.
     """
 
     __slots__ = (
@@ -574,10 +594,10 @@ class _Write(FastRequest):
         if self._write.previous:
             kv = self.kv = authorize_previous(kv, self._write.key)
         command = command_for(self.request_id, self._write)
-        if self._is_retryable or self._label is not None:
+        if self._label is not None:
             self._wait_for(kv.propose(command, self._label))
         else:
-            kv.submit(command, self)
+            kv.submit(command, self, may_repeat=self._is_retryable)
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
@@ -629,11 +649,12 @@ class _Txn(FastRequest):
 
     def _submit(self, kv: KvService) -> None:
         txn = self._txn
-        if self._is_retryable or self._label is not None:
+        if self._label is not None:
             running = kv.txn(self.request_id, txn.compares, txn.then, txn.orelse, self._label)
             self._wait_for(asyncio.ensure_future(running))
         else:
-            kv.submit(Transaction(self.request_id, txn.compares, txn.then, txn.orelse), self)
+            request = Transaction(self.request_id, txn.compares, txn.then, txn.orelse)
+            kv.submit(request, self, may_repeat=self._is_retryable)
 
     def response(self) -> EncodedResponse:
         kv, result, txn = self.kv, self.result, self._txn

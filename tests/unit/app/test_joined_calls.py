@@ -297,6 +297,7 @@ async def test_calls_go_singly_where_the_route_is_unknown(status: int) -> None:
         EncodedResponse(200, b"<html>"),
         EncodedResponse(200, msgspec.msgpack.encode([None])),
         EncodedResponse(200, msgspec.msgpack.encode([b"HTTP/1.1 200 OK\r\n"] * 6)),
+        EncodedResponse(200, msgspec.msgpack.encode([b"OK\r\ncontent-length: 0\r\n\r\n"] * 6)),
     ],
 )
 async def test_writes_whose_responses_are_lost_are_applied_once(response: EncodedResponse) -> None:

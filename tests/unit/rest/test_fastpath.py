@@ -176,12 +176,43 @@ def test_trace_contexts_are_extracted_and_do_not_fill_the_cache() -> None:
     assert len(requests._heads) == 1
 
 
+@pytest.mark.parametrize(
+    "request_id", [b"b", b"b c", b"b ", b"", b"b\nIf-Match: *", b"b\r\nidempotency-key: c", b"\xff"]
+)
+@pytest.mark.parametrize(
+    "others", [b"", b"x-kvorum-after-index: 7\r\n", b"authorization: Bearer t\r\nif-match: *\r\n"]
+)
+def test_an_earlier_request_id_does_not_affect_the_next(request_id: bytes, others: bytes) -> None:
+    first, second = (
+        request(HOST + b"idempotency-key: %s\r\n" % each + others + LENGTH, body=BODY)
+        for each in (b"a", request_id)
+    )
+    requests = RequestParser()
+    assert requests.parse(first) is not None
+    assert requests.parse(second) == RequestParser().parse(second)
+
+
+@pytest.mark.parametrize(("credentials", "cached"), [(b"Bearer t", 1), (b"Basic c2VjcmV0", 0)])
+def test_writes_share_a_cached_head_unless_it_has_a_password(
+    credentials: bytes, cached: int
+) -> None:
+    requests = RequestParser()
+    for number in range(3):
+        head = HOST + b"authorization: %s\r\nidempotency-key: %d\r\n" % (credentials, number)
+        parsed = requests.parse(request(head))
+        assert parsed is not None
+        assert parsed.head.authorization == credentials
+        assert parsed.head.idempotency_key == b"%d" % number
+    assert (len(requests._heads), len(requests._write_heads)) == (1, cached)
+
+
 def test_more_heads_than_are_remembered_do_no_harm() -> None:
     requests = RequestParser()
     for number in range(2 * HEADS_MAX + 1):
         head = HOST + b"User-Agent: %d\r\n" % number
         assert requests.parse(request(head, method=b"GET")) is not None
-    assert len(requests._heads) <= HEADS_MAX
+        assert requests.parse(request(head + b"idempotency-key: a\r\n")) is not None
+    assert max(len(requests._heads), len(requests._write_heads)) <= HEADS_MAX
 
 
 class _Seen:
@@ -218,6 +249,7 @@ _LINES = st.sampled_from(
         *(b"Accept:*/*, */*", b"Connection: keep-alive", b"Connection: close", b"Pragma:  no"),
         *(b"Transfer-Encoding: chunked", b"Cache-Control: a b"),
         *(b"Idempotency-Key: a", b"idempotency-key:b c", b"If-Match: *", b"If-Match: * "),
+        b"idempotency-key: d",
         *(b"Content-Type: application/json", b"Content-Type: text/plain", b"User-Agent: a:b: c"),
     ]
 )
@@ -276,7 +308,7 @@ class SilentService:
     def new_request_id(self) -> str:
         return "r"
 
-    def submit(self, *_: object) -> None:
+    def submit(self, *_: object, **__: object) -> None:
         pass
 
 

@@ -13,19 +13,22 @@ proxy that blocks the route, it pauses for up to a minute. The metrics count eac
 route, and the joined request under ``/joined``.
 """
 
+import re
 from collections.abc import Hashable, Sequence
+from functools import lru_cache
 
 import msgspec
 from msgspec.structs import replace
 
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.wire.http import ResponseReader, build_request
+from kvorum.client.wire.http import build_request
 from kvorum.client.wire.retry import PROBE, NoResponse, Reply, RetryDecision, Send, classify
 from kvorum.schemas.joined import JOINED_ROUTE, JOINED_TYPE, REQUEST_BYTES_MAX
 
 PAUSE_S_MIN = 0.1
 PAUSE_S_MAX = 60.0
 
+_STATUS_LINE = re.compile(rb"HTTP/1\.1 ([2-5][0-9][0-9]) ")
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[bytes | None]).decode
 
@@ -83,11 +86,27 @@ def _split(response: Response, count: int) -> list[Reply]:
 
 
 def _parse(raw: bytes, endpoint: str) -> Response:
-    reader = ResponseReader()
-    reader.take(raw)
-    if not reader.is_complete:
+    """Parse one part. A node has formatted it, and no proxy has changed it, so it has a length."""
+    head, _, body = raw.partition(b"\r\n\r\n")
+    status_line, *lines = head.split(b"\r\n")
+    headers = dict(map(_header_in, lines))
+    if headers.get("content-length") != str(len(body)):
         raise ConnectionError("one of its parts is incomplete")
-    return reader.response(endpoint)
+    return Response(_status_in(status_line), headers, body, endpoint)
+
+
+@lru_cache(256)
+def _header_in(line: bytes) -> tuple[str, str]:
+    name, _, value = line.decode("latin-1").partition(": ")
+    return name.lower(), value
+
+
+@lru_cache(16)
+def _status_in(line: bytes) -> int:
+    found = _STATUS_LINE.match(line)
+    if found is None:
+        raise ConnectionError("one of its parts is not an HTTP response")
+    return int(found[1])
 
 
 class JoinPauses:
