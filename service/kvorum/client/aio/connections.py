@@ -12,7 +12,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 from weakref import WeakSet
 
-from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
+from kvorum.client.aio.background import UNWIND_S, Background, Cleanups, Work, resolve
 from kvorum.client.aio.joining import Joiner
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
@@ -235,6 +235,10 @@ class Connections(ClientState):
 
     def after_interruption(self, _work: Work[object], _about: Hashable) -> None:
         """Do nothing. A task is cancelled only where it awaits, and each such place cleans up."""
+
+    def start_idle(self, runner: Background, work: Work[None], name: str, _idle_s: float) -> None:
+        """Start background work at once, because a task, unlike a thread, costs little."""
+        runner.start(work, name)
 
     async def settled(self, about: Hashable) -> None:
         """Wait for cleanup work that a cancelled asyncio caller left running."""

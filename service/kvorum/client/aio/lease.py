@@ -265,7 +265,8 @@ class Lease:
         self.lost.refusal = None
         self.lost.validity.start(lambda: keeper.remaining_s(lease_clock()))
         self._executor.adopt(self)
-        self._renewing.start(partial(self._run, keeper), f"kvorum-lease-{self.id}")
+        renew, idle_s = partial(self._run, keeper), keeper.due_in_s(lease_clock())
+        self._executor.start_idle(self._renewing, renew, f"kvorum-lease-{self.id}", idle_s)
         self._keeper = keeper
         return self
 

@@ -23,7 +23,7 @@ from itertools import count
 from typing import Any
 
 from kvorum.client.coordination.leasing import ClaimPlan, HeldEntry, Holder
-from kvorum.client.txn import key
+from kvorum.client.txn import Comparison, key
 
 type Caller = object
 """The identity of a task or thread, from ``current_caller``. It is only referenced weakly."""
@@ -44,12 +44,16 @@ class Acquisition:
         self.holder = holder
         self.plan = plan
         self.token = token
-        self.fence = key(plan.key).create_revision == token
         self.entry = HeldEntry(plan, holder.lost, on_lost)
         self.is_replaced = False
         """Whether another task or thread may have acquired again on behalf of its caller."""
         self.is_released_by_caller = False
         self._pid = os.getpid()
+
+    @property
+    def fence(self) -> Comparison:
+        """The condition that its queue entry still exists."""
+        return key(self.plan.key).create_revision == self.token
 
     @property
     def is_released(self) -> bool:

@@ -22,7 +22,6 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from threading import RLock
 from typing import Any, NamedTuple, Protocol
-from uuid import uuid4
 from weakref import WeakValueDictionary
 
 from msgspec import Struct
@@ -102,8 +101,12 @@ class Keeper:
         It is due a third of the TTL after the last success. After that it is retried every
         twentieth of the TTL.
         """
+        return max(self.due_in_s(now_s), min(self.ttl_s / 20, self.remaining_s(now_s)))
+
+    def due_in_s(self, now_s: float) -> float:
+        """Return the time until a third of the TTL has passed, which is negative afterwards."""
         since_s = self.ttl_s - self.remaining_s(now_s)
-        return max(self.ttl_s / 3 - since_s, min(self.ttl_s / 20, self.remaining_s(now_s)))
+        return self.ttl_s / 3 - since_s
 
     def is_due(self, now_s: float) -> bool:
         """Return whether it is time to send a keep-alive."""
@@ -147,7 +150,7 @@ class RecentOutage:
 
 def new_lease_id() -> str:
     """Generate a lease ID locally, so that a grant with no response can still be revoked."""
-    return uuid4().hex
+    return os.urandom(16).hex()
 
 
 def _ignore_rejection(error: ClientError) -> int:

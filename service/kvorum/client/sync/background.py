@@ -33,6 +33,7 @@ from kvorum.client.interruptions import (
     raise_interruption,
 )
 from kvorum.client.sync.runtime import is_cooperative, is_exiting, spawn
+from kvorum.client.sync.spare_threads import SpareThreads
 from kvorum.client.wire.http import WaitingCaller, leave_trace
 
 type Work[T] = Callable[[], T]
@@ -124,15 +125,24 @@ class Background:
 
     def __init__(self) -> None:
         self.stopped = threading.Event()
+        self._withdraw: Work[None] | None = None
 
-    def start(self, work: Work[None], name: str, caller: WaitingCaller | None = None) -> None:
+    def start(
+        self,
+        work: Work[None],
+        name: str,
+        caller: WaitingCaller | None = None,
+        spares: SpareThreads | None = None,
+    ) -> None:
         """Start the thread outside the current trace, except while ``caller`` waits for it.
 
-        If that raises, ``stopped`` is set, since the thread may have started.
+        If that raises, ``stopped`` is set, since the thread may have started. With ``spares``, the
+        work starts after a short delay, unless it is stopped before.
         """
         pid = os.getpid()
 
         def run() -> None:
+            self._withdraw = None  # It would keep the work's objects in a reference cycle.
             try:
                 leave_trace(caller)
                 work()
@@ -143,7 +153,10 @@ class Background:
                 raise
 
         try:
-            spawn(run, name)
+            if spares is None:
+                spawn(run, name)
+            else:
+                self._withdraw = spares.spawn(run, name)
         except BaseException:
             self.stopped.set()
             raise
@@ -166,6 +179,9 @@ class Background:
     def stop(self) -> None:
         """Ask the thread to exit after its current request. Does not wait for it."""
         self.stopped.set()
+        withdraw, self._withdraw = self._withdraw, None
+        if withdraw is not None:
+            withdraw()
 
 
 # --- Cleanups --------------------------------------------------------------------------------

@@ -30,11 +30,12 @@ from kvorum.client.fork_locks import import_lock
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
-from kvorum.client.sync.background import Cleanups, Work, resolve
+from kvorum.client.sync.background import Background, Cleanups, Work, resolve
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.joining import Joiner
 from kvorum.client.sync.pool import ConnectionPool
 from kvorum.client.sync.runtime import is_cooperative
+from kvorum.client.sync.spare_threads import DELAY_S, SpareThreads
 from kvorum.client.wire.http import is_fork_unsafe
 
 if TYPE_CHECKING:
@@ -118,6 +119,7 @@ class _State:
         self.pools = {0: new_pool()}
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.closed = threading.Event()
+        self.spare_threads = SpareThreads(self.closed)
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
@@ -248,6 +250,10 @@ class Connections(ClientState):
     def after_interruption(self, _work: Work[object], _about: Hashable) -> None:
         """Start cleanup work if the caller is handling an interruption, which can come anywhere."""
         self._state.cleanups.start_if_interrupted(_work, _about)
+
+    def start_idle(self, runner: Background, work: Work[None], name: str, idle_s: float) -> None:
+        """Start background work that has nothing to do for its first ``idle_s``."""
+        runner.start(work, name, spares=self._state.spare_threads if idle_s > DELAY_S else None)
 
     def settled(self, _about: Hashable) -> None:
         """Wait for cleanup work that other threads are running."""

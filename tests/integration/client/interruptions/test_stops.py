@@ -46,6 +46,25 @@ async def _close_and_fail(close: Callable[[], Any]) -> None:
     raise AttributeError
 
 
+@pytest.mark.parametrize("kind", ["sync"])
+def test_brief_locks_share_a_thread_which_renews_the_last(app: Application) -> None:
+    async def main() -> None:
+        threads = set()
+        for _ in range(10):
+            async with app.block(app.client.lock("l", ttl_s=TTL_S)):
+                threads.update(app.background_work())
+        async with app.block(app.client.lock("l", ttl_s=TTL_S)) as lock:
+            assert threads == set(app.background_work())
+            assert len(threads) == 1
+            await app.sleep(3 * TTL_S)
+            assert lock.is_held
+            assert app.node.leased_keys
+        await app.check_released()
+        await app.close()
+
+    app.run(main)
+
+
 def test_a_lost_lease_is_logged(app: Application, caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> None:
         async with app.block(app.client.lock("l", ttl_s=TTL_S)) as lock:
