@@ -150,7 +150,7 @@ def to_text(given: object, what: str) -> str:
 
 def without_bytes[T](given: T, what: str) -> T | str:
     """Convert bytes to str, so that JSON does not encode them as Base64. Keep other values."""
-    return to_text(given, what) if isinstance(given, bytes | bytearray) else given
+    return to_text(given, what) if isinstance(given, (bytes, bytearray)) else given
 
 
 def quoted(given: str, what: str) -> str:
@@ -268,7 +268,7 @@ def json_text(value: object, advice: str = "only JSON values are allowed here") 
     if isinstance(value, Raw):
         return bytes(value)
     try:
-        return _dumps(value).encode()
+        return encode(value) if type(value) is str else _dumps(value).encode()  # The same text.
     except (TypeError, ValueError, RecursionError) as error:
         raise InvalidRequest(f"the value cannot be encoded as JSON: {error}; {advice}") from error
 

@@ -396,8 +396,8 @@ def _without_defaults(fields: Mapping[str, object], **defaults: object) -> dict[
     return {name: value for name, value in fields.items() if defaults.get(name, UNSET) != value}
 
 
-def _is_cut(operation: Operation, result: OpResult) -> bool:
-    return isinstance(operation, Get) and result.more and "limit" not in operation.fields
+def _is_unlimited(operation: Operation) -> bool:
+    return isinstance(operation, Get) and "limit" not in operation.fields
 
 
 def txn(
@@ -421,9 +421,12 @@ def txn(
         if parsed.results is None:
             results: tuple[OpResult, ...] = _UnavailableResults()
         else:
-            results = tuple(_op_result(result) for result in parsed.results)
+            results = tuple(
+                [_PUT_RESULT if "put" in one else _op_result(one) for one in parsed.results]
+            )
             branch = if_true if parsed.succeeded else if_false
-            if any(map(_is_cut, branch, results, strict=False)):
+            pairs = zip(branch, results, strict=False)
+            if any(result.more and _is_unlimited(operation) for operation, result in pairs):
                 results = _CutResults()
         return TxnResult(
             parsed.succeeded, parsed.revision, parsed.request_id, results, response.is_replay
@@ -433,8 +436,6 @@ def txn(
 
 
 def _op_result(result: dict[str, _OpResult]) -> OpResult:
-    if "put" in result:
-        return _PUT_RESULT
     parsed = next(iter(result.values()), _OpResult())
     return OpResult(tuple(item.item() for item in parsed.items), parsed.more, parsed.deleted)
 
