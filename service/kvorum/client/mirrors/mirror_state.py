@@ -189,6 +189,7 @@ class MirrorState[T]:
             if not is_record(item.key):
                 self._fields.set(item.key, item)
                 self._keep(item.key, item)
+        self._fields = self._fields.copy(self._kind)  # Only a copy keeps its work for the updates.
         return self._fields.check(self._kind)
 
     def apply(self, changes: Sequence[Change]) -> list[Callback] | None:

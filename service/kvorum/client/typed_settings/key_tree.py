@@ -1,8 +1,9 @@
 """The stored values of the keys below a prefix, and the nested dictionaries that they form."""
 
 from collections.abc import Mapping
-from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct
 
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import KeyValue
@@ -12,8 +13,11 @@ from kvorum.util.text import printable
 type KeyPath = tuple[str, ...]
 """The names in a key after the prefix."""
 
+_EXACT_TYPES = (str, int, bool)
+"""A JSON value of these types loses no digits, except for ``-0``."""
 
-class Stored(NamedTuple):
+
+class Stored(Struct, frozen=True, gc=False):
     """The value of a key. The numbers in ``exact`` have their text, for a field's type to use."""
 
     plain: object
@@ -25,8 +29,12 @@ def parse(item: KeyValue) -> Stored:
         text = item.raw.decode(errors="replace")
         return Stored(text, text)
     if item.is_json:
-        with suppress(ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
-            return Stored(item.value, exact_json.loads(item.raw.decode()))
+        try:
+            plain = item.value
+            is_exact = type(plain) in _EXACT_TYPES and b"-0" not in item.raw
+            return Stored(plain, plain if is_exact else exact_json.loads(item.raw.decode()))
+        except ValueError, RecursionError:  # It exceeds a limit of Python's JSON parser.
+            return Stored(item.raw, item.raw)
     return Stored(item.raw, item.raw)
 
 
@@ -38,10 +46,10 @@ def nest(prefix: str, values: Mapping[KeyPath, Stored], *, is_exact: bool) -> di
     """
     folders: dict[KeyPath, dict[str, Any]] = {(): {}}
     for path in sorted(sorted(values), key=len):  # Parents come first.
-        if path[:-1] not in folders:
+        if (folder := path[:-1]) not in folders:
             _add_folders(prefix, folders, path)
         stored = values[path]
-        folders[path[:-1]][path[-1]] = stored.exact if is_exact else stored.plain
+        folders[folder][path[-1]] = stored.exact if is_exact else stored.plain
     return folders[()]
 
 

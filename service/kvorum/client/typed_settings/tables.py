@@ -22,8 +22,7 @@ from dataclasses import MISSING, fields, is_dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
-from functools import partial
-from operator import itemgetter
+from functools import cache, partial
 from pathlib import Path
 from types import NoneType
 from typing import Any, Literal, Self, cast
@@ -92,8 +91,9 @@ class Tables:
 
     def _take_changes(self, values: Mapping[KeyPath, Stored]) -> None:
         changes: defaultdict[KeyPath, list[KeyPath]] = defaultdict(list)
+        table_of = cache(self._table_of)
         for path in self.changed:
-            if (folder := self._table_of(path)) is not None:
+            if (folder := table_of(path[:-1])) is not None:
                 changes[folder].append(path)
             elif path in values:
                 self._rest[path] = values[path]
@@ -106,18 +106,18 @@ class Tables:
                 del self._tables[folder]
         self.changed = {}
 
-    def _table_of(self, path: KeyPath) -> KeyPath | None:
-        """Return the table that has a key. Only the exact names of fields lead to one."""
+    def _table_of(self, folder: KeyPath) -> KeyPath | None:
+        """Return the table that has a folder's keys. Only the exact names of fields lead to one."""
         if self.kind is None:
             return ()
         shape = self._root = self._root or Shape([self.kind], Context())
-        for depth, name in enumerate(path):
+        for depth, name in enumerate((*folder, None)):
             if "is_table" not in shape.validators:
                 shape.validators["is_table"] = _is_table(shape)
             if shape.validators["is_table"]:
-                return path[:depth]
+                return folder[:depth]
             form = shape.form
-            if form is None or len(form.classes) > 1 or name not in form.main_names:
+            if name is None or form is None or len(form.classes) > 1 or name not in form.main_names:
                 break
             shape = form.shapes[name]
         return None
@@ -130,8 +130,8 @@ class _Table(Deferred):
         self._prefix = prefix
         self._folder = folder
         self._keys: dict[str, dict[KeyPath, Stored]] = {}  # Copies share the inner dictionaries.
-        self._ranks: dict[str, tuple[int, str]] = {}  # In the order of ``nest``.
-        self._entries: dict[str, Any] = {}  # In the same order.
+        self._depths: dict[str, int] = {}  # The length of each entry's shortest path.
+        self._entries: dict[str, Any] = {}  # In the order of ``nest``.
         self._stale: dict[str, None] = {}  # The entries that have changed since they were prepared.
         self._faulty: set[str] = set()  # The entries that are invalid or have a warning.
         self._containers: set[str] = set()  # The entries that are lists or dictionaries.
@@ -140,7 +140,7 @@ class _Table(Deferred):
     def copy(self) -> _Table:
         other = _Table(self._prefix, self._folder)
         other._keys = self._keys.copy()
-        other._ranks = self._ranks.copy()
+        other._depths = self._depths.copy()
         other._entries = self._entries.copy()
         other._stale = self._stale.copy()
         other._faulty = self._faulty.copy()
@@ -153,8 +153,8 @@ class _Table(Deferred):
 
     def first_path(self) -> KeyPath:
         """Return a path that ``nest`` sorts among other folders like the table's first key."""
-        length, name = next(iter(self._ranks.values()))
-        return self._folder + (name,) * (length - len(self._folder))
+        name = next(iter(self._entries))
+        return self._folder + (name,) * (self._depths[name] - len(self._folder))
 
     def values(self, names: Iterable[str] | None = None) -> dict[KeyPath, Stored]:
         """Return the keys of the named entries, or of all."""
@@ -164,31 +164,31 @@ class _Table(Deferred):
     def update(self, paths: Iterable[KeyPath], values: Mapping[KeyPath, Stored]) -> None:
         """Take these keys from ``values``, or delete those that it lacks."""
         changed: dict[str, dict[KeyPath, Stored]] = {}
+        depth = len(self._folder)
         for path in paths:
-            name = path[len(self._folder)]
-            if name not in changed:
-                changed[name] = dict(self._keys.get(name, ()))
-            if path in values:
-                changed[name][path] = values[path]
+            name = path[depth]
+            if (keys := changed.get(name)) is None:
+                keys = changed[name] = self._keys[name].copy() if name in self._keys else {}
+            if (stored := values.get(path)) is not None:
+                keys[path] = stored
             else:
-                changed[name].pop(path, None)
-        is_sorted = True
-        for name, keys in changed.items():
-            self._containers.discard(name)
-            self._faulty.discard(name)
-            if not keys:
-                self._remove(name)
-                continue
-            rank = (min(map(len, keys)), name)
-            is_sorted &= self._ranks.get(name) == rank
-            self._keys[name], self._ranks[name] = keys, rank
-            self._stale[name] = None
+                keys.pop(path, None)
+        self._containers.difference_update(changed)
+        self._faulty.difference_update(changed)
+        for name in [name for name, keys in changed.items() if not keys]:
+            del changed[name]
+            self._remove(name)
+        depths = {name: min(map(len, keys)) for name, keys in changed.items()}
+        is_sorted = depths.items() <= self._depths.items()
+        self._keys |= changed
+        self._depths |= depths
+        self._stale |= dict.fromkeys(changed)
         if not is_sorted:
-            self._ranks = dict(sorted(self._ranks.items(), key=itemgetter(1)))
-            self._entries = dict.fromkeys(self._ranks) | self._entries
+            names = sorted(sorted(self._depths), key=self._depths.__getitem__)
+            self._entries = dict.fromkeys(names) | self._entries
 
     def _remove(self, name: str) -> None:
-        for by_name in (self._keys, self._ranks, self._entries, self._stale):
+        for by_name in (self._keys, self._depths, self._entries, self._stale):
             by_name.pop(name, None)
 
     def _nest(self, names: Iterable[str] | None, *, is_exact: bool = True) -> dict[str, Any]:
@@ -199,7 +199,8 @@ class _Table(Deferred):
     def untyped(self) -> dict[str, Any]:
         """Return the stored values. Each result gets new dictionaries for the folders."""
         self._entries |= self._nest(self._stale, is_exact=False)
-        self._stale = {name: None for name in self._stale if self._keys[name].keys() != {(name,)}}
+        keys, depths = self._keys, self._depths
+        self._stale = {n: None for n in self._stale if len(keys[n]) > 1 or depths[n] > 1}
         return self._entries.copy()
 
     def nested(self) -> Self:

@@ -183,12 +183,11 @@ def test_an_update_gives_what_a_new_mirror_would(kind: Any) -> None:
 
 
 def calls_of_an_update(kind: Any, pattern: str, count: int, name: str, raw: bytes | None) -> int:
-    """Return how many functions a mirror of ``count`` keys calls to apply one change."""
+    """Return how many functions a mirror of ``count`` keys calls to apply its first change."""
     state: MirrorState[Any] = MirrorState("app/", kind, 15, None, Any)  # It has no cache file.
     items = [stored(pattern.format(number), b'"1"') for number in range(count)]
     state.publish(state.load(items, 1))
     profile = cProfile.Profile()
-    state.apply([Change(2, (Event(items[0].key, items[0]),))])  # The first one finds the tables.
     item, before = stored(pattern.format(name), raw or b""), state.value
     profile.runcall(state.apply, [Change(3, (Event(item.key, item if raw else None),))])
     assert (state.error, state.revision) == (None, 3)
