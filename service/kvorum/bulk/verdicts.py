@@ -1,10 +1,10 @@
 """Read the applications' verdicts on their settings."""
 
-from msgspec import Struct
+from msgspec import Raw, Struct
 
-from kvorum.client.request import Query
+from kvorum.client.request import Query, Response, decoded
 from kvorum.client.tool_client import ToolClient
-from kvorum.client.wire.calls import read_call, reader
+from kvorum.client.wire.calls import read_call
 from kvorum.schemas.verdicts import Verdict
 
 
@@ -12,8 +12,17 @@ class _Verdicts(Struct):
     verdicts: list[Verdict]
 
 
+class _Undecoded(Struct):
+    verdicts: list[Raw]
+
+
+def _verdicts_in(response: Response) -> list[Verdict]:
+    """Decode the verdicts. Most writes have none, and need not spend 3 ms on loading their type."""
+    return decoded(response, _Verdicts).verdicts if decoded(response, _Undecoded).verdicts else []
+
+
 def read_verdicts(
     client: ToolClient, query: Query, timeout_s: float | None = None, *, stale: bool = False
 ) -> list[Verdict]:
-    call = read_call("verdicts", "/verdicts", reader(_Verdicts), query, stale=stale)
-    return client.executor.run(call, timeout_s).verdicts
+    call = read_call("verdicts", "/verdicts", _verdicts_in, query, stale=stale)
+    return client.executor.run(call, timeout_s)

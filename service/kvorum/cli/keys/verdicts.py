@@ -68,6 +68,8 @@ def check_verdicts(
         raise
     print_result()
     _flush(console)
+    if not verdicts:
+        return
     invocation = pinned(arguments.invocation, client)
     for release in by_release(verdicts):
         for line in describe_release(release, write, invocation):
