@@ -55,6 +55,8 @@ class Setup(Struct, frozen=True):
     """The cores that each node may use after the warm-up."""
     etcd_quota_bytes: int | None = None
     """The size limit of etcd's database, if it is not the default."""
+    history_bytes: int | None = None
+    """The size limit of kvorum's histories, if it is not the default."""
 
     @property
     def start_s(self) -> float:
@@ -140,13 +142,16 @@ def open_pair(
     peer_ports = [base + node for base in (GRPC_PORT, PEER_PORT) for node in range(1, nodes + 1)]
     cores = os.sched_getaffinity(0)
     node_cores = {max(cores)} if setup.has_own_core else cores
+    history = {"HISTORY_BYTES_MAX": str(setup.history_bytes)} if setup.history_bytes else {}
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as scratch,
         nullcontext() if setup.cpu_limit is None else cgroups(2 * nodes, setup.cpu_limit) as limits,
         certificate() if setup.speaks_tls else nullcontext() as files,
         delayed(peer_ports) if is_delayed else nullcontext(),
         _on_cores(node_cores),
-        local_cluster(nodes, settings(files) if files else {}, is_delayed=is_delayed) as ours,
+        local_cluster(
+            nodes, {**history, **(settings(files) if files else {})}, is_delayed=is_delayed
+        ) as ours,
         etcd_cluster(
             program, nodes, files, is_delayed=is_delayed, quota_bytes=setup.etcd_quota_bytes
         ) as theirs,

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
 
 from bench.interfaces.kvorum_python import Pairs, Preparing
-from bench.interfaces.loads import Job
+from bench.interfaces.loads import Job, expect
 from kvorum.client import Client
 
 _KEY = b'"key":'
@@ -39,8 +39,10 @@ class Command:
             finally:
                 process.kill()
 
-    def start(self, *arguments: str) -> subprocess.Popen[bytes]:
-        return subprocess.Popen([*self.command, *arguments], stdout=subprocess.PIPE)
+    def start(self, *arguments: str, others: int | None = None) -> subprocess.Popen[bytes]:
+        """Start a command with a pipe for its output, and ``others`` for its input and errors."""
+        command = [*self.command, *arguments]
+        return subprocess.Popen(command, stdout=subprocess.PIPE, stdin=others, stderr=others)
 
     async def put(self, key: str, value: str) -> None:
         self.run("put", key, f'"{value}"')
@@ -74,6 +76,13 @@ class Kvorum(Command, Preparing):
         lease = self.run("lease", "grant", "60s", "-o", "raw").decode().strip()
         self.run("put", key, value, "--lease", lease)
         self.run("lease", "revoke", lease)
+
+    async def register(self, key: str, value: str) -> None:
+        with self.start("register", key, value, "--", "cat", others=subprocess.PIPE) as process:
+            assert process.stderr is not None
+            expect(process.stderr.readline(), f"kvorum: registered {key}\n".encode())
+            process.communicate()  # This closes the input, which ends `cat`.
+        expect(process.returncode, 0)
 
     async def names(self, prefix: str) -> int:
         return self.run("ls", prefix, "--keys-only").count(prefix.encode())
@@ -133,6 +142,9 @@ class Etcdctl(Command):
         lease = self.run("lease", "grant", "60").decode().split()[1]
         self.run("put", key, value, "--lease", lease)
         self.run("lease", "revoke", lease)
+
+    async def register(self, key: str, value: str) -> None:
+        await self.lease([(key, value)])
 
     async def names(self, prefix: str) -> int:
         return self.run("get", prefix, "--prefix", "--keys-only").count(prefix.encode())

@@ -107,6 +107,15 @@ async def lock(driver: Driver, job: Job) -> Call:
     return call
 
 
+async def register(driver: Driver, job: Job) -> Call:
+    """Keep a key with a lease while a short command runs."""
+
+    async def call(number: int) -> None:
+        await driver.register(f"{job.keys.prefix}instance", job.pair(number)[1])
+
+    return call
+
+
 async def semaphore(driver: Driver, job: Job) -> Call:
     async def call(_: int) -> None:
         expect(await driver.semaphore(job.lock_name), True)

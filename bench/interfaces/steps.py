@@ -17,10 +17,11 @@ import msgspec
 from msgspec import Struct
 
 from bench.clusters.systems import KVORUM, System, answer
-from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
+from bench.comparison.cluster_pair import WARM_UP_CONNECTIONS, WARM_UP_S, ClusterPair, Effort, Setup
 from bench.interfaces.loads import Job
 from bench.load.checking import DisturbedError, WrongDataError
 from bench.load.dialects import Keys, base64, http
+from bench.load.generators import wrk
 from bench.programs import etcd_program
 from bench.report.results import Row
 from bench.report.tables import number
@@ -47,6 +48,10 @@ VALUE_BYTES = 200
 KEYS_MIN = 200
 """The keys of a load whose size is not their number."""
 TIMEOUT_S = 120
+FOLDERS = 64
+HISTORY_BYTES = 4 << 20
+"""A limit that seconds of writes reach. Lowering it also makes a node compact without a delay."""
+BUSY = Setup(f"{GROUP}, {FOLDERS} busy folders", history_bytes=HISTORY_BYTES)
 
 
 class Feature(Struct, frozen=True):
@@ -91,6 +96,7 @@ ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
     (Feature("lease", "grant, put and revoke", "keys", 2), _APIS, [100]),
     (Feature("lock", "lock and unlock", "callers", 2), _ALL, [1]),
     (Feature("lock", "lock and unlock", "callers", 2), _LIBRARIES, [8]),
+    (Feature("register", "register for a command", revisions=2), [CLI], [1]),
     (Feature("semaphore", "semaphore", "callers", 2, has_peer=False), _LIBRARIES, [100]),
     (Feature("notify", "put and its event", "watches", 1), _APIS, (1, 20)),
     (
@@ -122,6 +128,18 @@ ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
     ),
     (Feature("put_with_quota", "put under a quota", "keys", 1, has_peer=False), _APIS, [2000]),
 )
+BUSY_ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
+    (Feature("get", "get", "callers"), [ASYNCIO], [64]),
+    (Feature("put", "put", "callers", 1), _ALL, [1]),
+    (Feature("put", "put", "callers", 1), [PYTHON], [16]),
+    (Feature("put", "put", "callers", 1), [ASYNCIO], [64]),
+    (Feature("swap", "read and compare-and-set", revisions=1), [PYTHON], [1]),
+    (Feature("transaction", "transaction", "puts", 1), [PYTHON], [100]),
+    (Feature("lease", "grant, put and revoke", "keys", 2), [PYTHON], [100]),
+    (Feature("lock", "lock and unlock", "callers", 2), [PYTHON], [1]),
+)
+"""The rows that are repeated with keys in ``FOLDERS`` folders, whose histories are full."""
+BUSY_KEYS = Keys("team-", 4 * FOLDERS, VALUE_BYTES, folders=FOLDERS)
 
 
 def _gateway(system: System, path: str, **body: object) -> Any:
@@ -139,6 +157,19 @@ def _discard_history(system: System) -> None:
     """Remove the warm-up's writes from later backups."""
     _gateway(system, "kv/compaction", revision=_revision(system), physical=True)
     _gateway(system, "maintenance/defragment")
+
+
+def _fill_histories(pair: ClusterPair) -> None:
+    """Put until kvorum's shared history and those of the folders are full. etcd gets as long."""
+    if BUSY_KEYS in pair.filled:
+        return
+    pair.fill(BUSY_KEYS)
+    files = pair.request_files("put", BUSY_KEYS)
+    enough = _revision(pair.kvorum) + 2 * HISTORY_BYTES // VALUE_BYTES
+    while (before := _revision(pair.kvorum)) < enough:
+        for name, system in pair.systems.items():
+            wrk(files[name], system.url(system.cluster.leader()), WARM_UP_CONNECTIONS, WARM_UP_S)
+        check_revisions("filling the histories", _revision(pair.kvorum) - before, 1)
 
 
 def check_revisions(what: str, created: int, least: int) -> None:
@@ -199,7 +230,8 @@ class Comparison:
 
     @property
     def load(self) -> str:
-        return f"{self.interface}: {self.feature.title}"
+        where = f" in {FOLDERS} busy folders" if self.setup is BUSY else ""
+        return f"{self.interface}: {self.feature.title}{where}"
 
     @property
     def title(self) -> str:
@@ -216,6 +248,8 @@ class Comparison:
 
     def keys(self, size: int) -> Keys:
         """Return the keys for one side. Loads that only read share theirs, except for backups."""
+        if self.setup is BUSY:
+            return BUSY_KEYS
         feature = self.feature
         is_shared = not feature.revisions and feature.load != "backup"
         owner = "shared" if is_shared else f"{self.interface}-{feature.load}"
@@ -257,6 +291,8 @@ class Comparison:
 
     def run(self, pair: ClusterPair) -> Sequence[Row]:
         sides = self._sides(pair)
+        if self.setup is BUSY:
+            _fill_histories(pair)
         for _, _, size in sides.values():
             pair.fill(self.keys(size))
         if self.feature.load == "backup":
@@ -295,8 +331,9 @@ class Comparison:
 
 def interface_plan() -> Sequence[Comparison]:
     return [
-        Comparison(feature, interface, size)
-        for feature, interfaces, sizes in ROWS
+        Comparison(feature, interface, size, setup=setup)
+        for setup, rows in ((Setup(GROUP), ROWS), (BUSY, BUSY_ROWS))
+        for feature, interfaces, sizes in rows
         for interface in interfaces
         for size in sizes
     ]

@@ -28,9 +28,12 @@ class Keys(Struct, frozen=True):
     count: int = 1000
     value_bytes: int = 256
     sample: int = 100_000
+    folders: int = 0
+    """If set, the keys are divided among that many folders. The prefix must then have no slash."""
 
     def name(self, number: int) -> str:
-        return f"{self.prefix}{number:07}"
+        folder = f"{number * self.folders // self.count:03}/" if self.folders else ""
+        return f"{self.prefix}{folder}{number:07}"
 
     def value(self, number: int) -> str:
         """Return a key's value, a JSON string of ``value_bytes`` bytes."""

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from bench.__main__ import DOCUMENT, parse, planned
 from bench.interfaces import loads
 from bench.interfaces.loads import Job
-from bench.interfaces.steps import DRIVERS, EFFORT, check_revisions, interface_plan
+from bench.interfaces.steps import BUSY, BUSY_KEYS, DRIVERS, EFFORT, check_revisions, interface_plan
 from bench.interfaces.worker import finish
 from bench.load.checking import WrongDataError
 from bench.load.dialects import Keys
@@ -22,6 +22,7 @@ from bench.report.results import SAMPLES_MIN, Row
 from bench.report.tables import SUMMARY_ROWS, for_terminal, replace_figures
 from bench.report.targets import ASYNCIO, PYTHON
 from kvorum.client import Client
+from kvorum.mvcc.folders import folder_of
 from tests.support.processes.nodes import NodeProcess
 from tests.tooling.bench.samples import RESULTS
 from tools.ensure_programs import ROOT
@@ -120,6 +121,12 @@ def test_rows_are_selected_by_title() -> None:
     assert effort.rounds >= SAMPLES_MIN
     with pytest.raises(ValueError, match=r"(?s)no row matches 'nothing'.*CLI: ls, 200 keys"):
         planned(parse(["run", "--only", "interfaces", "--rows", "nothing"]))
+
+
+def test_the_busy_rows_write_to_64_folders() -> None:
+    steps, _ = planned(parse(["run", "--only", "interfaces", "--rows", "busy folders"]))
+    assert {(step.setup, step.keys(step.size)) for step in steps} == {(BUSY, BUSY_KEYS)}
+    assert len({folder_of(BUSY_KEYS.name(n).encode()) for n in range(BUSY_KEYS.count)}) == 64
 
 
 def test_the_worst_gap_is_printed_first() -> None:
