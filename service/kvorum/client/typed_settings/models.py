@@ -68,7 +68,7 @@ def build_model(node: Node, shape: Shape, validate: _Validator | None = None) ->
 
 
 def _has_strict_part(node: Node, shape: Shape) -> bool:
-    return shape.has_strict_variant or any(
+    return shape.is_strict or any(
         _has_strict_part(member, inner) for _, member, inner in members_of(node, shape)
     )
 

@@ -35,9 +35,14 @@ class Context(NamedTuple):
     A mirror's keys are input that people write. A state is not: its names are exact, and a part
     that has its field's type is neither parsed nor given to a constructor, which could change it.
     """
+    is_strict: bool = False
+    """Whether a class that the value may belong to is configured to be strict for pydantic."""
 
     def within(self, kind: Any) -> Context:
-        return self._replace(config=config_of(kind)) if is_model(kind) else self
+        config = config_of(kind)
+        if is_model(kind):
+            return self._replace(config=config, is_strict=bool(config.get("strict")))
+        return self._replace(is_strict=config.get("strict", self.is_strict))
 
 
 class Shape:
@@ -124,22 +129,15 @@ class Shape:
     def is_strict(self) -> bool:
         """Whether it is a strict type of pydantic that must get the value as it is stored.
 
+        One strict member makes a union strict, because it could accept a converted value.
         A mirror converts for a strict type too, because an env file has only text.
         """
-        return (
-            self.context.is_one_key
-            and self.has_strict_variant
-            and all(map(self._is_strict, self._present))
-        )
-
-    @cached_property
-    def has_strict_variant(self) -> bool:
-        return any(map(self._is_strict, self._present))
+        return self.context.is_one_key and any(map(self._is_strict, self._present))
 
     def _is_strict(self, variant: Variant) -> bool:
         """Return whether pydantic is strict. A field's own choice overrides that of its model."""
         choices = [
-            (self.context.config or {}).get("strict"),
+            self.context.is_strict,
             config_of(variant.origin).get("strict"),
             *(getattr(marker, "strict", None) for marker in _markers_of(variant)),
         ]
@@ -220,8 +218,9 @@ class Form:
             self.fields.setdefault(field.name, field)
             by_name = in_pydantic and context.is_lax
             for name in {field.name, field.attribute if by_name else field.name}:
-                earlier = self.shapes[name].annotations if name in self.shapes else ()
-                self.shapes[name] = Shape([*earlier, field.annotation], context)
+                earlier = self.shapes.get(name) or Shape((), context)
+                shared = context._replace(is_strict=True) if earlier.is_strict else context
+                self.shapes[name] = Shape([*earlier.annotations, field.annotation], shared)
 
     @cached_property
     def output_names(self) -> dict[str, str]:

@@ -4,7 +4,7 @@ import json
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
-from typing import Annotated, Any
+from typing import Annotated, Any, TypedDict
 
 import pydantic
 import pytest
@@ -49,6 +49,22 @@ class Basket:
     count: StrictInt = 0
 
 
+class Parcel(BaseModel):
+    name: str
+    weight: int
+
+
+@dataclass
+class Crate:
+    quantity: int
+    weight: int
+
+
+@pydantic.with_config(strict=True)
+class Stock(TypedDict):
+    count: int
+
+
 def read(value: object, kind: Any) -> Any:
     found, problem = from_json(json.dumps(value).encode(), kind)
     assert problem is None
@@ -80,6 +96,12 @@ def read(value: object, kind: Any) -> Any:
         (Basket, {"order": {"quantity": "5"}}, "order.quantity"),
         (Basket, {"count": "5"}, "count"),
         (dict[str, Order], {"a": {"quantity": "5"}}, "a.quantity"),
+        (Order | Parcel, {"name": 5}, ""),
+        (Order | Crate, {"quantity": "5"}, ""),
+        (Order | list[int], '{"quantity": 5}', ""),
+        (StrictInt | list[int], "5", ""),
+        (StrictStr | list[str], 5, ""),
+        (Stock, {"count": "5"}, "count"),
         (StrictInt, "5", ""),
         (StrictStr, 5, ""),
         (Annotated[list[int], Strict()], "[5]", ""),
