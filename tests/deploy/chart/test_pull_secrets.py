@@ -28,7 +28,12 @@ def test_the_first_hook_gets_the_pull_secrets_of_the_account() -> None:
 
 
 @pytest.mark.parametrize(
-    "manifests", [[SECRET], ["# Ours\n---\n" + yaml.safe_dump_all([ACCOUNT, SECRET])]]
+    "manifests",
+    [
+        [SECRET],
+        ["# Ours\n---\n" + yaml.safe_dump_all([ACCOUNT, SECRET])],
+        [{"apiVersion": "v1", "kind": "List", "metadata": {"name": ""}, "items": [SECRET]}],
+    ],
 )
 def test_early_hooks_pull_with_a_copy_of_a_secret_that_comes_later(manifests: list[object]) -> None:
     found = render(NAMED | {"extraManifests": manifests})

@@ -20,10 +20,12 @@ metadata:
 {{- range $manifest := $root.Values.extraManifests -}}
 {{- $text := tpl (kindIs "string" $manifest | ternary $manifest (toYaml $manifest)) $root -}}
 {{- range $document := regexSplit "(?m)^---" $text -1 -}}
-{{- $object := fromYaml $document | default dict -}}
+{{- $parsed := fromYaml $document | default dict -}}
+{{- range $object := eq (toString $parsed.kind) "List" | ternary $parsed.items (list $parsed) -}}
 {{- $namespace := dig "metadata" "namespace" "" $object | default $root.Release.Namespace -}}
 {{- if and (eq (toString $object.kind) (last $)) (eq (toString $namespace) $root.Release.Namespace) -}}
 {{- $_ := set $objects (dig "metadata" "name" "" $object | toString) $object -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -101,7 +101,12 @@ def test_a_secret_of_something_else_is_not_adopted(
 ) -> None:
     kubernetes.secrets[name] = {"type": "Opaque", "data": dict.fromkeys(entries, "YQ==")}
 
-    assert reason in CommandLine("")(*COMMAND, *TLS, code=1).err
+    error = CommandLine("")(*COMMAND, *TLS, code=1).err
+    assert reason in error
+
+    assert f"delete {name}" in error.lower()
+    del kubernetes.secrets[name]
+    assert f"{name} was created" in CommandLine("")(*COMMAND, *TLS).out
 
 
 def test_a_certificate_must_have_all_names(kubernetes: Kubernetes) -> None:
@@ -109,6 +114,9 @@ def test_a_certificate_must_have_all_names(kubernetes: Kubernetes) -> None:
 
     CommandLine("")(*COMMAND, *TLS)
     assert "lacks kv.example" in CommandLine("")(*COMMAND, *TLS, "--host=kv.example", code=1).err
+
+    del kubernetes.secrets["kv-tls"]  # As the error advises.
+    assert "kv-tls was created" in CommandLine("")(*COMMAND, *TLS, "--host=kv.example").out
 
 
 def test_each_release_gets_its_own_credentials(kubernetes: Kubernetes) -> None:
