@@ -8,6 +8,7 @@ import pytest
 from kvorum.cli.arguments import parse
 from kvorum.cli.main import main
 from kvorum.util.addresses import split_address
+from tests.support.cli.command_line import CommandLine
 
 
 def rejection(line: str, capsys: pytest.CaptureFixture[str], **environ: str) -> str:
@@ -145,6 +146,11 @@ def test_a_prefix_is_not_a_pattern(
     command: str, prefix: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert "not a pattern" in rejection(f"{command} {prefix}", capsys)
+
+
+def test_keys_with_a_star_are_copied_to_etcd_without_replace() -> None:
+    words = "export", "--to-etcd", "localhost:1", "--prefix", "acl/*/", "--replace"
+    assert "omit --replace" in CommandLine("")(*words, code=2).err
 
 
 def test_keys_with_a_star_are_selected_as_a_range(capsys: pytest.CaptureFixture[str]) -> None:

@@ -91,7 +91,8 @@ def _options_of(
     etcd: EtcdAddresses, arguments: MigrationArguments, prefix: str, *, is_import: bool
 ) -> MigrationOptions:
     if arguments.replace and (problem := prefix_problem(prefix)):
-        raise InvalidOption(problem)
+        way = ". If the keys contain the *, omit --replace" if "*" in prefix else ""
+        raise InvalidOption(problem + way)
     return MigrationOptions(
         is_import=is_import,
         addresses=etcd.addresses,

@@ -4,10 +4,12 @@ import logging
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
+from kvorum.cli.keys.starred_prefixes import check_starred
 from kvorum.cli.parsers.mirror import MirrorArguments
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console
+from kvorum.client.errors import Unavailable
 from kvorum.file_mirror.definition import define
 from kvorum.file_mirror.running import Service, run_once
 from kvorum.util.text import printable
@@ -31,6 +33,8 @@ def run_mirror(arguments: MirrorArguments, console: Console) -> None:
         _logging_to(console),
         graceful_termination(),
     ):
+        with suppress(Unavailable):  # A mirror also starts in an outage.
+            check_starred(client, definition.prefix)
         if arguments.once:
             run_once(client, definition)
             return

@@ -1,6 +1,6 @@
 """Arguments and help of the `mirror` command."""
 
-from kvorum.cli.declarations import flag, optional, path, required
+from kvorum.cli.declarations import flag, may_have_star, optional, path, required
 from kvorum.cli.parsers.common import ClientArguments, Commands
 
 MIRROR = """\
@@ -25,7 +25,7 @@ COMMANDS = Commands()
 
 @COMMANDS.add("mirror", "keep a file equal to a prefix", MIRROR, ".changes.mirror:run_mirror")
 class MirrorArguments(ClientArguments):
-    prefix = required("PREFIX", "folder with the settings, such as shop/")
+    prefix = required("PREFIX", "folder with the settings, such as shop/", type=may_have_star)
     file = required("FILE", "file to keep up to date", type=path)
     template = optional("--template FILE", "Jinja2 template, which gets `settings`", type=path)
     schema = optional("--schema FILE", "JSON Schema that the settings must match", type=path)

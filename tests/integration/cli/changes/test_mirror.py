@@ -132,6 +132,15 @@ def test_without_a_validation_nothing_is_recorded_or_wiped(site: Site) -> None:
     assert content_of("app.json") == {"rate": 1}
 
 
+def test_a_star_is_taken_literally_and_must_match(site: Site) -> None:
+    words = "mirror", f"{site.prefix}*/", "app.json", "--once", "--allow-empty"
+    assert "not a pattern" in site.kvorum(*words, code=2).err
+    assert not Path("app.json").exists()
+    site.client.put(f"{site.prefix}*/rate", 2)
+    site.kvorum(*words)
+    assert content_of("app.json") == {"rate": 2}
+
+
 def test_once_in_an_outage_needs_a_file_and_repeats_a_failed_reload(
     site: Site, nobody: CommandLine
 ) -> None:
