@@ -29,6 +29,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Prefixes whose locks and `once()` names take more than their quota"),
     Break("Scripts that run `import --replace` or `--merge`"),
     Break("Programs that pass a strict pydantic type to `value` or `update`"),
+    Break("Scripts that run `kvorum txn`"),
     Break("Imports of INI files with an ambiguous line"),
 )
 
