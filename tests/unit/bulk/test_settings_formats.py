@@ -215,6 +215,9 @@ class TestIni:
                 {"m/skip-name-resolve": "true", "m/port": "1"},
             ),
             ("quick ; as in a=b", 1, {"quick": "true"}),
+            ("a = 4\t# cores\nb = '# x' # y\nc = #fff", 1, {"a": "4", "b": "# x", "c": "#fff"}),
+            ("Logging:Level = Warn\nport: 1", 1, {"Logging:Level": "Warn", "port": "1"}),
+            ("idmap config * : backend = tdb", 1, {"idmap config * : backend": "tdb"}),
             ("[a]\nx = 1\n[b]\n[a]\nx = 2", 4, {"a/x": ["1", "2"]}),
         ],
     )
@@ -226,9 +229,35 @@ class TestIni:
         assert "--extended-ini" in error
         assert values(text, "ini", extended_ini=True) == expected
 
-    @pytest.mark.parametrize("text", ["a = blue #42", "a =;b", "a = 1\n  quick", "some words"])
+    @pytest.mark.parametrize(
+        "text", ["a = blue #42", "a =;b", "a = b\n  quick", "some words", "log format: level=%s"]
+    )
     def test_the_extended_syntax_guesses_nothing(self, text: str) -> None:
         assert "--extended-ini" not in error_of(text, "ini", extended_ini=True)
+
+    @pytest.mark.parametrize("is_extended", [False, True])
+    @pytest.mark.parametrize(
+        "text",
+        [
+            "a =\n  port = 5432",
+            "a:\n  port: 5432",
+            "a =\n  read only = yes",
+            "a =\n  [db]\n  host = b",
+            "a =\n  path = /srv\n[b]\n  path = /b",
+            "a = 3306\n  skip-name-resolve",
+            "a = yes\n  max size (mb)=2",
+            "a = b\n  quick\n[c]\n  d = e",
+        ],
+    )
+    def test_a_line_that_is_probably_a_setting_continues_no_value(
+        self, text: str, is_extended: bool
+    ) -> None:
+        assert "line 2: an indented line" in error_of(text, "ini", extended_ini=is_extended)
+
+    @pytest.mark.parametrize("is_extended", [False, True])
+    def test_quotes_make_any_lines_one_value(self, is_extended: bool) -> None:
+        text = "weights = 'a = 1\n  b = 2\n  [c]'"
+        assert values(text, "ini", extended_ini=is_extended) == {"weights": "a = 1\nb = 2\n[c]"}
 
     def test_other_formats_have_no_extended_syntax(self) -> None:
         with pytest.raises(InvalidOption, match="--extended-ini requires INI"):
@@ -251,6 +280,8 @@ class TestIni:
         [
             *("\nA = 1\nB = 2", "A=1\nB=2", "a\nb==1\nc>=2\nd >= 3", "a\n[1, 2]", "a:1\nb:2"),
             *("a\nhttp://b\nC:\\c\nd::e", "a\npytest --cov=b", '{\n"a": 1\n}'),
+            *("\napp = app.cli:main", "\npy315: mypy\nslow: takes long", "80\n443", "3.9\n3.15"),
+            *('\n["a"]', "\ncoverage report --fail-under=100", "\nmake jobs=4"),
         ],
     )
     def test_a_value_may_have_several_lines(self, value: str) -> None:

@@ -5,8 +5,8 @@ removes the quotes around a value. It rejects a line that other programs read di
 no setting is lost or changed in silence. configparser itself cannot do that, because it neither
 reports where a setting is nor what it has skipped.
 
-The extended syntax adds what the files of PHP, MySQL and Git use: a comment after a value, a list
-as a repeated name, and a flag without a value.
+The extended syntax adds what the files of PHP, MySQL, Git and Samba use: a comment after a value, a
+list as a repeated name, a flag without a value, and a colon in a name.
 """
 
 import re
@@ -32,11 +32,13 @@ _NAME_WITH_COLON = re.compile(
     r"[\w.-]++(?::[\w.-]++)+[ \t]*=|[^=:]++:[^\s=][^=]*\s=|[^\s=:]++\s++[^=:]++:[^=]*="
 )
 """configparser ends such a name at the colon, but .NET and Samba end it at the equals sign."""
+_ENDS_AT_COLON = re.compile(r"[^=]*\S:\s")
+_ASSIGNMENT_BY_EQUALS = re.compile(r"(?P<name>[^=]+)=(?P<value>.*)")
 
 _QUOTED = re.compile(r"""("[^"]*"|'[^']*')(?:[ \t]+[;#].*)?""")
 _POSSIBLE_COMMENT = re.compile(r"""[ \t][;#]|^;|^#\s|^("[^"]*"|'[^']*')[;#]""")
 """PHP, Git and MySQL end a value here, but configparser and .NET do not."""
-_QUOTES_OR_COMMENT = re.compile(r"""("[^"]*"|(?<!\w)'[^']*')|(?<=[^\S\n]);.*""")
+_QUOTES_OR_COMMENT = re.compile(r"""("[^"]*"|(?<!\w)'[^']*')|(?<=[^\S\n])(?:;|#(?!\S)).*""")
 _ESCAPE_IN_QUOTES = re.compile(r'"[^"]*?\\[\\"]')
 """PHP and Git decode these escapes, but .NET and Windows do not."""
 _OTHER_QUOTES = re.compile(r"(?:\"{3}|'{3}).|`[^`]*`\Z", re.DOTALL)
@@ -49,11 +51,17 @@ _SETTING = re.compile(
 )
 """The start of a line that looks like a setting, unlike a requirement, a URL or a command."""
 _SECTION = re.compile(r"\[[^],]++\](?![],])")
+_SCALAR = r"(?i:-?\d[\d.]*+|yes|no|on|off|true|false)"
+_NUMBER_OR_BOOLEAN = re.compile(_SCALAR)
+_NAME = r"[a-z][a-z0-9_.-]*+"
+_SCALAR_SETTING = re.compile(rf"{_NAME}(?:\s*+|(?: {_NAME})++\s++)[=:]\s*+{_SCALAR}")
+"""Such as ``port = 5432``, and unlike an environment variable, an entry point or a command."""
 
 
 class _Line(NamedTuple):
     number: int
     text: str
+    indentation: int
 
 
 @dataclass
@@ -76,8 +84,9 @@ type _Section = dict[str, _Setting]
 
 def read_ini(text: str, *, is_extended: bool = False) -> list[Entry]:
     """Return the entries, whose values are strings or lists of them. Raises ``Unreadable``."""
-    reader = _Reader(is_extended=is_extended)
-    for statement in _statements(text):
+    statements = list(_statements(text))
+    reader = _Reader({each.indentation for each in statements}, is_extended=is_extended)
+    for statement in statements:
         reader.add(statement)
     return reader.entries()
 
@@ -92,7 +101,7 @@ def _statements(text: str) -> Iterator[_Statement]:
             continue
         indentation = len(written) - len(written.lstrip())
         if last and has_value and (not line or indentation > last.indentation):
-            last.continued.append(_Line(number, line))
+            last.continued.append(_Line(number, line, indentation))
         elif line:
             if last:
                 yield last
@@ -103,9 +112,10 @@ def _statements(text: str) -> Iterator[_Statement]:
 
 
 class _Reader:
-    """Collects the settings of a file by section."""
+    """Collects the settings of a file by section. ``indentations`` are those of its statements."""
 
-    def __init__(self, *, is_extended: bool) -> None:
+    def __init__(self, indentations: set[int], *, is_extended: bool) -> None:
+        self._indentations = indentations
         self._is_extended = is_extended
         self._sections: dict[str, _Section] = {_DEFAULTS: {}}
         self._unnamed: _Section = {}
@@ -113,7 +123,7 @@ class _Reader:
         self._folder = ""
         self._previous = ""
         self._commented: dict[str, int] = {}  # The keys whose value may have a comment, with lines.
-        self._has_semicolon_comment = False
+        self._has_extended_comment = False
 
     def add(self, statement: _Statement) -> None:
         number, text = statement.number, statement.text
@@ -123,12 +133,7 @@ class _Reader:
             self._add_flag(number, flag["name"])
         elif text.startswith("!include"):
             raise Unreadable(number, "it includes other files. Remove it, and import each of those")
-        elif _NAME_WITH_COLON.match(text):
-            reason = (
-                "the name could end at : or at =. Use a [section] or /, or put = after the name"
-            )
-            raise Unreadable(number, reason)
-        elif assignment := _ASSIGNMENT.match(text):
+        elif assignment := self._assignment(number, text):
             name = assignment["name"].rstrip()
             self._set(number, name, self._value(name, assignment["value"], statement))
         else:
@@ -158,6 +163,16 @@ class _Reader:
             raise Unreadable(number, f"[{name}] appears twice. Join them, or pass {_OPTION}")
         self._section = self._sections.setdefault(name, {})
         self._folder = f"{name}/"
+
+    def _assignment(self, number: int, text: str) -> re.Match[str] | None:
+        if not _NAME_WITH_COLON.match(text):
+            return _ASSIGNMENT.match(text)
+        reason = "the name could end at : or at =. Use a [section] or /, or put = after the name"
+        if _ENDS_AT_COLON.match(text):
+            raise Unreadable(number, reason)
+        if not self._is_extended:
+            raise Unreadable(number, f"{reason}. With {_OPTION}, it ends at =")
+        return _ASSIGNMENT_BY_EQUALS.match(text)
 
     def _add_flag(self, number: int, name: str) -> None:
         if self._previous.endswith("\\"):
@@ -190,13 +205,31 @@ class _Reader:
         uncommented = _without_comments(written)
         typed = uncommented if self._is_extended else _trimmed(written)
         _check_quotes(statement.number, key, typed)
-        _check_indentation(key, typed, statement, has_flags=self._is_extended)
         if quoted := _QUOTED.fullmatch(typed):
             return quoted[1][1:-1]
+        self._check_indentation(key, typed, statement)
         if _POSSIBLE_COMMENT.search(typed):
             self._commented.setdefault(printable(key), statement.number)
-            self._has_semicolon_comment |= typed != uncommented
+            self._has_extended_comment |= typed != uncommented
         return typed
+
+    def _check_indentation(self, key: str, typed: str, statement: _Statement) -> None:
+        """Reject a value that includes the next setting, only because that is indented further."""
+        first, *others = typed.split("\n")
+        for line, text in zip(statement.continued, others, strict=False):
+            is_aligned = line.indentation in self._indentations
+            if first:
+                has_flags = self._is_extended or is_aligned
+                is_item = _is_like_first(text, first, statement, has_flags=has_flags)
+            else:
+                is_item = _is_item_of_block(text, is_aligned=is_aligned)
+            if text and not is_item:
+                way = "start the value below its name" if first else "put the value in quotes"
+                raise Unreadable(
+                    line.number,
+                    f"an indented line would become part of the value of {key}. If it is a setting "
+                    f"or a section, remove its indentation; otherwise {way}",
+                )
 
     def _comment_error(self) -> Unreadable:
         """Name all values that some programs would cut at a comment, with the line of the first."""
@@ -204,8 +237,8 @@ class _Reader:
             f"a ; or # may start a comment in the value of {listed(list(self._commented))}. Put "
             "the value in quotes, or move the comment to its own line"
         )
-        if self._has_semicolon_comment:
-            reason += f". With {_OPTION}, a ; after a space starts a comment"
+        if self._has_extended_comment:
+            reason += f". With {_OPTION}, a ; after a space, or a # between spaces, starts one"
         return Unreadable(min(self._commented.values()), reason)
 
 
@@ -230,24 +263,30 @@ def _check_quotes(number: int, key: str, typed: str) -> None:
     raise Unreadable(number, reason)
 
 
-def _check_indentation(key: str, typed: str, statement: _Statement, *, has_flags: bool) -> None:
-    """Reject a value that includes the next setting, only because that is indented further.
+def _is_like_first(text: str, first: str, statement: _Statement, *, has_flags: bool) -> bool:
+    """Return whether a line can be a further item of a value that starts beside its name.
 
-    A value is meant to have several lines if it starts below its name, or if they are all alike,
-    and unlike the setting itself, as in ``setenv = A=1`` with ``B=2`` below it.
+    Items may look like settings if they are all alike, and unlike the setting itself, as in
+    ``setenv = A=1`` with ``B=2`` below it.
     """
-    first, *others = typed.split("\n")
-    if not (first and others):
-        return
-    item_forms = {""} | ({_delimiter_of(first)} - {_delimiter_of(statement.text)})
-    for line, text in zip(statement.continued, others, strict=False):
-        is_setting = _delimiter_of(text) not in item_forms
-        if is_setting or _SECTION.match(text) or (has_flags and _FLAG.fullmatch(text)):
-            raise Unreadable(
-                line.number,
-                f"an indented line would become part of the value of {key}. If it is a setting or "
-                "a section, remove its indentation; otherwise start the value below its name",
-            )
+    if _SECTION.match(text):
+        return False
+    if _NUMBER_OR_BOOLEAN.fullmatch(first) and not _NUMBER_OR_BOOLEAN.match(text):
+        return False
+    if delimiter := _delimiter_of(text):
+        return delimiter == _delimiter_of(first) != _delimiter_of(statement.text)
+    return not (has_flags and _FLAG.fullmatch(text))
+
+
+def _is_item_of_block(text: str, *, is_aligned: bool) -> bool:
+    """Return whether a line can belong to a value that starts below its name.
+
+    Such lines often look like settings, as those below ``setenv =`` and ``console_scripts =`` do.
+    ``is_aligned`` means that the file has a setting or a section with the same indentation.
+    """
+    if _SECTION.match(text) and text[1].isalpha():  # It could otherwise be a JSON array.
+        return False
+    return not (_SCALAR_SETTING.fullmatch(text) or (is_aligned and _delimiter_of(text)))
 
 
 def _delimiter_of(text: str) -> str:

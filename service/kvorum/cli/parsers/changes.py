@@ -427,8 +427,8 @@ class ImportArguments(MigrationArguments, ValuesArguments):
     )
     extended_ini = flag(
         "--extended-ini",
-        "in INI, ` ;` starts a comment, repeated names and name[] are lists, and a name without a "
-        'value is "true"',
+        "in INI, ` ;` and ` # ` start a comment, repeated names and name[] are lists, a name "
+        'without a value is "true", and a name may contain a colon',
     )
     flatten = flag("--flatten", "store each nested member as a key, such as db/port")
     raw = flag(
