@@ -451,7 +451,7 @@ class FileImport:
                 self._resume(client, reconciler)
                 revision = deploy.write_merge(reconciler, merged)
             else:
-                revision = replace(reconciler, prepare)
+                revision = replace(reconciler, prepare, deploy.check_not_overtaken)
         deploy.finish(revision)
         if not self._source.is_transient and self._state_file.exists():
             self._remove_state()

@@ -18,7 +18,8 @@ value count as deployed, unless another client has written that value again.
 
 Step 1 also stops the take-back of any earlier change, because a node starts none once the base is
 newer than that change. A take-back that lands between a deploy's plan and its step 1 is in the
-history, where the deploy looks for it before it writes a key.
+history, where the deploy looks for it before it writes a key. So is one that has further pages to
+write, which no base stops.
 """
 
 from collections.abc import Mapping
@@ -101,6 +102,13 @@ class StoredBase:
     def guard(self) -> Comparison:
         """The condition that no other deploy has started since the last read or write."""
         return key(self.key).mod_revision == self.mod_revision
+
+    def is_overtaken(self) -> bool:
+        """Read whether ``guard`` would fail now."""
+        try:
+            return self.client.get(self.key).mod_revision != self.mod_revision
+        except NotFound:
+            return self.mod_revision != 0
 
     @property
     def before_interruption(self) -> Digests | None:

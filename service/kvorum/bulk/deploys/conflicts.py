@@ -68,3 +68,9 @@ def all_deleted(scope: Scope, keys: Sequence[StoreChange]) -> MergeConflict:
 
 def overtaken(scope: Scope) -> MergeConflict:
     return MergeConflict(f"another deploy to {scope} has started meanwhile")
+
+
+def taking_back(scope: Scope, changeset: int) -> MergeConflict:
+    summary = f"the take-back of changeset {changeset} is changing the keys below {scope}"
+    hint = "Deploy again once it has finished. If it was interrupted, wait for a minute."
+    return MergeConflict(summary, hint=hint)

@@ -8,7 +8,7 @@ from functools import cached_property
 from kvorum.bulk.deploys import conflicts
 from kvorum.bulk.deploys.bases import KEYS_MAX, StoredBase
 from kvorum.bulk.deploys.conflicts import MergeConflict, StoreChange
-from kvorum.bulk.deploys.pending import has_take_back_after, is_accepted_at
+from kvorum.bulk.deploys.pending import has_take_back_after, is_accepted_at, running_take_back
 from kvorum.bulk.deploys.three_way import (
     Digests,
     Merged,
@@ -148,6 +148,7 @@ class Deploy:
 
     def write_merge(self, reconciler: Reconciler, plan: Plan) -> int:
         """Write a merge, and return its last revision. Raises :class:`MergeConflict`."""
+        self._check_no_take_back(plan)
         if not plan.changes:
             self._start_unchanged(reconciler, plan)
             return plan.revision
@@ -200,6 +201,7 @@ class Deploy:
 
         A prefix without a base gets one only if a take-back must be stopped.
         """
+        self._check_no_take_back(plan)
         stored = self._stored
         had_base = stored.exists
         if not had_base and is_accepted_at(self._client, self._scope, plan.revision):
@@ -220,6 +222,11 @@ class Deploy:
         if had_base:
             self._warn(f"the new base of {self._scope} does not fit, so the next --merge has none")
 
+    def check_not_overtaken(self) -> None:
+        """Raise :class:`MergeConflict` if a later deploy has started, which this must not undo."""
+        if self._is_started and self._stored.is_overtaken():
+            raise conflicts.overtaken(self._scope)
+
     def _without_leased(self, plan: Plan) -> Digests:
         """Return the file, with the earlier base for the keys that the plan leaves alone."""
         deployed, base = dict(self._file), self._base or {}
@@ -228,6 +235,11 @@ class Deploy:
         return deployed
 
     # --- Both --------------------------------------------------------------------------------
+
+    def _check_no_take_back(self, plan: Plan) -> None:
+        """Raise if a take-back has outdated a plan, or has begun and may still do so."""
+        if changeset := running_take_back(self._client, self._scope, plan.revision):
+            raise conflicts.taking_back(self._scope, changeset)
 
     def _start_unchanged(self, reconciler: Reconciler, plan: Plan) -> None:
         """Start a deploy that writes no key. Unless a take-back may follow, it needs no record."""

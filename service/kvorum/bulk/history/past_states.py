@@ -45,7 +45,8 @@ class DatedChange(NamedTuple):
     A change with an ``author`` has the leader's stamp as both times. Below format level 10 there is
     no stamp, and the node knows only when it saw the change.
 
-    ``is_unchanged`` marks a write of the value that the key had.
+    ``is_unchanged`` marks a write of the value that the key had. ``age_ms`` is its minimum age by
+    the node's own clock.
     """
 
     revision: int
@@ -57,6 +58,7 @@ class DatedChange(NamedTuple):
     is_unchanged: bool = False
     changeset: int = 0
     message: str | None = None
+    age_ms: int = 0
 
     @property
     def is_exact(self) -> bool:
@@ -301,6 +303,7 @@ def _dated(item: WireChange, sent_ms: int, received_ms: int) -> DatedChange:
         is_unchanged=item.unchanged,
         changeset=past.changeset,
         message=past.message,
+        age_ms=item.age_ms,
     )
     if item.time_ms is not None:
         return dated(item.time_ms, item.time_ms, item.author, item.user)

@@ -154,7 +154,7 @@ class Reconciler:
         self.blocked: list[KeyChange] = []
         """Those of them that are wanted with another value."""
         self.conditions: list[Comparison] = []
-        """What a plan of one transaction also requires. They displace the last keys' guards."""
+        """What each transaction of :meth:`write` requires. They displace the last keys' guards."""
         self._written: list[Plan] = []
         self._overtaken_key: str | None = None  # It differed after the last batches.
         self._continued = 0
@@ -351,9 +351,11 @@ class Reconciler:
         for batch in change_batches(changes):
             self._journal.announce()
             with self._journal.sending(changes=len(batch)):
-                operations = (change.operation for change in batch)
-                done = self._client.batch(operations, changeset=self._changeset)
-                self._record(batch, done.revision)
+                revision = self._send_batch(batch)
+                if revision is not None:
+                    self._record(batch, revision)
+            if revision is None:
+                return None
             self._on_batch(self._changeset)
         self._written.append(plan)
         left = self.plan()
@@ -362,6 +364,14 @@ class Reconciler:
             return None
         self._journal.mark_complete()
         return left.revision
+
+    def _send_batch(self, batch: list[KeyChange]) -> int | None:
+        """Return the revision of the write, or None if one of ``conditions`` has failed."""
+        operations = [change.operation for change in batch]
+        if not self.conditions:
+            return self._client.batch(operations, changeset=self._changeset).revision
+        done = self._client.txn(when=self.conditions, then=operations, changeset=self._changeset)
+        return done.revision if done.succeeded else None
 
     def blocking_key(self, plan: Plan) -> str | None:
         """Return a key of the client that made :meth:`write` fail, unless it has left no trace."""
@@ -383,10 +393,15 @@ def _size_bytes(change: KeyChange) -> int:
     return change.new.size_bytes if isinstance(change.new, Spooled) else 0
 
 
-def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
+def replace(
+    reconciler: Reconciler,
+    check: Callable[[Plan], None],
+    on_lost_race: Callable[[], None] = lambda: None,
+) -> int:
     """Return a revision at which the stored keys equal the wanted ones. Raises ``ToolError``.
 
-    It plans again if another client interferes. ``check`` raises if a plan must not be started.
+    It plans again if another client interferes, unless ``on_lost_race`` raises. ``check`` raises if
+    a plan must not be started.
     """
     key = None
     for attempt in range(1, ATTEMPTS_MAX + 1):
@@ -398,6 +413,7 @@ def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
         revision = reconciler.write(plan, may_split=True)
         if revision is not None:
             return revision
+        on_lost_race()
         if attempt == ATTEMPTS_MAX:
             key = reconciler.blocking_key(plan)
     example = "" if key is None else f", such as {printable(key)}"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.bulk.deploys import merging
+from kvorum.bulk.deploys import merging, pending
 from kvorum.bulk.formats.source import Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions
 from kvorum.bulk.planning import reconciling
@@ -20,6 +20,7 @@ from kvorum.cli.stdio import Console, Exit
 from kvorum.client import Client
 from kvorum.client.errors import Conflict, PermissionDenied
 from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.verdicts import take_back_message
 from tests.support.cli.command_line import TIMEOUT_S, CommandLine, Ran, Terminal, pasted
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
@@ -377,6 +378,58 @@ def test_a_replacement_does_not_write_after_a_later_deploy_has_started(team: Tea
     with before_write(2, lambda: team.merge({"a": 1})):
         assert "another deploy" in team.replace({"a": 2}, code=Exit.CONFLICT).err
     assert team.stored == {"a": 1}
+
+
+@pytest.mark.parametrize("write", [2, 3])
+def test_a_large_replacement_stops_once_a_later_deploy_has_started(team: Team, write: int) -> None:
+    earlier, later = ({f"k{number}": value for number in range(600)} for value in (1, 2))
+    team.merge({"k0": 0})
+    with before_write(write, lambda: team.load("later.json", json.dumps(later), "--replace")):
+        assert "another deploy" in team.replace(earlier, code=Exit.CONFLICT).err
+    assert team.stored == later
+
+
+def begin_take_back(team: Team, rejected: Values) -> int:
+    """Change "a" and the ``rejected`` keys in one changeset, and take back only "a"."""
+    change = team.client.changeset()
+    for name, value in ({"a": -1} | rejected).items():
+        if value is None:
+            team.client.delete(team.prefix + name, changeset=change)
+        else:
+            team.client.put(team.prefix + name, value, changeset=change)
+    team.edit("a", 1, take_back_message(change.number))
+    return change.number
+
+
+@pytest.mark.parametrize("option", ["--replace", "--merge"])
+@pytest.mark.parametrize("rejected", [{"b": 2}, {"b": None}])
+def test_a_deploy_does_not_start_between_the_pages_of_a_take_back(
+    team: Team, option: str, rejected: Values
+) -> None:
+    team.load("app.json", '{"a": 1, "b": 1}', option)
+    number = begin_take_back(team, rejected)
+    file = present({"a": 1} | rejected)
+    error = team.load("app.json", json.dumps(file), option, code=Exit.CONFLICT).err
+    assert f"take-back of changeset {number}" in error
+    team.client.revert(number)
+    team.load("app.json", json.dumps(file), "--replace")
+    assert team.stored == file
+
+
+def test_a_take_back_that_has_stopped_does_not_block_deploys(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    team.merge({"a": 1, "b": 1})
+    begin_take_back(team, {"b": 2})
+    monkeypatch.setattr(pending, "STALLED_AFTER_S", 0)
+    team.merge({"a": 1, "b": 2})
+
+
+def test_a_key_that_a_take_back_cannot_restore_does_not_block_deploys(team: Team) -> None:
+    team.edit("a", 1)
+    team.client.put(f"{team.prefix}b", 1, ttl_s=60)
+    begin_take_back(team, {"b": 2})
+    team.replace({"a": 1, "b": 2})
 
 
 def test_an_equal_write_is_kept_although_a_take_back_is_unfinished(team: Team) -> None:
