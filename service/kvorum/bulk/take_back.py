@@ -4,11 +4,15 @@ The node decides (:mod:`kvorum.node.kv.take_backs`). A node of 0.16.0 lacks the 
 revert that keeps every later write, if what the caller already knows allows a take-back.
 """
 
+import time
 from collections.abc import Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 from msgspec import Struct
 
+from kvorum.bulk.history.past_states import ChangeHistory, changes_of_changeset
+from kvorum.bulk.selection import Scope
 from kvorum.client.errors import ClientError, Refused
 from kvorum.client.model import Reverted
 from kvorum.client.request import Call, Query
@@ -18,18 +22,20 @@ from kvorum.client.wire import revert_calls
 from kvorum.client.wire.calls import read_call, reader, write_call
 from kvorum.client.wire.revert_calls import RevertPage, RevertTally
 from kvorum.schemas.take_backs import TakeBackDecision
-from kvorum.schemas.verdicts import Verdict, take_back_message
+from kvorum.schemas.verdicts import Verdict, take_back_message, taken_back_by
 
 
 class RejectedChange(NamedTuple):
     """A changeset, and the verdicts that reject settings which include all of it.
 
-    The last two fields are those of a deploy's :class:`~kvorum.bulk.deploys.merging.TakeBack`.
+    ``taken_back_by`` is an earlier take-back, if one is known. The last two fields are those of a
+    deploy's :class:`~kvorum.bulk.deploys.merging.TakeBack`.
     """
 
     number: int
     last_revision: int
     rejections: Sequence[Verdict]
+    taken_back_by: int = 0
     base_revision: int = 0
     is_overtaken: bool = False
 
@@ -61,9 +67,15 @@ class _Preview(Struct):
     decision: TakeBackDecision
 
 
-def was_taken_back(client: ToolClient, number: int) -> bool:
+def find_take_back(client: ToolClient, number: int) -> int:
+    """Return the changeset that has taken another one back, or 0."""
     call = read_call("preview_take_back", _path(number), reader(_Preview), ())
-    return bool(client.executor.run(call).decision.taken_back_by)
+    try:
+        return client.executor.run(call).decision.taken_back_by
+    except Refused as error:
+        if not _is_older_node(error):
+            raise
+    return _find_on_older_node(client, number)
 
 
 def take_back(client: ToolClient, change: RejectedChange) -> TakeBackResult:
@@ -93,7 +105,7 @@ def _step(
     try:
         page = own.run(_step_call(change, cursor))
     except Refused as error:
-        if error.problem is None or error.problem.kind != "unknown-route":
+        if not _is_older_node(error):
             raise
         return _step_on_older_node(own, change, cursor)
     return page.decision, page
@@ -105,15 +117,31 @@ def _step_call(change: RejectedChange, cursor: str) -> Call[_Page]:
     return write_call("take_back", "POST", _path(change.number), reader(_Page), query=query)
 
 
+def _is_older_node(error: Refused) -> bool:
+    return error.problem is not None and error.problem.kind == "unknown-route"
+
+
+def _find_on_older_node(client: ToolClient, number: int) -> int:
+    client.executor.run(revert_calls.preview(number, ""))  # It raises if the history lacks a part.
+    for write in changes_of_changeset(client, number).read(values=False):
+        history = ChangeHistory(client, Scope(write.change.key, is_prefix=False), time.time)
+        for past in takewhile(lambda past: past.revision > number, history.read(values=False)):
+            if taken_back_by(past.message) == number:
+                return past.changeset
+    return 0
+
+
 def _step_on_older_node(
     own: Changeset, change: RejectedChange, cursor: str
 ) -> tuple[TakeBackDecision, RevertPage | None]:
     caused = [verdict for verdict in change.rejections if verdict.is_caused_by(change.number)]
-    if not own.number and (change.is_overtaken or not caused):
+    has_begun = own.number or change.taken_back_by
+    if not has_begun and (change.is_overtaken or not caused):
         return TakeBackDecision("laterDeploy" if caused else "otherCause", caused), None
     # A revert's cursor starts with the revision after which it keeps every written key.
     cursor = f"{change.last_revision}.{cursor.partition('.')[2]}"
-    return TakeBackDecision(rejections=caused), own.run(revert_calls.step(change.number, cursor))
+    decision = TakeBackDecision(rejections=caused, taken_back_by=change.taken_back_by)
+    return decision, own.run(revert_calls.step(change.number, cursor))
 
 
 def _path(number: int) -> str:

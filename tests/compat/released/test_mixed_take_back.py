@@ -51,7 +51,11 @@ def test_every_pair_of_releases_takes_a_change_back(
                 patch.setattr(take_back, "take_back", after_an_equal_write)
                 assert "It was taken back" in deploy(node, 1, enabled=False, rate="x")
             assert (client.value("pay/enabled"), client.value("pay/rate")) == (False, 5)
-            CommandLine(mixed.pods.url(node))("put", "pay/enabled", "true")
+            kvorum = CommandLine(mixed.pods.url(node))
+            for _ in range(2):  # A repeat gives the first result.
+                kvorum("put", "pay/enabled", "true", "--request-id", f"valid-{node}")
+                typo = kvorum("put", "pay/rate", "x", "--request-id", f"typo-{node}", code=1)
+                assert "It was taken back" in typo.err
 
         # The released command waits for only 2 s, which a busy machine may exceed.
         program = (

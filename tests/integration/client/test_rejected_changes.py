@@ -306,7 +306,7 @@ def test_a_repeat_is_unknown_if_a_take_back_cannot_be_ruled_out(
     shop.put(*repeatable)
     shop.put("rate", "7")
     shop.put(*repeatable)
-    monkeypatch.setattr(take_back, "was_taken_back", Mock(side_effect=Compacted("it is too old")))
+    monkeypatch.setattr(take_back, "find_take_back", Mock(side_effect=Compacted("it is too old")))
     assert "unknown whether" in shop.put(*repeatable, code=6)
 
 

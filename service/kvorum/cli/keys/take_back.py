@@ -15,7 +15,7 @@ from kvorum.cli.stdio import Exit
 from kvorum.client.errors import ClientError, OutcomeUnknown, PermissionDenied
 from kvorum.schemas.verdicts import Verdict
 lazy from kvorum.bulk.deploys.merging import TakeBack
-lazy from kvorum.bulk.take_back import RejectedChange, TakeBackResult, take_back, was_taken_back
+lazy from kvorum.bulk.take_back import RejectedChange, TakeBackResult, find_take_back, take_back
 
 type TakingBack = Callable[[], AbstractContextManager[TakeBack | None]]
 """Opens the context of one attempt, in which a deploy updates its base."""
@@ -61,7 +61,7 @@ class TakeBackCommand:
         """Fail as the first run of a repeated request did, if that was taken back."""
         write = self._write
         try:
-            is_taken_back = write.changeset and was_taken_back(self._client, write.changeset)
+            earlier = write.changeset and find_take_back(self._client, write.changeset)
         except PermissionDenied:  # The user could not have taken it back.
             return
         except ClientError as error:
@@ -70,13 +70,13 @@ class TakeBackCommand:
                 return  # No application has seen a later write.
             text = f"it is unknown whether the earlier request was taken back: {error}"
             raise SettingsRejected(Exit.UNKNOWN, text, hint="Read its keys to find out.") from error
-        if is_taken_back:
-            self._run([], [])  # This finishes an interrupted take-back.
+        if earlier:
+            self._run([], [], earlier)  # This finishes an interrupted take-back.
 
-    def _run(self, rejections: list[Verdict], verdicts: list[Verdict]) -> None:
+    def _run(self, rejections: list[Verdict], verdicts: list[Verdict], earlier: int = 0) -> None:
         """Return only if the node finds that another write may be the cause."""
         try:
-            result = self._take_back(rejections)
+            result = self._take_back(rejections, earlier)
         except (KeyboardInterrupt, ClientError) as error:
             raise self._failure(error, self._describe(rejections, verdicts)) from error
         if result.decision.declined == "otherCause":
@@ -89,8 +89,8 @@ class TakeBackCommand:
         self._wait.verdicts(replace(self._write, revision=result.revision))
         raise _taken_back(result, text)
 
-    def _take_back(self, rejections: list[Verdict]) -> TakeBackResult:
-        change = RejectedChange(self._write.changeset, self._write.revision, rejections)
+    def _take_back(self, rejections: list[Verdict], earlier: int) -> TakeBackResult:
+        change = RejectedChange(self._write.changeset, self._write.revision, rejections, earlier)
         with graceful_termination(), self._taking_back() as deploy:
             if deploy is None:
                 return take_back(self._client, change)
