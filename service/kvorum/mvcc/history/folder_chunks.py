@@ -1,6 +1,6 @@
 """Reading the shared history in short chunks, each with its size by folder."""
 
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Container, Generator, Iterator, Sequence
 from itertools import islice
 from operator import attrgetter
 from typing import Final
@@ -62,8 +62,17 @@ class Chunk:
         entries = self._entries
         return list in map(type, entries) or not all(map(_record_of, entries))
 
+    def last_revision_in(self, folders: Container[bytes]) -> int:
+        """Return the last revision that changes any of some of this chunk's folders."""
+        for position in range(len(self._entries) - 1, 0, -1):
+            entry = self._entries[position]
+            for event in [entry] if isinstance(entry, Event) else entry:
+                if folder_of(event.key) in folders:
+                    return self.after + 1 + position
+        return self.after + 1
+
     def last_revision_of(self, folder: bytes) -> int:
-        """Return the last revision that changes one of this chunk's folders."""
+        """Like :meth:`last_revision_in` for one folder. All calls share a single search."""
         if len(self.sizes) == 1 or len(self._entries) == 1:
             return self.until
         found = self._last_revisions

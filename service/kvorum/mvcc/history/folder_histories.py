@@ -282,11 +282,19 @@ class FolderHistories:
                     self._last_writes[history.folder] = chunk.last_revision_of(history.folder)
             if len(found) < len(chunk.sizes):
                 count_max = store.thresholds.folder_histories_max
-                new = new or NewFolders(self.default_start.revision, count_max)
-                new.add(chunk, self.by_folder)
+                if chunk.until == until:  # No later chunk can empty a folder.
+                    count_max += self._spare_count_max(store) - len(self.by_folder)
+                new = new or NewFolders(self.default_start.revision)
+                new.add(chunk, self.by_folder, count_max)
         self._counted = until
-        if new is not None and new.sizes:
+        if new is not None:
             self._give_out_places(new, store, attributions)
+
+    def _spare_count_max(self, store: Store) -> int:
+        """Return an upper bound of the places that empty folders can give up."""
+        if not self.reuses_places:
+            return 0
+        return max(0, len(self._last_writes) - store.thresholds.empty_folders_kept)
 
     def _give_out_places(self, new: NewFolders, store: Store, attributions: Attributions) -> None:
         start, count_max = self.default_start, store.thresholds.folder_histories_max

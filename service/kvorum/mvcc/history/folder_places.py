@@ -9,6 +9,7 @@ deletion may have been an accident.
 """
 
 from collections.abc import Container
+from itertools import filterfalse
 from typing import Final
 
 from kvorum.mvcc.history.folder_chunks import Chunk
@@ -19,39 +20,41 @@ WITHOUT_HISTORY: Final = frozenset((b"_elections/", b"_locks/", b"_mirrors/"))
 
 
 class NewFolders:
-    """The first ``count_max`` folders without a history that change after the revision ``after``.
+    """The first few folders without a history that change after the revision ``after``.
 
     ``sizes`` has the size of each one's changes, in the order of their first ones, and
     ``revisions`` has its last revision. ``surplus_revision`` is the last one of any further folder.
     """
 
-    __slots__ = ("_after", "_count_max", "revisions", "sizes", "surplus_revision")
+    __slots__ = ("_after", "revisions", "sizes", "surplus_revision")
 
-    def __init__(self, after: int, count_max: int) -> None:
+    def __init__(self, after: int) -> None:
         self._after = after
-        self._count_max = count_max
         self.sizes: dict[bytes, int] = {}
         self.revisions: dict[bytes, int] = {}
         self.surplus_revision = 0
 
-    def add(self, chunk: Chunk, placed: Container[bytes]) -> None:
-        """Note the changes of the next chunk, except those of the folders that have a place."""
+    def add(self, chunk: Chunk, placed: Container[bytes], count_max: int) -> None:
+        """Note the changes of the next chunk, except those of the folders that have a place.
+
+        At most ``count_max`` folders can get one, so any further ones are surplus.
+        """
         sizes = chunk.sizes_after(self._after)
+        others = set(filterfalse(placed.__contains__, sizes)) - WITHOUT_HISTORY
         for folder in self.revisions:
-            if folder in sizes:
+            if folder in others:
+                others.remove(folder)
                 self.sizes[folder] += sizes[folder]
                 self.revisions[folder] = chunk.last_revision_of(folder)
-        for folder, size_bytes in sizes.items():
-            if folder in placed or folder in self.sizes or folder in WITHOUT_HISTORY:
-                continue
-            revision = chunk.last_revision_of(folder)
-            if len(self.sizes) < self._count_max:
-                self.sizes[folder] = size_bytes
-                self.revisions[folder] = revision
-                continue
-            self.surplus_revision = max(self.surplus_revision, revision)
-            if revision == chunk.until:  # A single revision can change a million folders.
-                return
+        for folder in sizes:
+            if not others or len(self.sizes) >= count_max:
+                break
+            if folder in others:
+                others.remove(folder)
+                self.sizes[folder] = sizes[folder]
+                self.revisions[folder] = chunk.last_revision_of(folder)
+        if others:
+            self.surplus_revision = chunk.last_revision_in(others)
 
 
 def spare_places(last_writes: dict[bytes, int], store: Store) -> list[tuple[int, bytes]]:
