@@ -12041,10 +12041,19 @@ components:
           - 13000
           type: integer
           format: int64
+        isTransfer:
+          $ref: '#/components/schemas/RoleChangeItemIsTransfer'
+          description: Whether it became a candidate because the leader asked it to take over.
       required:
       - state
       - term
       - ageMs
+    RoleChangeItemIsTransfer:
+      description: Whether it became a candidate because the leader asked it to take over.
+      examples:
+      - false
+      type: boolean
+      default: false
     RoleItem:
       title: RoleItem
       description: A role in a list. Built-in roles also allow operations that are not about keys.

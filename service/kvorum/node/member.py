@@ -44,7 +44,7 @@ from kvorum.node.service import KvService
 from kvorum.node.status.joining import explain_empty_node
 from kvorum.node.status.readiness import Serving
 from kvorum.node.status.wiring import Status
-from kvorum.raft.messages import Message, StateHash, StatusNote
+from kvorum.raft.messages import Event, Message, StateHash, StatusNote
 from kvorum.raft.types import NodeId, RandomTicks
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -176,8 +176,8 @@ class Member:
     def on_elected(self) -> None:
         self.bootstrap.on_elected()
 
-    def on_role_changed(self) -> None:
-        self.status.on_role_changed()
+    def on_role_changed(self, event: Event) -> None:
+        self.status.on_role_changed(event)
 
     def on_members_changed(self, members: Sequence[NodeId]) -> None:
         self.integrity.progress.forget_removed(members)

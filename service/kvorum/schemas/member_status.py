@@ -54,6 +54,9 @@ class RoleChangeItem(Struct, frozen=True, gc=False, rename="camel"):
     state: Annotated[str, doc("The new state.", "leader")]
     term: Term
     age_ms: Annotated[int, doc("Milliseconds since the change.", 13000)]
+    is_transfer: Annotated[
+        bool, doc("Whether it became a candidate because the leader asked it to take over.", False)
+    ] = False
 
 
 class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):

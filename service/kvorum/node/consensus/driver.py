@@ -67,6 +67,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
+    Event,
     EventKind,
     InstallSnapshot,
     Message,
@@ -116,8 +117,8 @@ class Subscribers(Protocol):
         """Propose what must precede the writes that have waited for this node's election."""
         ...
 
-    def on_role_changed(self) -> None:
-        """Note this node's role. It may also be called without a change."""
+    def on_role_changed(self, event: Event) -> None:
+        """Note this node's role after a Raft event, which may not have changed it."""
         ...
 
     def on_members_changed(self, members: Sequence[NodeId]) -> None: ...
@@ -534,7 +535,7 @@ class Driver:
         for event in ready.events:
             self._observer.event(event)
             self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
-            self._subscribers.on_role_changed()
+            self._subscribers.on_role_changed(event)
         for receipt in ready.receipts:
             self.proposals.on_receipt(receipt, self.applier.applied)
             self.membership_changes.on_receipt(receipt)

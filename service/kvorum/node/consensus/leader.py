@@ -177,6 +177,7 @@ class KnownLeader:
         self._is_connected = is_connected
         self.leader: NodeId | None = None
         self.is_leader = False
+        self._previous: NodeId | None = None
         self._leaderless_since_s = clock.monotonic_s()
         self._contact_s: float | None = None
         self._reached_s = clock.monotonic_s()
@@ -208,10 +209,21 @@ class KnownLeader:
             return 0.0
         return None if self._contact_s is None else self._boot_clock.monotonic_s() - self._contact_s
 
+    def predecessor_silence_s(self, member: NodeId) -> float | None:
+        """Return the time since the last message of the leader that this node has replaced.
+
+        Return None unless this node is the leader, and ``member`` was the last one before it.
+        """
+        if not self.is_leader or member != self._previous or self._contact_s is None:
+            return None
+        return self._boot_clock.monotonic_s() - self._contact_s
+
     def report(self, leader: NodeId | None) -> None:
         """Set the current leader, or None if there is none."""
         if leader is None and self.leader is not None:
             self._leaderless_since_s = self._clock.monotonic_s()
+        if self.leader not in (None, leader):
+            self._previous = self.leader
         if leader is not None:
             self._rejection = ""  # If it still applies, the peer repeats it.
         if self.is_leader and leader != self._self:

@@ -45,7 +45,7 @@ from kvorum.node.waiters import complete
 from kvorum.raft.membership import added_at_index, address_of
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
-from kvorum.raft.view import RaftView
+from kvorum.raft.view import FollowerView, RaftView
 from kvorum.schemas import health_issues
 from kvorum.schemas.health_issues import (
     NEARLY_FULL_MIN,
@@ -73,6 +73,11 @@ class RoleHistory:
         self._clock = clock
         self._role = state.role
         self._changes = deque([(state.role, state.term, clock.monotonic_s())], CHANGES_KEPT)
+        self._transfer_terms = deque[Term](maxlen=CHANGES_KEPT)
+
+    def on_transfer(self, term: Term) -> None:
+        """Record that this node campaigns in ``term`` at the leader's request."""
+        self._transfer_terms.append(term)
 
     def update(self) -> None:
         if self._state.role is not self._role:
@@ -83,7 +88,12 @@ class RoleHistory:
         """Return the role changes, newest first. They carry ages, since clocks may differ."""
         now_s = self._clock.monotonic_s()
         return tuple(
-            RoleChangeItem(role, term, round((now_s - since_s) * 1000))
+            RoleChangeItem(
+                role,
+                term,
+                round((now_s - since_s) * 1000),
+                is_transfer=role is Role.CANDIDATE and term in self._transfer_terms,
+            )
             for role, term, since_s in reversed(self._changes)
         )
 
@@ -251,12 +261,19 @@ class OwnReport:
         return tuple(
             FollowerReport(
                 follower,
-                round(progress.silent_ticks * options.tick_s * 1000),
+                round(self._silent_s(follower, progress) * 1000),
                 progress.is_active(options.election_ticks_max),
                 progress.lag,
             )
             for follower, progress in state.progress.items()
         )
+
+    def _silent_s(self, follower: NodeId, progress: FollowerView) -> float:
+        """Return the time since a follower was last heard, also as the previous leader."""
+        as_leader_s = self._context.leadership.predecessor_silence_s(follower)
+        if as_leader_s is None or progress.has_responded:
+            return progress.silent_ticks * self._context.options.tick_s
+        return as_leader_s
 
 
 # --- Collecting reports ---------------------------------------------------------------
@@ -594,7 +611,8 @@ def _newest_leader(own: MemberReport, latest: Iterable[tuple[MemberReport, int]]
     for report, age_ms in latest:
         is_newer = report.term > leader.term or leader.state != Role.LEADER
         if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
-            leader = report
+            followers = (replace(one, silent_ms=one.silent_ms + age_ms) for one in report.followers)
+            leader = replace(report, followers=tuple(followers))
     return leader
 
 

@@ -13,6 +13,7 @@ from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
 from kvorum.node.status.readiness import Readiness
+from kvorum.raft.messages import Event
 from kvorum.schemas.health_issues import ExpiringCredential
 
 
@@ -47,7 +48,9 @@ class Status:
             context, own_report, LoadExchange(context, self.accounts), driver.links, self._joining
         )
 
-    def on_role_changed(self) -> None:
+    def on_role_changed(self, event: Event) -> None:
+        if event.is_transfer:
+            self._roles.on_transfer(event.term)
         self._roles.update()
 
     def tick(self) -> None:

@@ -240,3 +240,19 @@ def test_late_responses_count_on_a_slow_link(clock: FakeClock) -> None:
     freshness.on_read_state(log, ReadState(first, Index(1)), TERM)
     assert freshness.age_s(log) == 3 * OPTIONS.election_timeout_s_min
     assert not freshness.needs_confirmation
+
+
+def test_a_new_leader_knows_when_it_last_heard_its_predecessor() -> None:
+    clock = FakeClock()
+    watch = KnownLeader(OPTIONS, clock)
+    old, other = NodeId("old:1"), NodeId("other:1")
+    watch.report(old)
+    watch.on_leader_message()
+    clock.advance(2)
+    watch.report(None)
+    assert watch.predecessor_silence_s(old) is None
+    for _ in range(2):
+        watch.report(OPTIONS.member)
+    clock.advance(1)
+    assert watch.predecessor_silence_s(old) == 3
+    assert watch.predecessor_silence_s(other) is None
