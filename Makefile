@@ -25,7 +25,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 .PHONY: compiled-package programs runtime run-tiers types rules
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores generated-clients
 .PHONY: gate ci test-changed check-workflows release release-image release-image-test site check-unpublished publish pypi github-release audit
-.PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
+.PHONY: console console-firefox console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 ##@ Everyday targets
 
@@ -110,6 +110,13 @@ generated-clients: setup ## generate Python and TypeScript clients from api/swag
 
 object-stores: setup ## test backups against MinIO and SeaweedFS, which it downloads (two minutes; needs zstd)
 	@$(BIN)/pytest --timeout=900 tests/integration/cli/backups/try_real_stores.py $(ARGS)
+
+# The other files test what only Chromium's driver can observe, such as requests and processes.
+CONSOLE_TASKS := deploys editing faults flows folder_changes history import_checks live members safe_defaults sizes users verdicts
+
+console-firefox: setup programs ## test the console's main tasks in Firefox, which it installs (minutes; needs root)
+	@$(PYTHON) -m tools.ensure_firefox
+	@CONSOLE_BROWSER=firefox $(BIN)/pytest -m "not long" $(CONSOLE_TASKS:%=tests/integration/console/test_%.py) $(ARGS)
 
 console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
 	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py

@@ -70,6 +70,13 @@ OSV_SCANNER = Package(
     (f"{CONDA_FORGE}/osv-scanner-2.2.2-hfc2019e_0.conda",),
     "c2299c6fae8f56728af112ab161ea10e04abab49c315a3a9b419f6892f5a659c",
 )
+GECKODRIVER = Package(
+    "geckodriver",
+    "0.37.1",
+    ("bin/geckodriver",),
+    (f"{CONDA_FORGE}/geckodriver-0.37.1-hbf1d777_0.conda",),
+    "60cf809fd1aedcfe98ca558f032f756a03f0ab176e7960543c2f064645e8025a",
+)
 MINIO = Package(
     "minio",
     "2025.01.20",

@@ -10,6 +10,9 @@ from urllib.parse import urlsplit
 from selenium.webdriver import Chrome, ChromeOptions
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.remote.command import Command
+from selenium.webdriver.remote.webdriver import WebDriver
+
+from tests.support.firefox import LoggingFirefox
 
 FLAGS = (
     "--headless",
@@ -62,8 +65,22 @@ def open_browser(profile: Path, size: str = "1280,2400", *, here: str = "") -> I
         chrome.quit()
 
 
-def requested(browser: Chrome) -> list[str]:
-    """Return the URLs that pages have requested since the last call."""
+def clear_cookies(browser: WebDriver) -> None:
+    """Delete the cookies of all hosts."""
+    if isinstance(browser, Chrome):
+        browser.execute_cdp_cmd("Network.clearBrowserCookies", {})
+    else:
+        browser.storage.delete_cookies()
+
+
+def clear_requests(browser: WebDriver) -> None:
+    """Empty Chromium's request log, so that later tests do not see this one's hosts."""
+    if isinstance(browser, Chrome):
+        requested(browser)
+
+
+def requested(browser: WebDriver) -> list[str]:
+    """Return the URLs that pages have requested since the last call. Only Chromium logs them."""
     messages = [json.loads(entry["message"])["message"] for entry in _log(browser, "performance")]
     return [
         message["params"]["request"]["url"]
@@ -77,12 +94,14 @@ def hosts(urls: list[str]) -> set[str | None]:
     return {urlsplit(url).hostname for url in urls if not url.startswith(("data:", "blob:"))}
 
 
-def errors(browser: Chrome) -> list[str]:
+def errors(browser: WebDriver) -> list[str]:
     """Return the console errors. Warnings are left out because they vary between versions."""
+    if isinstance(browser, LoggingFirefox):
+        return browser.take_errors()
     return [entry["message"] for entry in _log(browser, "browser")]
 
 
-def _log(browser: Chrome, kind: str) -> list[dict[str, str]]:
+def _log(browser: WebDriver, kind: str) -> list[dict[str, str]]:
     response = browser.execute(Command.GET_LOG, {"type": kind})
     entries: list[dict[str, str]] = response["value"]
     return entries

@@ -1,13 +1,15 @@
 """Three nodes and one browser, shared by the console tests. Each test uses its own keys."""
 
+import os
 from collections.abc import Iterator
 
 import httpx
 import pytest
-from selenium.webdriver import Chrome
+from selenium.webdriver.remote.webdriver import WebDriver
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import errors, open_browser
+from tests.support.firefox import open_firefox
 from tests.support.net.nginx import HOST
 from tests.support.net.plain_http import NO_TLS
 from tests.support.processes.nodes import PodCluster
@@ -23,15 +25,17 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PodCluster]:
 
 
 @pytest.fixture(scope="package")
-def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
+def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[WebDriver]:
+    """Start Chromium, or Firefox for ``make console-firefox``."""
     profile = tmp_path_factory.mktemp("browser") / "profile"
-    with open_browser(profile, "1280,800", here=HOST) as chrome:
-        chrome.set_script_timeout(60)
-        yield chrome
+    is_firefox = os.environ.get("CONSOLE_BROWSER") == "firefox"
+    with open_firefox() if is_firefox else open_browser(profile, "1280,800", here=HOST) as driver:
+        driver.set_script_timeout(60)
+        yield driver
 
 
 @pytest.fixture
-def page(browser: Chrome, nodes: PodCluster) -> Iterator[ConsolePage]:
+def page(browser: WebDriver, nodes: PodCluster) -> Iterator[ConsolePage]:
     """Open the console of node 0, and fail the test if the browser logs an error.
 
     The browser also logs failed requests. Tests that expect them set ``expects_failures``.

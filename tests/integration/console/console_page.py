@@ -8,6 +8,7 @@ from selenium.common.exceptions import StaleElementReferenceException, TimeoutEx
 from selenium.webdriver import Chrome
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.remote.webdriver import WebDriver
 from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.ui import WebDriverWait
 
@@ -33,12 +34,13 @@ const labels = (element) => [element.textContent.trim().replace(/\s+/g, " "), el
 return visible("button, a").findLast((element) => labels(element).includes(arguments[0]));
 """
 )
+_INSERT_TEXT = "document.execCommand('insertText', false, arguments[0])"
 
 
 class ConsolePage:
     """One browser tab, showing the console of the node at ``origin``."""
 
-    def __init__(self, browser: Chrome, origin: str) -> None:
+    def __init__(self, browser: WebDriver, origin: str) -> None:
         self.browser = browser
         self.origin = origin
         self.expects_failures = False
@@ -109,19 +111,31 @@ class ConsolePage:
     def write(self, css: str, text: str) -> None:
         """Replace the contents of a field."""
         self.find(css).send_keys(Keys.CONTROL, "a")
-        self.browser.execute_cdp_cmd("Input.insertText", {"text": text})
+        if isinstance(self.browser, Chrome):
+            self.browser.execute_cdp_cmd("Input.insertText", {"text": text})
+        else:
+            self.browser.execute_script(_INSERT_TEXT, text)
 
     def value(self, css: str) -> str:
         return self.find(css).get_property("value")  # type: ignore[return-value]
 
     def save_downloads(self, directory: Path) -> None:
+        if not isinstance(self.browser, Chrome):
+            self.browser.browser.set_download_behavior(allowed=True, destination_folder=directory)
+            return
         where = {"behavior": "allow", "downloadPath": str(directory)}
         self.browser.execute_cdp_cmd("Browser.setDownloadBehavior", where)
 
     # --- appearance --------------------------------------------------------------------
 
     def emulate(self, width: int, *, is_dark: bool = False) -> None:
-        """Set the window width and colour scheme. A narrow window emulates a phone."""
+        """Set the window width and colour scheme. In Chromium, a narrow one emulates a phone."""
+        if not isinstance(self.browser, Chrome):
+            assert not is_dark, "only Chromium emulates a colour scheme"
+            self.browser.browsing_context.set_viewport(
+                context=self.browser.current_window_handle, viewport={"width": width, "height": 800}
+            )
+            return
         is_phone = width < 760
         size = {"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": is_phone}
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
