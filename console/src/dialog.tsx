@@ -60,6 +60,8 @@ interface FormProperties {
   button: string;
   isDanger?: boolean;
   isBusy: boolean;
+  /** Whether the form cannot be submitted, because its content asks a question. */
+  isAsking?: boolean;
   problem: string;
   onClose: () => void;
   onInput?: () => void;
@@ -67,7 +69,7 @@ interface FormProperties {
   children: ComponentChildren;
 }
 
-export function FormDialog({ title, button, isDanger = false, isBusy, problem, onClose, onInput, onSubmit, children }: FormProperties) {
+export function FormDialog({ title, button, isDanger = false, isBusy, isAsking, problem, onClose, onInput, onSubmit, children }: FormProperties) {
   return (
     <Dialog title={title} onClose={onClose}>
       <form
@@ -81,7 +83,7 @@ export function FormDialog({ title, button, isDanger = false, isBusy, problem, o
         {children}
         <Problem text={problem} />
         <div class="buttons">
-          <button class={isDanger ? "danger" : "main"} disabled={isBusy || !isLive.value}>
+          <button class={isDanger ? "danger" : "main"} disabled={isBusy || isAsking || !isLive.value}>
             {isBusy ? "Working…" : button}
           </button>
           <button type="button" onClick={onClose}>

@@ -2,7 +2,10 @@
 
 const GROUPS = /\B(?=(\d{3})+(?!\d))/g;
 
-/** Group digits with narrow no-break spaces: 100037 → "100 037". */
+/**
+ * Group digits with narrow no-break spaces: 100037 → "100 037". This is for quantities. Revisions and
+ * other numbers that name something are not grouped, so that they can be pasted into a command.
+ */
 export function count(value: number): string {
   return String(Math.round(value)).replace(GROUPS, "\u202f");
 }
@@ -29,12 +32,14 @@ export function duration(ms: number): string {
   return h < 48 ? `${h}\u00a0h` : `${Math.round(h / 24)}\u00a0days`;
 }
 
-const UNITS_S: Record<string, number> = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86_400 };
+const UNITS_S: Record<string, number> = { ms: 0.001, s: 1, m: 60, min: 60, h: 3600, d: 86_400, w: 7 * 86_400, y: 365 * 86_400 };
+const DURATION_PART = /(\d{1,30}(?:\.\d{0,30})?|\.\d{1,30})\s*(ms|s|min|m|h|d|w|y)/g;
 
-/** Parse a duration such as 30, 30s, 5m, 2h or 90d to seconds. Return null unless it is positive. */
+/** Parse a duration as the command line does, such as 30, 30s, 1h30m or 90d, to seconds. Return null unless it is positive. */
 export function secondsOf(text: string): number | null {
-  const [, number, unit = ""] = /^\s*(\d*\.?\d+)\s*(s|min|m|h|d)?\s*$/.exec(text) ?? [];
-  return Number(number) * UNITS_S[unit]! || null;
+  if (/^\s*[\d.]+\s*$/.test(text)) return Number(text) || null;
+  if (text.replace(DURATION_PART, "").trim()) return null;
+  return [...text.matchAll(DURATION_PART)].reduce((sum, [, number, unit]) => sum + Number(number) * UNITS_S[unit!]!, 0) || null;
 }
 
 export function milliseconds(ms: number): string {

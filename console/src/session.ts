@@ -43,6 +43,8 @@ export const isUserLoaded = signal(false);
 export const needsSignIn = signal(false);
 /** Why the node wants credentials although authentication is not required, or "". */
 export const signInReason = signal("");
+/** Why a user who was signed in must sign in again, or "". */
+export const sessionEnd = signal("");
 /** Whether the user opened the sign-in form although authentication is optional. */
 export const isSigningIn = signal(false);
 /** Whether another user has taken over. The console then shows nothing, and reloads. */
@@ -153,6 +155,7 @@ function takeUser(current: Me): void {
   }
   shownTo = current.user;
   me.value = current;
+  if (needsSignIn.peek()) sessionEnd.value = "";
   needsSignIn.value = false;
 }
 
@@ -190,6 +193,7 @@ effect(() => {
   const status = lastError.value?.status;
   if (status === 401) {
     if (cluster.peek() && !me.peek()) shownTo = "";
+    if (me.peek()?.user && !sessionEnd.peek()) sessionEnd.value = "Your session has expired or was revoked. Sign in to continue.";
     needsSignIn.value = true;
   }
   if (status === 403) void loadUser(); // the user's permissions may have changed

@@ -7,7 +7,7 @@ import { Dialog } from "./dialog.tsx";
 import { visible } from "./format.ts";
 import { Problem } from "./problem.tsx";
 import { runbookAddress } from "./runbook.tsx";
-import { isSigningIn, me, needsSignIn, signIn, signInReason, signOut } from "./session.ts";
+import { isSigningIn, me, needsSignIn, sessionEnd, signIn, signInReason, signOut } from "./session.ts";
 import { cluster, pollNow } from "./status.ts";
 import { failure } from "./texts.ts";
 
@@ -25,7 +25,7 @@ export function SignIn() {
     problem.value = "";
     isLeaderless.value = false;
     try {
-      await signIn(byToken.value ? { token: secret.value.trim() } : { user: user.value, password: secret.value });
+      await signIn(byToken.value ? { token: secret.value.trim() } : { user: user.value.trim(), password: secret.value });
       void pollNow();
     } catch (error) {
       const isWrong = error instanceof HttpError && error.status === 401;
@@ -43,6 +43,7 @@ export function SignIn() {
   return (
     <Dialog title="Sign in" onClose={() => (isSigningIn.value = false)}>
       <form class="sheet-form" onSubmit={(event) => void submit(event)}>
+        {sessionEnd.value && <p role="status">{sessionEnd.value}</p>}
         {!byToken.value && (
           <label class="field">
             User

@@ -10,6 +10,8 @@ export interface RoleChange {
   state: State;
   term: number;
   ageMs: number;
+  /** Whether the leader asked the member to become a candidate. */
+  isTransfer?: boolean;
 }
 
 export interface MemberStatus {
@@ -67,6 +69,14 @@ export interface Store {
   watchers: number;
 }
 
+export interface Quota {
+  prefix: string;
+  bytesMax: number;
+  sizeBytes: number;
+  /** Empty while there is room. */
+  warning: string;
+}
+
 export interface ClusterStatus {
   /** Name of the node that responded. */
   nodeId: string;
@@ -82,8 +92,8 @@ export interface ClusterStatus {
   store: Store;
   /** The prefixes that retain their history, if the user may read them. */
   retention: { prefix: string }[];
-  /** The prefixes with a quota that the user may read. `warning` is empty while there is room. */
-  quotas?: { prefix: string; warning: string }[];
+  /** The prefixes with a quota that the user may read. */
+  quotas?: Quota[];
   members: MemberStatus[];
   findings: HealthIssue[];
   notices: HealthIssue[];
@@ -133,6 +143,15 @@ export const isStale = computed(() => mode.value === "silent" || mode.value === 
 
 /** Return a member's name, or its address if it has not reported a name yet. */
 export const nameOf = (member: MemberStatus): string => member.name || member.address;
+
+/** How many role changes a member reports. */
+const CHANGES_KEPT = 32;
+
+/** Return the entry of `recent` that stands for the member's start, unless it has been dropped. */
+export function startOf({ recent }: MemberStatus): RoleChange | undefined {
+  const oldest = recent.at(-1);
+  return recent.length < CHANGES_KEPT && oldest?.state === "follower" ? oldest : undefined;
+}
 
 /** The member that serves this page. */
 export const own = computed(() => cluster.value?.members.find((member) => member.name === cluster.value?.nodeId));

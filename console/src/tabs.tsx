@@ -14,9 +14,12 @@ interface Properties {
   children: ComponentChildren;
 }
 
+/** Return the tab that the URL selects, or the first one if it names none of `tabs`. */
+export const selectedTab = (tabs: Properties["tabs"]): string => tabs.find(([name]) => name === route.value.query.tab)?.[0] ?? "";
+
 export function Tabs({ label, tabs, panel, onChoose, children }: Properties) {
   const { page, path, query } = route.value;
-  const { tab = "" } = query;
+  const tab = selectedTab(tabs);
   return (
     <>
       <div class="tabs" role="tablist" aria-label={label}>

@@ -1,7 +1,7 @@
 /** Messages that depend on the cluster state. Static labels are in their components. */
 
 import { HttpError } from "./api.ts";
-import { clock, count, duration, plural, visible } from "./format.ts";
+import { clock, duration, plural } from "./format.ts";
 import type { ClusterStatus, HealthIssue, MemberStatus, Mode } from "./status.ts";
 
 /** Return the connection status for the top bar. */
@@ -93,7 +93,7 @@ function pastHeadline(status: ClusterStatus, receivedAt: number): Headline {
   const healthy = status.members.filter(isHealthy).length;
   return {
     title: `${healthy} of ${plural(status.members.length, "member was", "members were")} healthy at ${clock(receivedAt)}`,
-    detail: status.leaderId ? `${status.leaderId} was the leader in term ${count(status.term)}.` : "There was no leader.",
+    detail: status.leaderId ? `${status.leaderId} was the leader in term ${status.term}.` : "There was no leader.",
   };
 }
 
@@ -114,7 +114,7 @@ export function headline(status: ClusterStatus, staleSince = 0): Headline {
       detail: `${healthyVoters}; ${majority(voters.length)} are needed to elect a leader.`,
     };
   }
-  const leads = `${leader} is the leader in term ${count(status.term)}`;
+  const leads = `${leader} is the leader in term ${status.term}`;
   const mayFail =
     spare > 0
       ? `The cluster can tolerate ${plural(spare, "failure", "failures")}.`
@@ -147,13 +147,3 @@ export function failure(error: unknown): string {
 
 /** Explain a `*` in a prefix, which looks like a wildcard but would match only itself. */
 export const PATTERN_PROBLEM = "A prefix or key is not a pattern. Remove the *, or give the text before it.";
-
-/**
- * Say why keys must not be changed or granted by this prefix, or return "". As in the command line,
- * it must end between two names. `%2F` is the slash in the name of a lock.
- */
-export function prefixProblem(prefix: string): string {
-  if (!/[\p{L}\p{M}\p{N}*]$/u.test(prefix) || prefix.endsWith("%2F")) return "";
-  const name = visible(prefix);
-  return `The prefix ${name} also selects ${name}-admin/. End it with a separator, as in ${name}/`;
-}

@@ -32,6 +32,7 @@ test("names that differ only in spaces look different", () => {
 });
 
 test("durations are parsed with their units", () => {
+  deepEqual(["1h30m", "1h 30min", "1500ms", "1w", "1h30", "1.2.3", "h"].map(secondsOf), [5400, 5400, 1.5, 604_800, null, null, null]);
   deepEqual(["30", "1.5 h", "90d", "0", "-1", "soon", ""].map(secondsOf), [30, 5400, 7_776_000, null, null, null, null]);
 });
 

@@ -32,7 +32,8 @@ test("retention is advised only where it can be declared", () => {
 test("the fields of a search become the parameters of the node", () => {
   const given = (fields: Parameters<typeof filterQuery>[0]): unknown => JSON.parse(JSON.stringify(filterQuery(fields)));
   deepEqual(given({ message: " ", author: "", changeset: "", since: "", until: "" }), {});
-  deepEqual(given({ author: " ann ", changeset: "2\u202f046" }), { user: "ann", changeset: "2046" });
+  deepEqual(given({ author: " ann ", changeset: " 2046" }), { user: "ann", changeset: "2046" });
+  for (const author of ["an anonymous client", "by an anonymous client"]) deepEqual(given({ author }), { author: "anonymous" });
   deepEqual(given({ author: "(expired)" }), { author: "expiry" });
   const minuteMs = new Date(2026, 10, 23, 14, 30).getTime();
   deepEqual(given({ since: "2026-11-23T14:30", until: "2026-11-23T14:30" }), { sinceMs: minuteMs - 999, untilMs: minuteMs + 59_000 });

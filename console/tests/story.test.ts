@@ -32,6 +32,7 @@ test("a short-lived leader stops responding after it was elected", () => {
         { state: "leader", term: 3, ageMs: 4000 },
         { state: "candidate", term: 3, ageMs: 4010 },
         { state: "follower", term: 2, ageMs: 7990 },
+        { state: "follower", term: 0, ageMs: 600_000 },
       ],
     },
   ] as unknown as MemberStatus[];

@@ -8,9 +8,10 @@ import { json, newId, type Options } from "../api.ts";
 import { Dialog, FormDialog } from "../dialog.tsx";
 import { secondsOf, visible } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
+import { endsWithinName, findSibling, prefixProblem } from "../keys/prefixes.ts";
 import { lockPrefixes } from "../locks/claims.ts";
-import { isAdmin, me, type Permission } from "../session.ts";
-import { failure, PATTERN_PROBLEM, prefixProblem } from "../texts.ts";
+import { isAdmin, me, type Permission, sessionEnd } from "../session.ts";
+import { failure, PATTERN_PROBLEM } from "../texts.ts";
 
 export interface User {
   name: string;
@@ -42,6 +43,10 @@ export interface Form {
   fields: ComponentChildren;
   /** Return the requests to send in order. Throws `Error` if the input is invalid. */
   requests: (text: (name: string) => string, data: FormData) => Request[];
+  /** Compare the input with the cluster's current state. Throws `Error` if nothing may be sent. */
+  check?: (text: (name: string) => string) => Promise<void>;
+  /** Called when all requests have succeeded. */
+  onDone?: () => void;
   /** Return the permissions that the requests would replace with narrower ones, as text. */
   losses?: (requests: Request[]) => Promise<string[]>;
 }
@@ -52,6 +57,11 @@ export function pathOf(...parts: string[]): string {
   if (parts.some((part) => /^\.\.?$/.test(part))) throw new Error("Use the command line for this name.");
   return ["auth", ...parts.map(encodeURIComponent)].join("/");
 }
+
+const read = <T,>(...parts: string[]): Promise<T> =>
+  json<T>("GET", pathOf(...parts)).catch((error: unknown) => {
+    throw new Error(failure(error));
+  });
 
 export const Name = ({ text }: { text: string }) => <bdi class="mono">{visible(text)}</bdi>;
 
@@ -132,6 +142,11 @@ export const changeRoles = (user: User, roles: Role[]): Form => ({
   title: `Roles of ${visible(user.name)}`,
   button: "Save",
   fields: <RoleChoice roles={roles} chosen={user.roles} />,
+  check: async () => {
+    const { roles: current } = await read<User>("users", user.name);
+    if (current.length === user.roles.length && current.every((role) => user.roles.includes(role))) return;
+    throw new Error(`The roles have changed since this dialog was opened, to: ${visible(current.join(", ")) || "none"}. Cancel, and open it again.`);
+  },
   requests: (_, data) => {
     const chosen = data.getAll("role") as string[];
     const changes = (method: string, some: string[], but: string[]): Request[] =>
@@ -153,6 +168,9 @@ export const setPassword = (user: User): Form => ({
   requests: (text) => [
     ["PATCH", pathOf("users", user.name), { password: text("password"), currentPassword: text("current") || undefined }],
   ],
+  onDone: () => {
+    if (user.name === me.value?.user) sessionEnd.value = "Your password was changed, which ended your session. Sign in with the new one.";
+  },
 });
 
 export const deleteUser = ({ name }: User): Form =>
@@ -199,17 +217,19 @@ export const grant = ({ name }: Role): Form => ({
     </>
   ),
   requests: (text) => {
-    const keys = text("keys");
+    const keys = text("keys").trim();
+    if (!keys) throw new Error("Enter a prefix or key.");
     if (keys.includes("*")) throw new Error(PATTERN_PROBLEM);
-    if (text("scope") !== "key" && prefixProblem(keys)) throw new Error(prefixProblem(keys));
     const locks = text("scope") === "locks" ? lockPrefixes(keys) : [];
     const field = text("scope") === "key" ? "key" : "prefix";
     return [keys, ...locks].map((one) => ["POST", pathOf("roles", name, "permissions"), { access: text("access"), [field]: one }]);
   },
+  check: async (text) => {
+    const prefix = text("keys").trim();
+    if (text("scope") !== "key" && endsWithinName(prefix)) throw new Error(prefixProblem(prefix, await findSibling(prefix)));
+  },
   losses: async (requests) => {
-    const { permissions } = await json<Role>("GET", pathOf("roles", name)).catch((error) => {
-      throw new Error(failure(error));
-    });
+    const { permissions } = await read<Role>("roles", name);
     const granted = requests.map(([, , body]) => body as Permission);
     return permissions.filter((held) => granted.some((one) => takesAway(one, held))).map(describe);
   },
@@ -276,18 +296,21 @@ export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange
   const secret = useSignal("");
   const isOpen = useRef(true);
   useEffect(() => () => void (isOpen.current = false), []);
-  /** The losses that the dialog shows. Submitting it again confirms them. */
+  /** The losses that the dialog shows. Only their own button confirms them, so a repeated Enter does not. */
   const losses = useSignal<string[]>([]);
   const isChecking = useSignal(false);
-  const submit = async (data: FormData): Promise<void> => {
-    const requests = form.requests((name) => String(data.get(name) ?? ""), data);
-    if (form.losses) {
-      const confirmed = losses.value;
-      once.note.value = "";
-      isChecking.value = true;
-      losses.value = await form.losses(requests).finally(() => (isChecking.value = false));
-      if (!isOpen.current || losses.value.some((loss) => !confirmed.includes(loss))) return;
+  const send = async (data: FormData, confirmed: string[]): Promise<void> => {
+    const text = (name: string): string => String(data.get(name) ?? "");
+    const requests = form.requests(text, data);
+    once.note.value = "";
+    isChecking.value = true;
+    try {
+      await form.check?.(text);
+      losses.value = (await form.losses?.(requests)) ?? [];
+    } finally {
+      isChecking.value = false;
     }
+    if (!isOpen.current || losses.value.some((loss) => !confirmed.includes(loss))) return;
     for (const [method, path, body, query = {}] of requests) {
       const options = { query, headers: { "Idempotency-Key": newId() }, ...(body && { body: JSON.stringify(body) }) };
       const response = await once.until(() => json<{ token?: string }>(method, path, options));
@@ -295,8 +318,11 @@ export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange
       if (!response) return;
       secret.value = response.token ?? "";
     }
+    form.onDone?.();
     if (!secret.value) onClose();
   };
+  const submit = (data: FormData, confirmed: string[] = []): void =>
+    void send(data, confirmed).catch((error: Error) => (once.note.value = error.message));
   if (secret.value) {
     return (
       <Dialog title="Copy the token now" onClose={onClose}>
@@ -313,20 +339,22 @@ export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange
     );
   }
   const hasLosses = losses.value.length > 0;
+  const isBusy = once.isBusy.value || isChecking.value;
   return (
     <FormDialog
       title={form.title}
-      button={hasLosses ? "Replace" : form.button}
-      isDanger={hasLosses || (form.isDanger ?? false)}
-      isBusy={once.isBusy.value || isChecking.value}
+      button={form.button}
+      isDanger={form.isDanger ?? false}
+      isBusy={isBusy}
+      isAsking={hasLosses}
       problem={once.note.value}
       onClose={onClose}
       onInput={() => (losses.value = [])}
-      onSubmit={(data) => void submit(data).catch((error: Error) => (once.note.value = error.message))}
+      onSubmit={submit}
     >
       {form.fields}
       {hasLosses && (
-        <div role="alert">
+        <div class="losses" role="alert">
           <p>This takes access away, because it replaces these permissions. To keep it, grant read and write.</p>
           <ul class="attached">
             {losses.value.map((loss) => (
@@ -335,6 +363,9 @@ export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange
               </li>
             ))}
           </ul>
+          <button type="button" class="danger" disabled={isBusy} onClick={(event) => submit(new FormData(event.currentTarget.form!), losses.value)}>
+            Replace
+          </button>
         </div>
       )}
     </FormDialog>

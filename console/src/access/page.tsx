@@ -5,7 +5,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 
 import { json } from "../api.ts";
-import { count, duration } from "../format.ts";
+import { count, duration, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { route } from "../route.ts";
 import { isAdmin, me } from "../session.ts";
@@ -21,6 +21,8 @@ const TABS = [
   ["tokens", "Tokens"],
 ] as const;
 const SHOWN_MAX = 200;
+/** Users, roles and tokens cannot be watched, so they are read this often. */
+const PERIOD_MS = 3000;
 
 interface Listing {
   users: User[];
@@ -48,12 +50,19 @@ interface Row {
   actions: ComponentChildren;
 }
 
-type Action = (label: string, form: () => Form, style?: string) => ComponentChildren;
+/** Return a button that opens a form. `form` gets a new listing, and may throw `Error`. */
+type Action = (label: string, form: (current: Listing) => Form, style?: string) => ComponentChildren;
+
+function rolesForm(name: string, { users, roles }: Listing): Form {
+  const user = users.find((one) => one.name === name);
+  if (!user) throw new Error(`The user ${visible(name)} no longer exists.`);
+  return forms.changeRoles(user, roles);
+}
 
 /** Nodes reject the deletion of root unless authentication is off. */
 const mayDelete = (user: User): boolean => isAdmin.value && (user.name !== "root" || me.value?.mode === "off");
 
-const userRows = ({ users, roles }: Listing, action: Action): Row[] =>
+const userRows = ({ users }: Listing, action: Action): Row[] =>
   users.map((user) => ({
     id: user.name,
     name: user.name,
@@ -66,7 +75,7 @@ const userRows = ({ users, roles }: Listing, action: Action): Row[] =>
     ),
     actions: (
       <>
-        {isAdmin.value && action("Roles…", () => forms.changeRoles(user, roles))}
+        {isAdmin.value && action("Roles…", (current) => rolesForm(user.name, current))}
         {(isAdmin.value || user.hasPassword) && action("Password…", () => forms.setPassword(user))}
         {mayDelete(user) && action("Delete…", () => forms.deleteUser(user), "danger")}
       </>
@@ -157,6 +166,8 @@ function List({ noun, rows, add }: { noun: string; rows: Row[]; add: ComponentCh
 export function AccessPage() {
   const listing = useSignal<Listing | null>(null);
   const problem = useSignal("");
+  /** Why the last form was not opened. */
+  const notOpened = useSignal("");
   const form = useSignal<Form | null>(null);
   const changes = useSignal(0);
   const tab = route.value.query.tab;
@@ -165,25 +176,54 @@ export function AccessPage() {
   useEffect(() => {
     if (!mayView) return;
     let isCurrent = true;
-    load(own).then(
-      (found) => isCurrent && ((listing.value = found), (problem.value = "")),
-      (error: unknown) => isCurrent && (problem.value = failure(error)),
-    );
-    return () => (isCurrent = false);
+    let timer = 0;
+    const refresh = async (): Promise<void> => {
+      try {
+        const found = await load(own);
+        if (!isCurrent) return;
+        listing.value = found;
+        problem.value = "";
+      } catch (error) {
+        if (!isCurrent) return;
+        problem.value = failure(error);
+      }
+      // A tab that becomes visible connects again, which restarts this effect.
+      timer = window.setTimeout(() => !document.hidden && isLive.peek() && void refresh(), PERIOD_MS);
+    };
+    void refresh();
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
   }, [own, mayView, tab, changes.value, isLive.value]);
+
+  const openForm = async (build: (current: Listing) => Form): Promise<void> => {
+    notOpened.value = "";
+    const current = await load(own).catch((error: unknown) => {
+      throw new Error(failure(error));
+    });
+    listing.value = current;
+    form.value ??= build(current);
+  };
 
   if (!mayView) return <p class="empty">{me.value ? "Sign in to see users, roles and tokens." : "Waiting for the cluster…"}</p>;
   const all = listing.value;
   if (!all) return <p class="empty">{problem.value || "Loading…"}</p>;
   const action: Action = (label, open, style) => (
-    <button type="button" class={style} disabled={!isLive.value} title={disabledReason()} onClick={() => (form.value = open())}>
+    <button
+      type="button"
+      class={style}
+      disabled={!isLive.value}
+      title={disabledReason()}
+      onClick={() => void openForm(open).catch((error: Error) => (notOpened.value = error.message))}
+    >
       {label}
     </button>
   );
   return (
     <section class="card">
       <Tabs label="Users, roles and tokens" tabs={TABS} panel="accounts">
-        <Problem text={problem.value} />
+        <Problem text={problem.value || notOpened.value} />
         {tab === "roles" ? (
           <List key="roles" noun="roles" rows={roleRows(all, action)} add={isAdmin.value && action("Add a role", forms.addRole, "main")} />
         ) : tab === "tokens" ? (
@@ -191,10 +231,10 @@ export function AccessPage() {
             key="tokens"
             noun="tokens"
             rows={tokenRows(all, action)}
-            add={all.users.length > 0 && action("Create a token", () => forms.createToken(all.users), "main")}
+            add={all.users.length > 0 && action("Create a token", ({ users }) => forms.createToken(users), "main")}
           />
         ) : (
-          <List noun="users" rows={userRows(all, action)} add={isAdmin.value && action("Add a user", () => forms.addUser(all.roles), "main")} />
+          <List noun="users" rows={userRows(all, action)} add={isAdmin.value && action("Add a user", ({ roles }) => forms.addUser(roles), "main")} />
         )}
       </Tabs>
       {form.value && <AccessDialog form={form.value} onChange={() => (changes.value += 1)} onClose={() => (form.value = null)} />}

@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 
 import { json } from "../api.ts";
 import { Dialog, FormDialog } from "../dialog.tsx";
-import { bytes, count, duration, visible } from "../format.ts";
+import { bytes, duration, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { mayOperate } from "../session.ts";
 import { cluster, isLive, type MemberStatus, nameOf } from "../status.ts";
@@ -62,8 +62,8 @@ function Facts({ member }: { member: MemberStatus }) {
     ["address", member.address],
     ["version", member.release],
     ["uptime", member.upMs === null ? null : duration(member.upMs)],
-    ["term", member.term === null ? null : count(member.term)],
-    ["committed, applied", member.commitIndex === null ? null : `${count(member.commitIndex)}, ${count(member.lastApplied ?? 0)}`],
+    ["term", member.term === null ? null : String(member.term)],
+    ["committed, applied", member.commitIndex === null ? null : `${member.commitIndex}, ${member.lastApplied ?? 0}`],
     ["disk free", member.diskFreeBytes === null ? null : bytes(member.diskFreeBytes)],
   ];
   return (

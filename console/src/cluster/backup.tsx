@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 
 import { open, recordError } from "../api.ts";
-import { bytes, count } from "../format.ts";
+import { bytes } from "../format.ts";
 import { save } from "../keys/value.tsx";
 import { Problem } from "../problem.tsx";
 import { consistency, isLeaderless } from "../status.ts";
@@ -38,7 +38,7 @@ async function download(): Promise<void> {
     if (!response.ok) throw await recordError(response);
     const [, name = "kvorum.snapshot"] = /filename="(.+)"/.exec(response.headers.get("Content-Disposition") ?? "") ?? [];
     save([await readFile(response)], name, "application/octet-stream");
-    progress.value = `Downloaded the backup of revision ${count(Number(response.headers.get("Kvorum-Revision")))}.${caveat}`;
+    progress.value = `Downloaded the backup of revision ${response.headers.get("Kvorum-Revision")}.${caveat}`;
   } catch (error) {
     progress.value = "";
     problem.value = `No backup was saved. ${failure(error)}`;

@@ -1,7 +1,7 @@
 /** A list of recent events, merged from the role changes that each member reports. */
 
-import { clock, count } from "../format.ts";
-import { type MemberStatus, nameOf } from "../status.ts";
+import { clock } from "../format.ts";
+import { type MemberStatus, nameOf, startOf } from "../status.ts";
 
 const SHOWN = 8;
 
@@ -39,15 +39,14 @@ export function events(members: MemberStatus[], receivedAt: number): Event[] {
     for (const change of member.recent) {
       const id = `${member.id} ${change.state} ${change.term}`;
       if (change.state === "leader") {
-        add(id, change.ageMs, `${nameOf(member)} became leader, term ${count(change.term)}`);
+        const isTransfer = member.recent.some((other) => other.isTransfer && other.term === change.term);
+        add(id, change.ageMs, `${nameOf(member)} became leader${isTransfer ? " by a transfer" : ""}, term ${change.term}`);
       } else if (change.state === "candidate" && !hasWon(member, change.term)) {
-        add(id, change.ageMs, `${nameOf(member)} started an election, term ${count(change.term)}`);
+        add(id, change.ageMs, `${nameOf(member)} started an election, term ${change.term}`);
       }
     }
-    const oldest = member.recent.at(-1);
-    if (oldest && member.upMs !== null && Math.abs(oldest.ageMs - member.upMs) < 2000) {
-      add(`${member.id} started`, member.upMs, `${nameOf(member)} started`);
-    }
+    const start = startOf(member);
+    if (start) add(`${member.id} started`, start.ageMs, `${nameOf(member)} started`);
   }
   return found.sort((a, b) => b.at - a.at).slice(0, SHOWN);
 }

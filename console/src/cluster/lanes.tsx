@@ -4,7 +4,7 @@
  * was opened.
  */
 
-import { count, duration } from "../format.ts";
+import { duration } from "../format.ts";
 import { type MemberStatus, nameOf, type State } from "../status.ts";
 import { silence } from "../texts.ts";
 
@@ -42,7 +42,7 @@ const WORDS: Record<State, string> = {
 
 function describe(band: Band, member: MemberStatus): string {
   const what = band.kind === "silent" ? silence(member) : WORDS[band.kind];
-  const term = band.kind === "leader" ? ` in term ${count(band.term)}` : "";
+  const term = band.kind === "leader" ? ` in term ${band.term}` : "";
   const until = band.to < 1000 ? "until now" : `until ${duration(band.to)} ago`;
   return `${what}${term} from ${duration(band.from)} ago ${until}`;
 }
@@ -76,7 +76,7 @@ export function Lane({ member, windowMs = WINDOW_MS, untilMs = 0 }: Properties) 
             width: `${(100 * (band.from - band.to)) / windowMs}%`,
           }}
         >
-          {band.kind === "leader" && band.from - band.to > windowMs / 6 && `term ${count(band.term)}`}
+          {band.kind === "leader" && band.from - band.to > windowMs / 6 && `term ${band.term}`}
         </span>
       ))}
     </div>

@@ -29,7 +29,10 @@ const RATE_OVER_MS = 5000;
 const FIGURE_CHARACTERS = 10;
 
 function HealthIssueNote({ issue }: { issue: HealthIssue }) {
-  const text = sentence(issue.text, cluster.value!.members.flatMap((member) => [member.name, member.address, member.id]));
+  const { members } = cluster.value!;
+  // The node identifies a member that has not reported a name by its ID, which no page shows.
+  const named = members.reduce((phrase, member) => (member.name ? phrase : phrase.replaceAll(member.id, member.address)), issue.text);
+  const text = sentence(named, members.flatMap((member) => [member.name, member.address]));
   const [, first = text, rest = ""] = /^(.+?[:.])\s+(.*)$/s.exec(text) ?? [];
   return (
     <div class={`note ${issue.severity === "critical" ? "failed" : "warning"}`}>
@@ -87,7 +90,7 @@ function Figures({ store }: { store: Store }) {
       <Figure label="Writes per second" value={rate === null ? "…" : count(rate)}>
         <Sparkline values={rates()} />
       </Figure>
-      <Figure label="Revision" value={count(store.revision)} />
+      <Figure label="Revision" value={String(store.revision)} />
       <Figure label="Keys" value={count(store.keys)} />
       <Figure label={`Store size (quota ${bytes(store.quotaBytes)})`} value={bytes(store.sizeBytes - reserved)}>
         {reserved > 0 && <dd class="reserved">plus {bytes(reserved)} reserved by retention budgets</dd>}
@@ -134,7 +137,7 @@ function MemberRow({ member, onOpen }: { member: MemberStatus; onOpen: () => voi
       <td class="history">
         <Lane member={member} />
       </td>
-      <td data-label="index">{orDash(known(member.lastIndex), count)}</td>
+      <td data-label="index">{orDash(known(member.lastIndex), String)}</td>
       <td data-label="lag">{orDash(known(member.lag), count)}</td>
       <td class="extra">{orDash(known(member.syncMs), milliseconds)}</td>
       <td class="extra">{orDash(known(member.memoryBytes), bytes)}</td>

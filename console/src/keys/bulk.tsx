@@ -5,7 +5,7 @@ import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
-import { count, plural } from "../format.ts";
+import { plural } from "../format.ts";
 import { useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
@@ -60,12 +60,12 @@ function Report({ recording, outcome, takeBack, onRevert }: ReportProperties) {
 
 function UndoNote({ changesets }: { changesets: number[] }) {
   if (changesets.length > 1) {
-    const numbers = [...changesets].reverse().map(count).join(", ");
+    const numbers = [...changesets].reverse().join(", ");
     return <p class="note">This was recorded as several changesets. To undo it, revert them in this order: {numbers}.</p>;
   }
   return (
     <Command name="revert" words={[String(changesets[0])]}>
-      This is changeset {count(changesets[0]!)}. To undo it, also after this page is closed:
+      This is changeset {changesets[0]!}. To undo it, also after this page is closed:
     </Command>
   );
 }
@@ -172,7 +172,7 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
 
 export function Revert({ changeset, onClose }: { changeset: number; onClose: () => void }) {
   const previewer = useMemo(() => revertPreviewer(changeset), [changeset]);
-  return <BulkChange title={`Revert changeset ${count(changeset)}`} previewer={previewer} isUndo defaultMessage={`revert ${changeset}`} onClose={onClose} />;
+  return <BulkChange title={`Revert changeset ${changeset}`} previewer={previewer} isUndo defaultMessage={`revert ${changeset}`} onClose={onClose} />;
 }
 
 export function RevertButton({ onClick }: { onClick: () => void }) {

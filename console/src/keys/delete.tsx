@@ -5,7 +5,7 @@ import { useMemo } from "preact/hooks";
 
 import { json } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
-import { count, plural, visible } from "../format.ts";
+import { plural, visible } from "../format.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { isLive } from "../status.ts";
@@ -47,7 +47,7 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
   return (
     <Dialog title="Delete this key?" onClose={onClose}>
       <p>
-        <bdi class="mono">{visible(item.key)}</bdi> will be deleted if it is still at version {count(item.version)}. Its
+        <bdi class="mono">{visible(item.key)}</bdi> will be deleted if it is still at version {item.version}. Its
         history is kept until it is compacted.
       </p>
       {warning && <p class="note">{warning}</p>}

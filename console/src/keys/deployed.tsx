@@ -4,11 +4,14 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json } from "../api.ts";
-import { consistency } from "../status.ts";
+import { consistency, receivedAt } from "../status.ts";
 import { DEPLOY_BASES } from "./internal.ts";
+
+const PERIOD_MS = 10_000;
 
 export function DeployedNote({ prefix }: { prefix: string }) {
   const deployed = useSignal<string | null>(null);
+  const period = Math.floor(receivedAt.value / PERIOD_MS);
   useEffect(() => {
     const outdated = new AbortController();
     const query = { key: DEPLOY_BASES + prefix, countOnly: true, ...consistency() };
@@ -17,7 +20,7 @@ export function DeployedNote({ prefix }: { prefix: string }) {
       () => {}, // The folder's listing reports that the node fails.
     );
     return () => outdated.abort();
-  }, [prefix]);
+  }, [prefix, period]);
   if (deployed.value !== prefix) return null;
   return (
     <p class="deployed muted">

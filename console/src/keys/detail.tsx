@@ -2,7 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 
-import { count, duration, visible } from "../format.ts";
+import { duration, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { Problem } from "../problem.tsx";
 import { route, to } from "../route.ts";
@@ -35,13 +35,13 @@ function Facts({ opened, lease }: Properties) {
   return (
     <p class="facts">
       <span>
-        version <b>{count(item.version)}</b>
+        version <b>{item.version}</b>
       </span>
       <span>
-        modified at revision <b>{count(item.modRevision)}</b>
+        modified at revision <b>{item.modRevision}</b>
       </span>
       <span>
-        created at revision <b>{count(item.createRevision)}</b>
+        created at revision <b>{item.createRevision}</b>
       </span>
       {item.lease && (
         <span>
@@ -113,7 +113,7 @@ function Past({ opened }: { opened: Opened }) {
   return (
     <>
       <p class="was">
-        Value at revision {count(past.modRevision)}.{" "}
+        Value at revision {past.modRevision}.{" "}
         <button type="button" class="link" onClick={() => (opened.past.value = null)}>
           Back
         </button>{" "}

@@ -58,6 +58,13 @@ export class Draft {
     () => this.origin !== this.base || this.source.isChanged() || this.expiry.value !== (this.base.lease ? "lease" : "never"),
   );
 
+  /** Whether a concurrent write has changed when the key expires, and the user's choice would undo that. */
+  readonly hasExpiryConflict = computed(() => {
+    const theirs = this.theirs.value;
+    if (!theirs || theirs.lease === this.base.lease || this.chosenExpiry.value === null) return false;
+    return this.expiry.value !== (theirs.lease ? "lease" : "never");
+  });
+
   /** The result of merging the edit with the concurrent write, if both are JSON. */
   readonly merged = computed<Merged | null>(() => {
     const theirs = this.theirs.value;

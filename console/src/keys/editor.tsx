@@ -3,11 +3,12 @@
  */
 
 import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 
 import { json } from "../api.ts";
 import { Differences } from "../differences.tsx";
-import { count, visible } from "../format.ts";
+import { visible } from "../format.ts";
 import { UNSAVED, useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
@@ -23,6 +24,17 @@ interface Properties {
   /** The key's lease, if it has one and that is known. */
   lease: Lease | null;
   onDiscard: () => void;
+}
+
+/** A conflict appears below the editor, which on a small screen is outside the visible part. */
+function Conflict({ children }: { children: ComponentChildren }) {
+  const element = useRef<HTMLDivElement>(null);
+  useEffect(() => void element.current?.scrollIntoView({ block: "center" }), []);
+  return (
+    <div ref={element} class="conflict" role="group" aria-label="Edit conflict">
+      {children}
+    </div>
+  );
 }
 
 function Deleted({ draft, lease, onDiscard }: Properties) {
@@ -43,7 +55,7 @@ function Deleted({ draft, lease, onDiscard }: Properties) {
   };
   const isBusy = draft.once.isBusy.value;
   return (
-    <div class="conflict" role="group" aria-label="Edit conflict">
+    <Conflict>
       <p>
         <strong>{cause.value}</strong> Your edit is still here and has not been saved.
       </p>
@@ -56,30 +68,37 @@ function Deleted({ draft, lease, onDiscard }: Properties) {
           Leave it deleted
         </button>
       </div>
-    </div>
+    </Conflict>
   );
+}
+
+/** Describe a concurrent write that has changed the key's lease. */
+function expiryChange(base: Item, theirs: Item): string {
+  if (!theirs.lease) return "They have also made it permanent. To keep that, choose never under Expires.";
+  return `They have also ${base.lease ? "given it another lease" : "made it expire"}. To keep that, choose its lease under Expires.`;
 }
 
 function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { theirs: Item }) {
   const merged = draft.merged.value;
   const isBusy = draft.once.isBusy.value || !isLive.value;
-  const both = merged?.text;
+  const hasExpiryConflict = draft.hasExpiryConflict.value;
+  const both = hasExpiryConflict ? undefined : merged?.text;
   return (
-    <div class="conflict" role="group" aria-label="Edit conflict">
+    <Conflict>
       <p>
         <strong>Another client changed this key while you were editing.</strong> Your edit is still here and has not been saved. Their
         change:
       </p>
       <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />
-      {theirs.lease && !draft.base.lease && <p>They have also made it expire. To keep that, choose its lease under Expires.</p>}
-      {merged && (
-        <p>
-          {both !== undefined
-            ? "It does not conflict with your edit."
-            : `You both changed ${merged.conflicts.map((path) => path || "the value").join(", ")}. Your change:`}
-        </p>
+      {theirs.lease !== draft.base.lease && <p>{expiryChange(draft.base, theirs)}</p>}
+      {hasExpiryConflict && <p>You both changed when it expires.</p>}
+      {both !== undefined && <p>It does not conflict with your edit.</p>}
+      {merged && merged.text === undefined && (
+        <>
+          <p>You both changed {merged.conflicts.map((path) => path || "the value").join(", ")}. Your change:</p>
+          <Differences before={draft.base.text} after={draft.text.value} />
+        </>
       )}
-      {merged && both === undefined && <Differences before={draft.base.text} after={draft.text.value} />}
       <div class="buttons">
         {both !== undefined && (
           <button type="button" class="main" disabled={isBusy} onClick={() => void draft.saveOver(both)}>
@@ -93,7 +112,7 @@ function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { the
           Keep theirs
         </button>
       </div>
-    </div>
+    </Conflict>
   );
 }
 
@@ -141,7 +160,7 @@ export function Editor({ draft, lease, onDiscard }: Properties) {
       <textarea
         ref={field}
         class="mono"
-        aria-label={`Value, as of revision ${count(draft.base.modRevision)}`}
+        aria-label={`Value, as of revision ${draft.base.modRevision}`}
         autocomplete="off"
         readOnly={isBusy}
         value={draft.text.value}

@@ -1,6 +1,7 @@
 /** The dialog that exports, imports or deletes a folder. */
 
 import { useSignal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
 
 import { text as ask } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
@@ -10,9 +11,10 @@ import { Problem } from "../problem.tsx";
 import { to } from "../route.ts";
 import { below, may, mayWriteBelow } from "../session.ts";
 import { consistency, isLive } from "../status.ts";
-import { failure, prefixProblem } from "../texts.ts";
+import { failure } from "../texts.ts";
 import { exported, type ImportFile, importFile } from "./entries.ts";
 import { Import } from "./import.tsx";
+import { endsWithinName, findSibling, prefixProblem } from "./prefixes.ts";
 import { save } from "./value.tsx";
 
 const PAGE = 1000;
@@ -96,6 +98,17 @@ function ChooseFile({ onChosen }: { onChosen: (file: ImportFile) => void }) {
   );
 }
 
+function NotAFolder({ prefix }: { prefix: string }) {
+  const sibling = useSignal("");
+  useEffect(() => void findSibling(prefix).then((found) => (sibling.value = found)), [prefix]);
+  return (
+    <section class="action">
+      <p>Imports and deletes need a folder. {prefixProblem(prefix, sibling.value)}</p>
+      <a href={to("keys", `${prefix}/`)}>Open the folder</a>
+    </section>
+  );
+}
+
 interface Properties {
   prefix: string;
   onDelete: () => void;
@@ -105,18 +118,13 @@ interface Properties {
 export function FolderDialog({ prefix, onDelete, onClose }: Properties) {
   const file = useSignal<ImportFile | null>(null);
   if (file.value) return <Import prefix={prefix} file={file.value} onClose={onClose} />;
-  const problem = prefixProblem(prefix);
+  const isFolder = !endsWithinName(prefix);
   return (
     <Dialog title={<bdi>{visible(prefix) || "All keys"}</bdi>} onClose={onClose}>
       <Export prefix={prefix} />
-      {problem && (
-        <section class="action">
-          <p>Imports and deletes need a folder. {problem}</p>
-          <a href={to("keys", `${prefix}/`)}>Open the folder</a>
-        </section>
-      )}
-      {!problem && mayWriteBelow("") && <ChooseFile onChosen={(chosen) => (file.value = chosen)} />}
-      {!problem && prefix && may("write", below(prefix)) && (
+      {!isFolder && <NotAFolder prefix={prefix} />}
+      {isFolder && mayWriteBelow("") && <ChooseFile onChosen={(chosen) => (file.value = chosen)} />}
+      {isFolder && prefix && may("write", below(prefix)) && (
         <section class="action">
           <p>Delete all keys under this folder. The next step shows how many there are and asks for confirmation.</p>
           <button type="button" class="danger" disabled={!isLive.value} onClick={onDelete}>

@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useId, useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
-import { count, folderName, plural, timeOfAge, visibleValue } from "../format.ts";
+import { folderName, plural, timeOfAge, visibleValue } from "../format.ts";
 import { child, type Node } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { below, may, mayWriteBelow } from "../session.ts";
@@ -66,7 +66,7 @@ function Filters({ onSearch }: { onSearch: (fields: FilterFields) => void }) {
       </datalist>
       <label class="field">
         Changeset
-        <input name="changeset" inputMode="numeric" pattern="\s*[1-9][\d\s]*" title="The number of a changeset" placeholder="number" autocomplete="off" />
+        <input name="changeset" inputMode="numeric" pattern="\s*[1-9]\d*\s*" title="The number of a changeset" placeholder="number" autocomplete="off" />
       </label>
       <label class="field">
         From
@@ -105,7 +105,7 @@ function Row({ prefix, item, onRevert }: { prefix: string; item: Changeset; onRe
   const hasRollback = useSignal(false);
   return (
     <div class="changeset">
-      <h3>{`Changeset ${count(changeset)}`}</h3>
+      <h3>{`Changeset ${changeset}`}</h3>
       <span class="muted">{item.origin}</span>
       {!item.complete && <span class="muted">incomplete: its start is compacted</span>}
       {mayWriteBelow(prefix) && <RevertButton onClick={onRevert} />}

@@ -5,7 +5,7 @@ import { useEffect } from "preact/hooks";
 
 import { HttpError, text as askText } from "../api.ts";
 import { type Text, Differences } from "../differences.tsx";
-import { count, duration, stampTime, visibleValue } from "../format.ts";
+import { duration, stampTime, visibleValue } from "../format.ts";
 import { parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { may, single } from "../session.ts";
@@ -112,7 +112,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
         {items.map((past, index) => (
           <li key={past.revision}>
             <button type="button" class="link" disabled={past.deleted} onClick={() => void show(items[index - 1])}>
-              {count(past.revision)}
+              {past.revision}
             </button>
             <span class="age">
               {timeOf(past)} <bdi>{authorOf(past)}</bdi>
@@ -122,7 +122,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
               {past.message && <bdi class="quoted">{visibleValue(past.message)}</bdi>}
               {past.changeset && (
                 <p class="muted">
-                  changeset {count(past.changeset)}{" "}
+                  changeset {past.changeset}{" "}
                   {may("both", single(keyName)) && <RevertButton onClick={() => (reverted.value = past.changeset!)} />}
                 </p>
               )}

@@ -3,13 +3,13 @@
 import { useComputed, useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 
-import { count, plural, visible } from "../format.ts";
+import { clock, plural, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { inKeys, Places } from "../places.tsx";
 import { Problem } from "../problem.tsx";
 import { route, to } from "../route.ts";
 import { below, may, mayWriteBelow, single } from "../session.ts";
-import { isLeaderless, isLive, disabledReason } from "../status.ts";
+import { isLeaderless, isLive, isStale, disabledReason } from "../status.ts";
 import { follow } from "../stream.ts";
 import { Revert } from "./bulk.tsx";
 import { CreateKey } from "./create.tsx";
@@ -108,12 +108,13 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
   const folders = folder.folders.value.length;
   const keys = folder.folders.value.reduce((sum, one) => sum + one.keys, folder.keys.value ?? Infinity);
   const isSmall = keys <= AUTOMATIC_KEYS_MAX;
-  useEffect(() => {
-    if (isSmall) void sizes.measure();
-  }, [sizes, isSmall]);
+  const { isOutdated } = sizes;
+  const isDue = isSmall && isOutdated && !sizes.isMeasuring.value && !isStale.value;
+  useEffect(() => (isDue ? sizes.schedule() : undefined), [sizes, isDue, sizes.found.value]);
   const isShown = useSignal(false);
   useLayoutEffect(() => void (isShown.value = false), [sizes]);
-  const total = sizes.found.value?.total;
+  const found = sizes.found.value;
+  const measured = found && `${usageText(found.total)} (${isOutdated ? "outdated, " : ""}measured at ${clock(found.at)})`;
   return (
     <footer>
       <span>
@@ -121,10 +122,10 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
         {folders > 0 && `, ${plural(folders, "folder", "folders")}`}
       </span>
       <button type="button" class="link" title="Measure sizes, quotas and histories" onClick={() => (isShown.value = true)}>
-        {sizes.isMeasuring.value ? "measuring…" : total ? usageText(total) : "Measure sizes"}
+        {measured ?? (sizes.isMeasuring.value ? "measuring…" : "Measure sizes")}
       </button>
       {isShown.value && <SizesDialog sizes={sizes} onClose={() => (isShown.value = false)} />}
-      <span>as of revision {count(folder.revision.value)}</span>
+      <span>as of revision {folder.revision.value}</span>
     </footer>
   );
 }
@@ -149,7 +150,7 @@ function Browser({ prefix }: { prefix: string }) {
   const { key, search } = route.value.query;
   const isOpen = may("read", below(prefix));
   const folder = useMemo(() => (isOpen ? new Folder(prefix) : null), [prefix, isOpen]);
-  const sizes = useMemo(() => new Sizes(prefix), [prefix]);
+  const sizes = useMemo(() => new Sizes(prefix, () => folder?.revision.value ?? 0), [prefix, folder]);
   const isDenied = key !== undefined && !may("read", single(key));
   const opened = useMemo(() => (key === undefined || isDenied ? null : new Opened(key)), [key, isDenied]);
   useEffect(() => void opened?.refresh(), [opened, isLeaderless.value]);

@@ -1,6 +1,6 @@
 /** What the history's responses say about when a change was made, by whom, and how far back they reach. */
 
-import { count, duration, stampTime, visible } from "../format.ts";
+import { duration, stampTime, visible } from "../format.ts";
 import { shellWord } from "./commands.ts";
 import { isInternal } from "./internal.ts";
 
@@ -22,8 +22,11 @@ export function authorOf({ author, user }: Stamp): string {
 /** Return the time and the author of a change, or "" if they are unknown. */
 export const originOf = (stamp: Stamp): string => (stamp.timeMs ? `${stampTime(stamp.timeMs)} ${authorOf(stamp)}` : "");
 
-/** The kinds of authors that are not users, by the names that `kvorum history` gives them. */
-export const AUTHOR_KINDS = new Map([
+/** The kinds of authors that are not users, by the names that the rows give them. */
+export const AUTHOR_KINDS = new Map(Object.entries(AUTHORS).map(([kind, phrase]) => [phrase.slice(phrase.indexOf(" ") + 1), kind]));
+
+/** The same kinds, by the names that `kvorum history` gives them. */
+const COMMAND_LINE_KINDS = new Map([
   ["(anonymous)", "anonymous"],
   ["(admin socket)", "admin"],
   ["(expired)", "expiry"],
@@ -40,13 +43,13 @@ const MINUTE_MS = 60_000;
  * the times as they are shown, which are rounded up to a second.
  */
 export function filterQuery({ message, author = "", changeset, since, until }: FilterFields) {
-  const kind = AUTHOR_KINDS.get(author.trim());
+  const kind = AUTHOR_KINDS.get(author.trim().replace(/^(by|through) /, "")) ?? COMMAND_LINE_KINDS.get(author.trim());
   const unixMs = (time: string, offsetMs: number): number => Math.max(0, new Date(time).getTime() + offsetMs);
   return {
     message: message?.trim() || undefined,
     author: kind,
     user: (!kind && author.trim()) || undefined,
-    changeset: changeset?.replace(/\s/g, "") || undefined, // Numbers are shown in groups of digits.
+    changeset: changeset?.trim() || undefined,
     sinceMs: since ? unixMs(since, 1 - SECOND_MS) : undefined,
     untilMs: until ? unixMs(until, MINUTE_MS - SECOND_MS) : undefined,
   };
@@ -64,7 +67,7 @@ export interface Reach {
 
 export function reachText({ oldestRevision, oldestTimeMs, oldestAgeMs }: Reach): string {
   if (!oldestRevision) return "The history reaches back to the cluster's first write.";
-  const start = `The history reaches back to revision ${count(oldestRevision)}`;
+  const start = `The history reaches back to revision ${oldestRevision}`;
   if (oldestTimeMs) return `${start} (${stampTime(oldestTimeMs)}).`;
   return oldestAgeMs === undefined ? `${start}.` : `${start}, at least ${duration(oldestAgeMs)} ago.`;
 }

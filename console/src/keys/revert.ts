@@ -1,7 +1,7 @@
 /** Previews and runs the revert of a changeset. */
 
 import { HttpError, text as ask } from "../api.ts";
-import { count, plural, visibleValue } from "../format.ts";
+import { plural, visibleValue } from "../format.ts";
 import { child, parse } from "../json_text.ts";
 import { changeOf, type Counts, countsOf, type KeyChange, NO_KEYS, sum } from "./changes.ts";
 import { elementsOf } from "./item.ts";
@@ -38,7 +38,7 @@ async function readPage(changeset: number, cursor: string | undefined, values: b
   } catch (error) {
     if (!(error instanceof HttpError && error.status === 410)) throw error;
     throw new PreviewError(
-      `The history no longer has all of changeset ${count(changeset)}. To take its keys from a backup, use "kvorum rollback --from".`,
+      `The history no longer has all of changeset ${changeset}. To take its keys from a backup, use "kvorum rollback --from".`,
     );
   }
 }

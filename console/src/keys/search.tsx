@@ -4,7 +4,7 @@ import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json } from "../api.ts";
-import { count, plural, visible } from "../format.ts";
+import { clock, count, plural, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { Problem } from "../problem.tsx";
 import { go, to } from "../route.ts";
@@ -105,6 +105,7 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
   const isComplete = useSignal(false);
   const problem = useSignal("");
   const total = useSignal<number | null>(null);
+  const startedAt = useSignal(Date.now());
 
   useEffect(() => {
     void (async () => {
@@ -143,7 +144,7 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
   return (
     <>
       <p class="found" role="status">
-        {status()}{" "}
+        {status()} As of {clock(startedAt.value)}.{" "}
         {isOver.value ? (
           <a href={to("keys", prefix)}>Back to the folder</a>
         ) : (

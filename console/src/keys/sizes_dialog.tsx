@@ -3,28 +3,30 @@
 import { useEffect } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
-import { bytes, count, folderName, stampTime, visible } from "../format.ts";
+import { bytes, clock, count, folderName, stampTime, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { to } from "../route.ts";
-import type { Sizes, Usage } from "./sizes.ts";
+import { limitingQuota, type Sizes, type Usage } from "./sizes.ts";
 
 const HEADINGS = ["Name", "Keys", "Size", "Quota", "History", "History since"];
 /** The share of a quota at which its alert fires. */
 const NEARLY_FULL = 0.8;
 
-function Quota({ usage: { sizeBytes, quotaBytes } }: { usage: Usage }) {
-  if (!quotaBytes) return <>–</>;
-  const share = sizeBytes / quotaBytes;
+function Quota({ name }: { name: string }) {
+  const quota = limitingQuota(name);
+  if (!quota) return <>–</>;
+  const share = quota.sizeBytes / quota.bytesMax;
   return (
     <span class={share >= NEARLY_FULL ? "nearly-full" : undefined}>
-      {count(Math.floor(100 * share))}&nbsp;% of {bytes(quotaBytes)}
+      {count(Math.floor(100 * share))}&nbsp;% of {bytes(quota.bytesMax)}
+      {quota.prefix !== name && <bdi> for {folderName(quota.prefix)}</bdi>}
     </span>
   );
 }
 
 function since({ oldestRevision, oldestTimeMs }: Usage): string {
   if (!oldestRevision) return "the first write";
-  return `revision ${count(oldestRevision)}${oldestTimeMs ? ` (${stampTime(oldestTimeMs)})` : ""}`;
+  return `revision ${oldestRevision}${oldestTimeMs ? ` (${stampTime(oldestTimeMs)})` : ""}`;
 }
 
 function Cells({ usage }: { usage: Usage }) {
@@ -33,7 +35,7 @@ function Cells({ usage }: { usage: Usage }) {
       <td data-label="keys">{count(usage.keys)}</td>
       <td data-label="size">{bytes(usage.sizeBytes)}</td>
       <td data-label="quota">
-        <Quota usage={usage} />
+        <Quota name={usage.name} />
       </td>
       <td data-label="history">{bytes(usage.historyBytes)}</td>
       <td data-label="since">{since(usage)}</td>
@@ -78,6 +80,7 @@ export function SizesDialog({ sizes, onClose }: { sizes: Sizes; onClose: () => v
           </table>
         </div>
       )}
+      {found && <p class="muted">Measured at {clock(found.at)}.</p>}
       {found?.more && <p class="muted">Only the {count(found.byName.size)} largest are listed. The total includes the others.</p>}
       <div class="buttons">
         <button type="button" disabled={sizes.isMeasuring.value} onClick={() => void sizes.measure()}>

@@ -11,7 +11,7 @@ import { type ListedChangeset, type Note, report } from "./verdicts.ts";
 function headline(note: Note): string {
   const { state, verdict } = note;
   const name = visible(note.name);
-  const settings = `${folderName(verdict.prefix)} at revision ${count(verdict.revision)}`;
+  const settings = `${folderName(verdict.prefix)} at revision ${verdict.revision}`;
   switch (state) {
     case "accepted":
       return `${name} accepts ${settings}.`;
@@ -46,7 +46,7 @@ function Remarks({ note }: { note: Note }) {
 function described({ number, keys, keyCount, user, message }: ListedChangeset): string {
   const more = keyCount > keys.length ? ` and ${count(keyCount - keys.length)} more` : "";
   const origin = [user && ` by ${visible(user)}`, message && ` (${visibleValue(message)})`].join("");
-  return `Changeset ${count(number)}${origin} changed ${keys.map(visible).join(", ")}${more}.`;
+  return `Changeset ${number}${origin} changed ${keys.map(visible).join(", ")}${more}.`;
 }
 
 function VerdictNote({ note, onFind, onRevert }: Properties & { note: Note }) {
@@ -64,7 +64,7 @@ function VerdictNote({ note, onFind, onRevert }: Properties & { note: Note }) {
             {described(changeset)}{" "}
             {onRevert && may("both", below(verdict.prefix)) && (
               <button type="button" class="link" disabled={!isLive.value} onClick={() => onRevert(changeset.number)}>
-                Revert {count(changeset.number)}…
+                Revert {changeset.number}…
               </button>
             )}
           </p>

@@ -35,7 +35,7 @@ export const KEPT = 2000;
 /** The most changes listed per second. Above this rate they are summarized. */
 const LISTED_MAX = 50;
 /** The most past changes that are listed if they arrive together. */
-const PAST_LISTED_MAX = 200;
+export const PAST_LISTED_MAX = 200;
 export const KEYS_MAX = 10_000;
 
 /** Return whether changes that arrive `now` are too many to list. */

@@ -5,7 +5,7 @@ import { useEffect, useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
 import { Differences, type Text } from "../differences.tsx";
-import { clock, commonPrefix, count, plural, visible } from "../format.ts";
+import { clock, commonPrefix, count, plural, stampTime, visible } from "../format.ts";
 import { folderOf } from "../keys/create.tsx";
 import { FolderHistory } from "../keys/folder_history.tsx";
 import { PastChanges } from "../keys/past_changes.tsx";
@@ -16,6 +16,7 @@ import { cluster } from "../status.ts";
 import { type Change, follow, isActiveTab, type Shown } from "../stream.ts";
 import { PATTERN_PROBLEM } from "../texts.ts";
 import { type Entry, type Gap, gather, KEPT, KEYS_MAX, matches, type Several } from "./entries.ts";
+import { PastTimes } from "./times.ts";
 
 const PREVIEW = 1000;
 const SHOWN = 200;
@@ -30,7 +31,12 @@ class Changes {
   readonly waiting = signal(0);
   /** The revision after which the list starts, or null until the node has responded. */
   readonly since = signal<number | null>(null);
+  readonly times: PastTimes;
   private kept: Entry[] = [];
+
+  constructor(prefix: string) {
+    this.times = new PastTimes(prefix);
+  }
 
   start(revision: number, lostAfter: number | null): void {
     this.since.value ??= revision;
@@ -42,6 +48,7 @@ class Changes {
 
   add(changes: Change[], startRevision: number): void {
     const known = changes.filter((change) => change.revision <= startRevision);
+    void this.times.read(known);
     this.kept = gather(this.kept, known, 0);
     this.kept = gather(this.kept, changes.slice(known.length), Date.now());
     if (this.pausedAt.peek()) this.waiting.value += changes.length;
@@ -69,14 +76,20 @@ const isCut = (shown: Shown | null | undefined): boolean => (shown?.preview?.len
 
 const textOf = (shown: Shown | null | undefined): Text => (shown ? (shown.preview ?? null) : undefined);
 
-const timeOf = (at: number): string => (at ? clock(at) : "earlier");
+/** Show the time of day, or the month and day of an earlier date. */
+function Time({ at }: { at: number }) {
+  if (!at) return <time>earlier</time>;
+  const date = new Date(at);
+  const isToday = date.toDateString() === new Date().toDateString();
+  return <time title={stampTime(at)}>{isToday ? clock(at) : date.toLocaleDateString("en", { month: "short", day: "numeric" })}</time>;
+}
 
 function One({ change, at }: { change: Change; at: number }) {
   const isPut = change.type === "put";
   return (
     <li>
-      <time>{timeOf(at)}</time>
-      <span class="revision">{count(change.revision)}</span>
+      <Time at={at} />
+      <span class="revision">{change.revision}</span>
       <span class={isPut ? "kind" : "kind gone"}>{isPut ? (change.previous ? "put" : "new") : "delete"}</span>
       <a href={to("keys", folderOf(change.key), { key: change.key })}>
         <bdi>{visible(change.key)}</bdi>
@@ -108,9 +121,9 @@ function Opened({ entry, onClose }: { entry: Several; onClose: () => void }) {
   const prefix = scopeOf(entry);
   const isHistory = useSignal(false);
   if (isHistory.value) return <FolderHistory prefix={prefix} onClose={onClose} />;
-  const revisions = firstRevision < revision ? `revisions ${count(firstRevision)} to` : "revision";
+  const revisions = firstRevision < revision ? `revisions ${firstRevision} to` : "revision";
   return (
-    <Dialog title={`Changes of ${revisions} ${count(revision)}`} isWide onClose={onClose}>
+    <Dialog title={`Changes of ${revisions} ${revision}`} isWide onClose={onClose}>
       <PastChanges selection={{ prefix }} firstRevision={firstRevision} lastRevision={revision} />
       <div class="buttons pinned">
         <button type="button" onClick={() => (isHistory.value = true)}>
@@ -124,13 +137,13 @@ function Opened({ entry, onClose }: { entry: Several; onClose: () => void }) {
   );
 }
 
-function Many({ entry, onOpen }: { entry: Several; onOpen: OnOpen }) {
+function Many({ entry, at, onOpen }: { entry: Several; at: number; onOpen: OnOpen }) {
   const keys = [...entry.keys].sort((a, b) => b[1] - a[1]);
   const counts = TYPES.filter((type) => entry.counts[type]).map((type) => plural(entry.counts[type], type, `${type}s`));
   return (
     <li class="many">
-      <time>{timeOf(entry.at)}</time>
-      <span class="revision">{count(entry.revision)}</span>
+      <Time at={at} />
+      <span class="revision">{entry.revision}</span>
       <span class="kind">many</span>
       <div>
         {counts.join(" and ")} of {keys.length === KEYS_MAX && "at least "}
@@ -155,25 +168,27 @@ function Skipped({ gap }: { gap: Gap }) {
   return (
     <li class="many waiting">
       <time>{clock(gap.at)}</time>
-      <span class="revision">{count(gap.revision)}</span>
+      <span class="revision">{gap.revision}</span>
       <span class="kind">gap</span>
       <div>
-        Any changes after revision {count(gap.lostAfter)} were skipped, because the cluster's history no longer has them. The list
-        continues after revision {count(gap.revision)}.
+        Any changes after revision {gap.lostAfter} were skipped, because the cluster's history no longer has them. The list
+        continues after revision {gap.revision}.
       </div>
     </li>
   );
 }
 
-function Row({ entry, onOpen }: { entry: Entry; onOpen: OnOpen }) {
-  if ("change" in entry) return <One change={entry.change} at={entry.at} />;
-  return "keys" in entry ? <Many entry={entry} onOpen={onOpen} /> : <Skipped gap={entry} />;
+function Row({ entry, times, onOpen }: { entry: Entry; times: PastTimes; onOpen: OnOpen }) {
+  const { revision } = "change" in entry ? entry.change : entry;
+  const at = entry.at || (times.byRevision.value.get(revision) ?? 0);
+  if ("change" in entry) return <One change={entry.change} at={at} />;
+  return "keys" in entry ? <Many entry={entry} at={at} onOpen={onOpen} /> : <Skipped gap={entry} />;
 }
 
 function emptyText(changes: Changes, prefix: string): string {
   if (changes.since.value === null) return "Waiting for the node…";
   if (changes.entries.value.length) return "The filter hides all changes.";
-  return `No changes${prefix && ` under ${visible(prefix)}`} since revision ${count(changes.since.value)}. Changes appear here.`;
+  return `No changes${prefix && ` under ${visible(prefix)}`} since revision ${changes.since.value}. Changes appear here.`;
 }
 
 function Controls({ changes }: { changes: Changes }) {
@@ -232,7 +247,7 @@ export function LivePage() {
 function Live() {
   const { query } = route.value;
   const { prefix = "" } = query;
-  const changes = useMemo(() => new Changes(), [prefix]);
+  const changes = useMemo(() => new Changes(prefix), [prefix]);
   const isAll = useSignal(false);
   const opened = useSignal<Several | null>(null);
   useEffect(
@@ -264,7 +279,7 @@ function Live() {
       {entries.length === 0 && <p class="empty">{emptyText(changes, prefix)}</p>}
       <ol class="changes">
         {shown.map((entry) => (
-          <Row key={entry.id} entry={entry} onOpen={(several) => (opened.value = several)} />
+          <Row key={entry.id} entry={entry} times={changes.times} onOpen={(several) => (opened.value = several)} />
         ))}
       </ol>
       {opened.value && <Opened entry={opened.value} onClose={() => (opened.value = null)} />}

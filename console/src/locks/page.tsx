@@ -97,7 +97,7 @@ function ClaimFacts({ all, claim }: { all: Coordination; claim: Claim }) {
   return (
     <>
       <bdi class="mono">{identity(claim)}</bdi>
-      <span class="muted">token {count(claim.token)}</span>
+      <span class="muted">token {claim.token}</span>
       <Left all={all} lease={claim.lease} />
     </>
   );

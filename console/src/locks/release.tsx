@@ -43,7 +43,7 @@ export function Release({ one: { kind, name, waiters }, holder, onClose }: Held 
       onSubmit={() => void release()}
     >
       <p>
-        <bdi class="mono">{visible(name)}</bdi> is held by <bdi class="mono">{identity(holder)}</bdi> with token {count(holder.token)}.{" "}
+        <bdi class="mono">{visible(name)}</bdi> is held by <bdi class="mono">{identity(holder)}</bdi> with token {holder.token}.{" "}
         {next ? <>It passes to <bdi class="mono">{identity(next)}</bdi>.</> : "No client is waiting for it."}
       </p>
       <p>

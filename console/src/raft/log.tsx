@@ -105,6 +105,12 @@ export function Log() {
     void pages.load(last + 1);
   };
   useEffect(refresh, []);
+  const committed = own.value?.commitIndex ?? 0;
+  // An entry that was not committed when it was read has since been committed or replaced.
+  const isDecided = pages.lines.value?.some((line) => !line.isCommitted && line.index <= committed);
+  useEffect(() => {
+    if (isDecided) refresh();
+  }, [isDecided]);
   const lines = pages.lines.value;
   if (!lines) return <p class="empty">{pages.problem.value || "Loading…"}</p>;
   const newer = last - (lines[0]?.index ?? 0);
@@ -132,8 +138,8 @@ export function Log() {
           <tbody>
             {folded(lines).map((line, at) => (
               <tr key={`${line.index} ${at}`} class={line.isCommitted ? undefined : "open"}>
-                <td>{line.until > line.index ? `${count(line.index)}–${count(line.until)}` : count(line.index)}</td>
-                <td>{count(line.term)}</td>
+                <td>{line.until > line.index ? `${line.index}–${line.until}` : line.index}</td>
+                <td>{line.term}</td>
                 <td>
                   {line.type}
                   {!line.isCommitted && ", not committed yet"}

@@ -2,10 +2,9 @@
 
 import { count } from "../format.ts";
 import { Icon } from "../icons.tsx";
-import { route } from "../route.ts";
 import { isRoot } from "../session.ts";
 import { cluster, type ClusterStatus, type MemberStatus, nameOf } from "../status.ts";
-import { Tabs } from "../tabs.tsx";
+import { selectedTab, Tabs } from "../tabs.tsx";
 import { silence } from "../texts.ts";
 import { Lane } from "../cluster/lanes.tsx";
 import { Log } from "./log.tsx";
@@ -33,13 +32,13 @@ function Strip({ member, first }: { member: MemberStatus; first: number }) {
       <div
         class="strip"
         role="img"
-        aria-label={`stored up to ${count(member.lastIndex ?? 0)}, committed up to ${count(member.commitIndex ?? 0)}`}
+        aria-label={`stored up to ${member.lastIndex ?? 0}, committed up to ${member.commitIndex ?? 0}`}
       >
         <span class="stored" style={{ width: share(member.lastIndex) }} />
         <span class="committed" style={{ width: share(member.commitIndex) }} />
         {isBehind && <span class="far">{isSilent ? silence(member) : `${count(member.lag ?? 0)} behind`}</span>}
       </div>
-      <span class="last">{member.lastIndex === null ? "–" : count(member.lastIndex)}</span>
+      <span class="last">{member.lastIndex === null ? "–" : member.lastIndex}</span>
     </li>
   );
 }
@@ -50,9 +49,9 @@ function Replication({ status }: { status: ClusterStatus }) {
   return (
     <>
       <div class="axis" aria-hidden="true">
-        <span>entry {count(first)}</span>
-        <span>{count(first + SHOWN / 2)}</span>
-        <span>{count(first + SHOWN - 1)}</span>
+        <span>entry {first}</span>
+        <span>{first + SHOWN / 2}</span>
+        <span>{first + SHOWN - 1}</span>
       </div>
       <ol class="strips">
         {status.members.map((member) => (
@@ -105,10 +104,11 @@ function Elections({ status }: { status: ClusterStatus }) {
 
 export function RaftPage() {
   const status = cluster.value!;
-  const tab = route.value.query.tab ?? "";
+  const tabs = TABS.filter(([name]) => name !== "log" || isRoot.value);
+  const tab = selectedTab(tabs);
   return (
     <section class="card">
-      <Tabs label="Raft views" tabs={TABS.filter(([name]) => name !== "log" || isRoot.value)} panel="raft-panel">
+      <Tabs label="Raft views" tabs={tabs} panel="raft-panel">
         {tab === "" && <Replication status={status} />}
         {tab === "elections" && <Elections status={status} />}
         {tab === "log" && <Log />}

@@ -1,7 +1,6 @@
 /** Reconstructs the last election, step by step, from the role changes that members report. */
 
-import { count } from "../format.ts";
-import { type MemberStatus, nameOf, type RoleChange } from "../status.ts";
+import { type MemberStatus, nameOf, type RoleChange, startOf } from "../status.ts";
 
 export interface Step {
   /** Milliseconds since the step happened. */
@@ -14,9 +13,11 @@ interface Change {
   state: string;
   term: number;
   ageMs: number;
+  isTransfer?: boolean;
+  isStart?: boolean;
 }
 
-const TEXTS: Record<string, (term: string) => string> = {
+const TEXTS: Record<string, (term: number) => string> = {
   "pre-candidate": () =>
     "timed out waiting for a leader and started a pre-vote, which does not change the term.",
   candidate: (term) => `started an election for term ${term}, voted for itself and requested votes from the others.`,
@@ -25,7 +26,13 @@ const TEXTS: Record<string, (term: string) => string> = {
   silent: () => "stopped responding.",
 };
 
-/** A new leader measures how long a member has been unresponsive only from its own election. */
+function textOf({ state, term, isTransfer, isStart }: Change): string {
+  if (isStart) return "started.";
+  if (isTransfer) return `was asked by the leader to take over (a transfer), and started an election for term ${term} at once.`;
+  return TEXTS[state]?.(term) ?? "";
+}
+
+/** A new leader measures the silence of members other than its predecessor only from its own election. */
 const COUNTED_LATE_MS = 1000;
 
 /** Return how long ago the winner's election timeout first expired. */
@@ -76,9 +83,13 @@ export function lastElection(members: MemberStatus[]): Step[] {
   // A failure is listed before the timeout that it causes, although both may have the same age.
   const silentFirst = [...members].sort((a, b) => Number(b.answers === false) - Number(a.answers === false));
   const changes = silentFirst.flatMap((member) =>
-    [...member.recent.filter(isPart).reverse(), ...silenceOf(member)].map((change) => ({ ...change, member: nameOf(member) })),
+    [...member.recent.filter(isPart).reverse(), ...silenceOf(member)].map((change) => ({
+      ...change,
+      member: nameOf(member),
+      isStart: change === startOf(member),
+    })),
   );
-  return inCausalOrder(changes).map(({ ageMs, member, state, term }) => ({ ageMs, member, text: TEXTS[state]?.(count(term)) ?? "" }));
+  return inCausalOrder(changes).map((change) => ({ ageMs: change.ageMs, member: change.member, text: textOf(change) }));
 }
 
 /** Format the time since the first step. It uses ages, because the members' clocks may differ. */

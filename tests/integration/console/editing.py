@@ -62,6 +62,6 @@ def upload(page: ConsolePage, file: Path) -> None:
 
 def choose_changeset(page: ConsolePage, changeset: int, label: str = "Revert…") -> None:
     """Press a changeset's button in the open history of a folder."""
-    button = page.button_after(f"Changeset {changeset:,}".replace(",", "\u202f"), label)
+    button = page.button_after(f"Changeset {changeset}", label)
     page.browser.execute_script("arguments[0].scrollIntoView({block: 'center'})", button)
     button.click()

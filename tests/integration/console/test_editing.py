@@ -3,8 +3,10 @@
 import json
 
 import httpx
+import pytest
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.ui import Select
 
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, messages, put, raw, replace
@@ -20,6 +22,16 @@ window.fetch = (address, options) => {
   if (address.pathname === "/cluster/status") polls += 1;
   return ask(address, options);
 };
+"""
+# Takes as much room above the editor as several verdicts do.
+_ADD_NOTICES = """
+const notices = document.createElement("div");
+notices.style.minHeight = "700px";
+document.querySelector(".browser").before(notices);
+"""
+_IS_IN_VIEW = """
+const box = arguments[0].getBoundingClientRect();
+return document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === arguments[0];
 """
 
 
@@ -62,7 +74,7 @@ def test_text_is_a_string_and_is_edited_as_lines(page: ConsolePage, store: httpx
     page.write("dialog [name=ttl]", "0.5s")
     page.click("Create")
     page.sees("Enter a time to live from 1s to 365d")
-    page.write("dialog [name=ttl]", "10m")
+    page.write("dialog [name=ttl]", "9m60s")
     page.click("Create")
     page.sees("version 1", 'name: "web"\nport: 80')
     page.sees("expires in 10 min")
@@ -107,6 +119,47 @@ def test_the_user_resolves_conflicting_changes(page: ConsolePage, store: httpx.C
     page.click("Overwrite with mine")
     page.sees("version 3")
     assert json.loads(raw(store, "edit/touch")) == [2]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("theirs", "notice", "kept"),
+    [({}, "made it permanent", "never"), ({"ttlSeconds": 900}, "given it another lease", "lease")],
+)
+def test_a_concurrent_change_of_the_time_to_live_is_a_conflict(
+    page: ConsolePage, store: httpx.Client, theirs: dict[str, int], notice: str, kept: str
+) -> None:
+    page.expects_failures = True  # The page reads leases that have ended.
+    store.put("/key/edit/ttl", json={"value": 1, "ttlSeconds": 3600}).raise_for_status()
+    page.open("keys", "edit/", key="edit/ttl")
+    page.click("Edit")
+    Select(page.find("[name=expiry]")).select_by_value("ttl")
+    page.write("[name=ttl]", "1h30m")
+    store.put("/key/edit/ttl", json={"value": 1, **theirs}).raise_for_status()
+    lease = store.get("/key/edit/ttl").json().get("lease")
+    page.sees(notice, "You both changed when it expires")
+    assert "Merge and save" not in page.text
+    assert "does not conflict" not in page.text
+    Select(page.find("[name=expiry]")).select_by_value(kept)
+    page.click("Merge and save")
+    page.button("Copy to…")
+    assert store.get("/key/edit/ttl").json().get("lease") == lease
+
+
+@pytest.mark.long
+def test_a_conflict_is_scrolled_into_view_on_a_phone(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    put(store, "edit/phone", "[1]")
+    page.emulate(375)
+    page.open("keys", "edit/", key="edit/phone")
+    page.click("Edit")
+    replace(page, "1", "2")
+    page.browser.execute_script(_ADD_NOTICES)
+    put(store, "edit/phone", "[3]")
+    button = page.button("Keep theirs")
+    page.wait("the conflict is in view", lambda: page.browser.execute_script(_IS_IN_VIEW, button))
+    page.click("Keep theirs")
 
 
 def test_a_key_is_recreated_with_its_time_to_live(page: ConsolePage, store: httpx.Client) -> None:

@@ -11,7 +11,7 @@ from kvorum.client import Client
 from kvorum.client.coordination.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, fill, messages, put, raw
-from tests.support.browser import requested
+from tests.support.browser import clear_requests
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
 
@@ -79,7 +79,7 @@ def test_a_key_that_is_not_utf8_is_not_confused_with_its_escaped_name(
         page.sees("1 key exported. 1 key skipped (not UTF-8).")
     finally:
         browser.get("about:blank")
-        requested(browser)  # clear the request log for other tests
+        clear_requests(browser)
         node.close()
 
 

@@ -11,7 +11,7 @@ from kvorum.client import Client, txn
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_changeset, fill, put
 from tests.integration.console.signing_in import PASSWORDS, sign_in
-from tests.support.browser import errors, requested
+from tests.support.browser import clear_cookies, clear_requests, errors
 from tests.support.processes.nodes import PodCluster
 
 HEIGHT_MAX = 4000
@@ -34,8 +34,8 @@ def secured(browser: Chrome, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         page.emulate(1280)
         yield page
         browser.get("about:blank")
-    browser.execute_cdp_cmd("Network.clearBrowserCookies", {})
-    requested(browser)  # clear the request log for other tests
+    clear_cookies(browser)
+    clear_requests(browser)
     assert [text for text in errors(browser) if "Failed to load resource" not in text] == []
 
 

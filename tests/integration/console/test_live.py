@@ -5,7 +5,7 @@ import pytest
 
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, fill, put
-from tests.support.browser import requested
+from tests.support.browser import clear_requests
 from tests.support.net.load_balancer import load_balancer
 from tests.support.processes.nodes import PodCluster
 
@@ -22,7 +22,7 @@ def test_changes_can_be_paused_summarized_and_filtered(
 ) -> None:
     put(store, "run/limits", EXACT)
     page.open("live", prefix="run/")
-    page.sees("earlier", "run/limits")
+    page.sees("run/limits")
     put(store, "run/limits", EXACT.replace("250", "400"))
     page.sees("limits.burst 250 400")
     page.click("Pause")
@@ -58,19 +58,20 @@ def test_a_load_balancer_moves_the_page_to_another_node(
         put(store, "moved/3", "1")
         page.sees("moved/3")
         assert rows(page) == ["moved/1", "moved/2", "moved/3"]
+        page.wait("the time of each change", lambda: len(page.all(".changes time[title]")) == 3)
 
         balancer.switch(None)
         put(store, "moved/lost", "1")
         compacted = put(store, "moved/lost", "2")
         store.post("/compact", json={"revision": compacted}).raise_for_status()
         balancer.switch(nodes.url(1))
-        page.sees("were skipped", f"continues after revision {compacted:,}.".replace(",", " "))
+        page.sees("were skipped", f"continues after revision {compacted}.")
         put(store, "moved/4", "1")
         page.sees("moved/4")
         assert rows(page) == ["moved/1", "moved/2", "moved/3", "gap", "moved/4"]
         assert page.violations() == []
         page.browser.get("about:blank")
-    requested(page.browser)  # clear the request log for other tests
+    clear_requests(page.browser)
 
 
 @pytest.mark.long

@@ -75,6 +75,9 @@ def test_a_members_name_and_its_numbers_do_not_overlap(page: ConsolePage) -> Non
     name, log = (page.find(css).rect for css in (".name b", ".members td[data-label]"))
     assert name["x"] + name["width"] <= log["x"] or name["y"] + name["height"] <= log["y"]
     assert not page.is_too_wide()
+    page.emulate(375)
+    address = page.find(".name small")
+    assert address.get_property("scrollWidth") == address.get_property("clientWidth")
 
 
 def test_no_page_contacts_another_host(page: ConsolePage, nodes: PodCluster) -> None:

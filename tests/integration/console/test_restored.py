@@ -8,7 +8,7 @@ from selenium.webdriver import Chrome
 
 from kvorum.client import Client
 from tests.integration.console.console_page import ConsolePage
-from tests.support.browser import errors, requested
+from tests.support.browser import clear_requests, errors
 from tests.support.cli.command_line import CommandLine
 from tests.support.processes.nodes import NodeProcess
 from tests.support.sampling import sampled
@@ -32,7 +32,7 @@ IN_CI = ("key history", "rollback")
 _FITS = r"""
 const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), found = [];
 while (walker.nextNode()) {
-  const node = walker.currentNode, match = /\d(\u202f?\d{3}){4}/.exec(node.data);
+  const node = walker.currentNode, match = /\d{13,}/.exec(node.data);
   if (!match || !node.parentElement.checkVisibility()) continue;
   const range = document.createRange();
   range.setStart(node, match.index);
@@ -83,7 +83,7 @@ def page(browser: Chrome, restored: NodeProcess) -> Iterator[ConsolePage]:
     page.emulate(1280)
     yield page
     browser.get("about:blank")
-    requested(browser)  # clear the request log for other tests
+    clear_requests(browser)
     assert errors(browser) == []
 
 

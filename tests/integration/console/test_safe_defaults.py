@@ -1,6 +1,8 @@
 """Actions do no more than the page says, and bad input is rejected before any write."""
 
 import httpx
+import pytest
+from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.ui import Select
 
 from tests.integration.console.console_page import ConsolePage
@@ -15,7 +17,7 @@ def test_a_prefix_that_ends_within_a_name_is_not_deleted_or_imported_into(
     page.open("keys", "pay/settings")
     page.sees("names that start with settings")
     page.click("Export, import, delete…")
-    page.sees("also selects pay/settings-admin/")
+    page.sees("also selects pay/settings-old/")
     assert "Delete this folder" not in page.text
     assert page.all("dialog input[type=file]") == []
     page.click("Open the folder")
@@ -37,15 +39,17 @@ def test_a_grant_asks_before_it_takes_access_away(page: ConsolePage, store: http
     page.button_after("narrowed", "Grant…").click()
     page.write("dialog [name=keys]", "shop")
     page.click("Grant")
-    page.sees("also selects shop-admin/")
+    page.sees("The prefix shop also selects")
     # Another client grants these while the dialog is open.
     for prefix in ("shop/", "_locks/shop%2F", "other/"):
         both = {"access": "both", "prefix": prefix}
         store.post("/auth/roles/narrowed/permissions", json=both).raise_for_status()
-    page.write("dialog [name=keys]", "shop/")
+    page.write("dialog [name=keys]", " shop/ ")
     Select(page.find("dialog [name=access]")).select_by_visible_text("write")
     page.click("Grant")
     page.sees("This takes access away")
+    page.find("dialog [name=keys]").send_keys(Keys.ENTER)  # It does not confirm the warning.
+    assert not page.button("Grant").is_enabled()
     lost = [item.text for item in page.all("dialog li")]
     assert lost == ["read and write _locks/shop%2F*", "read and write shop/*"]
     assert accesses() == ["both"] * 3
@@ -54,6 +58,37 @@ def test_a_grant_asks_before_it_takes_access_away(page: ConsolePage, store: http
     page.wait("the dialog closes", lambda: not page.all("dialog"))
     assert accesses() == ["write", "write", "both", "write"]
     store.delete("/auth/roles/narrowed").raise_for_status()
+
+
+@pytest.mark.long
+def test_roles_are_changed_from_their_current_state(page: ConsolePage, store: httpx.Client) -> None:
+    def roles() -> list[str]:
+        return store.get("/auth/users/changed").json()["roles"]
+
+    store.put("/auth/users/changed", json={}).raise_for_status()
+    page.open("access")
+    button = page.button_after("changed", "Roles…")
+    store.put("/auth/users/changed/roles/root").raise_for_status()
+    button.click()
+    assert page.find("dialog [value=root]").is_selected()
+    page.find("dialog [value=root]").click()
+    store.put("/auth/users/changed/roles/kvorum:backup").raise_for_status()
+    page.click("Save")
+    page.sees("The roles have changed since this dialog was opened")
+    assert sorted(roles()) == ["kvorum:backup", "root"]
+    page.click("Cancel")
+    button.click()
+    for box in page.wait("the roles", lambda: page.all("dialog :checked")):
+        box.click()
+    page.click("Save")
+    page.sees("no roles")
+    page.wait("the dialog closes", lambda: not page.all("dialog"))
+    assert roles() == []
+
+    store.put("/auth/users/newcomer", json={}).raise_for_status()
+    page.sees("newcomer")
+    for name in ("changed", "newcomer"):
+        store.delete(f"/auth/users/{name}").raise_for_status()
 
 
 def test_a_permanent_value_stays_permanent_unless_the_user_chooses(
@@ -159,6 +194,8 @@ def test_input_that_names_nothing_is_rejected(page: ConsolePage) -> None:
     page.write("dialog [name=name]", "  ")
     page.click("Add")
     page.sees("Enter a name.")
+    page.open("raft", tab="unknown")
+    page.sees("committed: durable on a majority")
 
 
 def test_a_summary_of_live_changes_opens_their_history(
@@ -172,6 +209,12 @@ def test_a_summary_of_live_changes_opens_their_history(
     page.click("History…")
     page.sees("Changeset")
     assert "summed/inner/" in page.find("dialog h2").text
+    page.write("[name=author]", "nobody")
+    page.click("Search")
+    page.sees("No changeset of this folder matches")
+    page.write("[name=author]", "an anonymous client")
+    page.click("Search")
+    page.sees("by an anonymous client")
 
 
 def test_adding_an_existing_member_names_it(page: ConsolePage, store: httpx.Client) -> None:

@@ -1,12 +1,14 @@
 """Sizes, quotas and a full store, as the console shows them."""
 
+import re
 from pathlib import Path
 
 import httpx
+import pytest
 from selenium.webdriver import Chrome
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.editing import choose_file, put
+from tests.integration.console.editing import choose_file, fill, put
 from tests.support.browser import errors
 from tests.support.processes.nodes import NodeProcess
 
@@ -15,6 +17,10 @@ def cells(page: ConsolePage, name: str) -> list[str]:
     """Return the cells after the name in a row of the table of sizes."""
     row = page.wait(name, lambda: [one for one in page.all(".sizes tr") if name in one.text])[0]
     return row.get_property("innerText").replace("\u00a0", " ").split("\t")[1:]
+
+
+def footer(page: ConsolePage) -> str:
+    return page.find("footer button").text
 
 
 def test_folders_show_their_size_quota_and_history(page: ConsolePage, store: httpx.Client) -> None:
@@ -29,7 +35,7 @@ def test_folders_show_their_size_quota_and_history(page: ConsolePage, store: htt
     page.find("footer button").click()
     keys, size, used, _, since = cells(page, "shop/")
     assert (keys, size[-3:], used[-11:]) == ("1", "KiB", "% of 10 KiB")
-    assert since.replace("\u202f", "").startswith(f"revision {revision}")
+    assert since.startswith(f"revision {revision}")
     assert cells(page, "pay/")[2] == "–"
     assert len(page.all(".nearly-full")) == 1
     assert page.violations() == []
@@ -49,6 +55,47 @@ def test_folders_show_their_size_quota_and_history(page: ConsolePage, store: htt
     store.delete(f"{page.origin}/quotas", params=quota).raise_for_status()
     page.open("raft", tab="log")
     page.sees('set_quota\tsized/shop/\t{"bytesMax":10240}', "remove_quota\tsized/shop/")
+
+
+@pytest.mark.long
+def test_sizes_follow_changes_and_name_the_quota_that_limits_them(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    quota = {"prefix": "limited/"}
+    store.put("/quotas", params=quota, json={"bytesMax": 102_400}).raise_for_status()
+    put(store, "limited/in/emptied/a", f'"{"x" * 50_000}"')
+    store.delete("/key/limited/in/emptied/a").raise_for_status()
+    page.open("keys", "limited/in/")
+    page.sees("0 bytes, history", "(measured at")
+    choose_file(page, tmp_path, {"limited/in/small/a": "x" * 5000})
+    page.click("Import")
+    page.sees("Done: 1 key added")
+    page.click("Close")
+    page.wait("the new size", lambda: re.match(r"5\.\d\sKiB.*\(measured", footer(page)))
+    page.find("footer button").click()
+    assert cells(page, "small/")[2].endswith("% of 100 KiB for limited/")
+    assert [name.text for name in page.all(".sizes tbody th")] == ["Total", "small/", "emptied/"]
+    page.click("Close")
+    store.delete("/keys?prefix=limited/").raise_for_status()
+    page.wait("the empty folder", lambda: re.match(r"0\sbytes", footer(page)))
+    store.delete("/quotas", params=quota).raise_for_status()
+
+
+@pytest.mark.long
+def test_the_size_of_a_large_folder_is_marked_as_outdated(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    fill(store, "large/", 20_001)
+    page.open("keys", "large/")
+    page.sees("20 001 keys")
+    page.click("Measure sizes")
+    page.sees("Measured at")
+    page.click("Close")
+    put(store, "large/more", "1")
+    page.sees("(outdated, measured at")
+    for _ in range(3):
+        store.delete("/keys?prefix=large/&limit=10000").raise_for_status()
+    page.sees("0 bytes, history", "(measured at")
 
 
 def test_a_full_store_names_its_largest_folder(browser: Chrome, tmp_path: Path) -> None:

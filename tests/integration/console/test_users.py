@@ -209,13 +209,30 @@ def test_an_edit_survives_a_revoked_session(page: ConsolePage, root: httpx.Clien
     page.click("Edit")
     page.write("textarea", "new")
     root.patch("/auth/users/ann", json={"password": PASSWORDS["ann"]}).raise_for_status()
-    page.find("dialog [name=user]")
-    sign_in(page, "ann", PASSWORDS["ann"])
+    page.sees("Your session has expired or was revoked")
+    sign_in(page, " ann ", PASSWORDS["ann"])
     page.sees("live")
     page.click("Save")
     page.sees("version 2")
     assert root.get("/key/jobs/text").json()["value"] == "new"
     sign_out(page)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("root")
+def test_a_new_password_is_given_as_the_reason_to_sign_in(page: ConsolePage) -> None:
+    page.expects_failures = True
+    page.open("access")
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.click("Password…")
+    page.write("dialog [name=current]", PASSWORDS["ann"])
+    page.write("dialog [name=password]", PASSWORDS["ann"])
+    page.click("Change")
+    page.sees("Your password was changed, which ended your session")
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.sees("ann Sign out")
+    sign_out(page)
+    assert "session" not in page.text
 
 
 def test_an_expired_session_leaves_nothing_for_the_next_user(

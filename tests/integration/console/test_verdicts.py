@@ -14,7 +14,7 @@ from kvorum.client import Client
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_changeset, choose_file, put, raw
 from tests.integration.console.signing_in import PASSWORDS, sign_in
-from tests.support.browser import errors, requested
+from tests.support.browser import clear_cookies, clear_requests, errors
 from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
@@ -69,8 +69,8 @@ def page(browser: Chrome, root: httpx.Client) -> Iterator[ConsolePage]:
     page.emulate(1280)
     yield page
     browser.get("about:blank")
-    browser.execute_cdp_cmd("Network.clearBrowserCookies", {})
-    requested(browser)  # clear the request log for other tests
+    clear_cookies(browser)
+    clear_requests(browser)
     assert [text for text in errors(browser) if "Failed to load resource" not in text] == []
 
 
