@@ -152,7 +152,10 @@ class Run:
             yield "rejected settings were reported as accepted"
 
     def _faults_of_take_back(self, command: Command, writes: list[PastChange]) -> Iterator[str]:
-        """Check that nothing remains of a change. Other clients may have undone it first."""
+        """Check that nothing remains of a change.
+
+        If no take-back has written, other clients must have restored each of its keys first.
+        """
         revision = writes[-1].revision
         if self._is_valid_at(revision):
             yield "a valid change was taken back"
@@ -160,6 +163,13 @@ class Run:
             is_last = self._writes_to(_name(write), command.ended)[-1] is write
             if is_last and _value(write.new) != _value(write.old):
                 yield f"{write.key} was not taken back"
+            elif not (self.take_back_of(write.changeset) or self._was_restored(write, command)):
+                yield f"{write.key} was reported as taken back, but never had its earlier value"
+
+    def _was_restored(self, write: PastChange, command: Command) -> bool:
+        writes = self._writes_to(_name(write), command.ended)
+        since = (each for each in writes if each.revision >= write.revision)
+        return any(_value(each.new) == _value(write.old) for each in since)
 
     def _faults_of_deploy(self, deploy: Command) -> Iterator[str]:
         """Check that the file is in force, whichever earlier changes are taken back afterwards."""
