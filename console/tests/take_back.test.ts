@@ -6,7 +6,7 @@ import { recordWrite } from "../src/keys/verdicts.ts";
 
 const NAMES = { prefix: "shop/", application: "shop", release: "v1", type: "", user: "" };
 const EARLIER = { ...NAMES, problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, revision: 7, isAccepted: true };
-const REJECTED = { ...EARLIER, revision: 8, isAccepted: false };
+const REJECTED = { ...EARLIER, revision: 8, isAccepted: false, hasAllChangesets: true, changesets: [{ number: 8 }] };
 const rejection = { verdicts: [REJECTED] };
 const restored = { key: "shop/rate", action: "restore" };
 const kept = { key: "shop/on", action: "keep" };
@@ -14,12 +14,16 @@ const kept = { key: "shop/on", action: "keep" };
 const step = (fields: object, declined: string | null = null) => ({ items: [], revision: 9, decision: { declined, rejections: [] }, ...fields });
 const problem = (status: number, kind: string) => Response.json({ type: `urn:kvorum:problem:${kind}` }, { status });
 
+/** The cursor of each request for a plain revert. */
+const reverts: (string | null)[] = [];
+
 /** Write at revision 8, and get these replies. The last one repeats. Return the outcome, and the changeset header of each step. */
 async function run(...replies: (object | "lost")[]): Promise<{ outcome: string | undefined; revert: number | undefined; steps: string[] }> {
   let nowMs = 0;
   const steps: string[] = [];
-  const fetch = async (_: URL, { method, headers }: { method: string; headers: Record<string, string> }): Promise<Response> => {
+  const fetch = async (url: URL, { method, headers }: { method: string; headers: Record<string, string> }): Promise<Response> => {
     if (method === "POST") steps.push(headers["X-Kvorum-Changeset"]!);
+    if (url.pathname.endsWith("/revert")) reverts.push(url.searchParams.get("cursor"));
     const reply = replies.length > 1 ? replies.shift() : replies[0];
     if (reply === "lost") throw new TypeError("the response was lost");
     return reply instanceof Response ? reply.clone() : Response.json(reply);
@@ -50,8 +54,13 @@ test("the steps after the first write continue its changeset", async () => {
   deepEqual(await run(rejection, ...steps), { outcome: "takenBack", revert: 9, steps: ["0", "0", "9"] });
 });
 
-test("a step is repeated until it reaches an upgraded node", async () => {
-  deepEqual((await run(rejection, problem(404, "unknown-route"), "lost", step({ items: [restored] }))).outcome, "takenBack");
+test("a node of the last release gets a revert that keeps later writes, unless another change may be the cause", async () => {
+  const older = problem(404, "unknown-route");
+  const pages = [older, { items: [restored], revision: 9, cursor: "0.61" }, older, { items: [kept], revision: 10 }];
+  deepEqual(await run(rejection, ...pages), { outcome: "takenBack", revert: 9, steps: ["0", "0", "9", "9"] });
+  deepEqual(reverts.splice(0), ["8.", "8.61"]);
+  const ambiguous = { verdicts: [{ ...REJECTED, changesets: [{ number: 8 }, { number: 7 }] }] };
+  deepEqual([(await run(ambiguous, older)).outcome, reverts], [undefined, []]);
 });
 
 test("the outcome says what has become of the write", async () => {

@@ -5,13 +5,13 @@
 
 import { signal } from "@preact/signals";
 
-import { HttpError, isRetryable, isUnknown, json, newId } from "../api.ts";
+import { HttpError, isRetryable, isUnknown, json, messageHeader, newId } from "../api.ts";
 import { plural, visible } from "../format.ts";
 import { failure } from "../texts.ts";
 import { isLost, isWritten, type Page, type RevertedKey, runSteps } from "./revert_steps.ts";
 import { lastWrite, type Note, noteOf, notesOf, readVerdicts, type Verdict, waitLimitMs, WAITING_POLL_MS, type Written } from "./verdicts.ts";
 
-/** How long a step is retried. During an upgrade, a proxy may first choose nodes that lack the route. */
+/** How long a step is retried. */
 const RETRY_MS_MAX = 60_000;
 const RETRY_MS = 300;
 const NAMED_KEYS_MAX = 5;
@@ -72,17 +72,51 @@ async function* pollNotes(written: Written): AsyncGenerator<Note[]> {
 /** An attempt of a step may have been applied. */
 class UnconfirmedError extends Error {}
 
-async function sendStep(changeset: number, cursor: string | undefined, own: number): Promise<Step> {
-  const headers = { "Idempotency-Key": newId(), "X-Kvorum-Changeset": String(own) };
+/** A changeset, the revision of its last write, and the verdicts that reject it. */
+interface RejectedChange {
+  changeset: number;
+  lastRevision: number;
+  rejections: Verdict[];
+}
+
+interface StepRequest {
+  cursor: string | undefined;
+  /** The changeset of the earlier steps, or 0. */
+  own: number;
+  id: string;
+}
+
+const headersOf = ({ id, own }: StepRequest): Record<string, string> => ({ "Idempotency-Key": id, "X-Kvorum-Changeset": String(own) });
+
+/** A node of 0.16.0 lacks the route. As in the CLI, it gets a revert that keeps every later write. */
+async function stepOnOlderNode({ changeset, lastRevision, rejections }: RejectedChange, request: StepRequest): Promise<Step> {
+  const caused = rejections.filter(({ hasAllChangesets, changesets }) => hasAllChangesets && changesets.length === 1 && changesets[0]!.number === changeset);
+  if (!request.own && !caused.length) return { items: [], message: null, revision: 0, decision: { declined: "otherCause", rejections: [] } };
+  // A revert's cursor starts with the revision after which it keeps every written key.
+  const cursor = `${lastRevision}.${request.cursor?.split(".")[1] ?? ""}`;
+  const headers = { ...headersOf(request), ...messageHeader(`take back ${changeset}, which an application rejects`) };
+  const page = await json<Page>("POST", `changesets/${changeset}/revert`, { query: { cursor }, headers });
+  return { ...page, decision: { declined: null, rejections: caused } };
+}
+
+async function stepOnAnyNode(change: RejectedChange, request: StepRequest): Promise<Step> {
+  try {
+    return await json<Step>("POST", `changesets/${change.changeset}/take-back`, { query: { cursor: request.cursor }, headers: headersOf(request) });
+  } catch (error) {
+    if (error instanceof HttpError && error.kind === "unknown-route") return stepOnOlderNode(change, request);
+    throw error;
+  }
+}
+
+async function sendStep(change: RejectedChange, request: StepRequest): Promise<Step> {
   const deadline = performance.now() + RETRY_MS_MAX;
   let isUnconfirmed = false;
   for (;;) {
     try {
-      return await json<Step>("POST", `changesets/${changeset}/take-back`, { query: { cursor }, headers });
+      return await stepOnAnyNode(change, request);
     } catch (error) {
       isUnconfirmed ||= isUnknown(error);
-      const mayPass = isRetryable(error) || (error instanceof HttpError && error.kind === "unknown-route");
-      if (!mayPass || performance.now() >= deadline) throw isUnconfirmed ? new UnconfirmedError(failure(error)) : error;
+      if (!isRetryable(error) || performance.now() >= deadline) throw isUnconfirmed ? new UnconfirmedError(failure(error)) : error;
     }
     await pause(RETRY_MS);
   }
@@ -107,8 +141,9 @@ async function attempt(changeset: number, written: Written, seen: Note[]): Promi
   let decision: Decision = { declined: null, rejections: [] };
   let revert = 0;
   let shown = written;
+  const change = { changeset, lastRevision: written.revision, rejections: seen.map(({ verdict }) => verdict) };
   const send = async (cursor: string | undefined): Promise<Page> => {
-    const step = await sendStep(changeset, cursor, revert);
+    const step = await sendStep(change, { cursor, own: revert, id: newId() });
     if (!revert) decision = step.decision;
     return step;
   };
