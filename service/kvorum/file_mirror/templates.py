@@ -105,6 +105,8 @@ class Template:
 
 
 def _compiled(text: str) -> jinja2.Template:
+    if not text.strip():
+        raise TemplateSyntaxError("it is empty, so it would wipe the file", 1)
     environment = _Environment(has_crlf="\r\n" in text)
     tree = environment.parse(text)
     if loading := next(tree.find_all(_LOADING), None):

@@ -136,6 +136,13 @@ def test_an_unusable_schema_is_refused_at_the_start(
     assert reason in str(raised.value)
 
 
+def test_an_empty_yaml_file_is_no_schema(tmp_path: Path) -> None:
+    path = tmp_path / "schema.yaml"
+    path.write_text("# to do\n", encoding="utf-8")
+    with pytest.raises(InvalidOption, match="it is empty"):
+        Schema(path)
+
+
 def test_a_schema_can_be_yaml_in_utf_16(tmp_path: Path) -> None:
     path = tmp_path / "schema.yaml"
     path.write_text("properties:\r\n  x: {format: int32}\r\n", encoding="utf-16")

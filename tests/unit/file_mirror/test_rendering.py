@@ -140,6 +140,7 @@ def test_the_size_of_a_file_is_limited(tmp_path: Path) -> None:
         ("\n{{ settings.a", "line 2: unexpected end"),
         ("{% include 'other' %}", "cannot load other files"),
         ("{{ [1] | random }}", "No filter named 'random'"),
+        ("\n", "it is empty"),
     ],
 )
 def test_an_unusable_template_is_refused(tmp_path: Path, template: str, reason: str) -> None:

@@ -70,7 +70,9 @@ def _contents(path: Path) -> Any:
     with path.open("rb") as file:
         text = decoded(read_at_most(file, SCHEMA_BYTES_MAX))
     if named_format(path.name) == "yaml":
-        return {entry.key: json.loads(entry.raw) for entry in read_yaml(text)}
+        if rules := {entry.key: json.loads(entry.raw) for entry in read_yaml(text)}:
+            return rules
+        raise _Invalid("it is empty, so it would accept anything")
     return json.loads(text)
 
 
