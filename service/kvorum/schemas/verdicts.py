@@ -22,7 +22,9 @@ RECORDS = "_mirrors/"
 COPY = "copy/"
 VERDICT = "verdict/"
 PENDING_S_MAX = 90
-"""How long a validation counts as pending. A mirror that was killed cannot withdraw that state."""
+"""The longest that a writer waits for a pending validation."""
+PENDING_LAPSE_S = 10
+"""A validation counts as pending for this long after its verdict was written or renewed."""
 
 _RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
 _VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}([^/]+)/(?:@([^/]+)/)?")

@@ -42,8 +42,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, prefix: pay/, application: pay, severity: warning}
             exp_annotations:
-              summary: "kv: pay rejects the settings below pay/"
-              description: "pay keeps its last valid settings, and ignores every change below pay/ until they are fixed. kvorum status lists the changes to revert."
+              summary: "kv: pay rejects or cannot check the settings below pay/"
+              description: "pay keeps its last valid settings, and ignores every change below pay/ until that is fixed. kvorum status names the cause."
               runbook_url: "docs/runbooks/rejected-settings.md"
 
   - name: "KvorumStoreQuotaLow: 91 % used; no alert without a quota"

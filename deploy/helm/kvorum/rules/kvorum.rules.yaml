@@ -714,10 +714,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.application }} rejects the settings below {{ $labels.prefix }}"
+          summary: "{{ $labels.job }}: {{ $labels.application }} rejects or cannot check the settings below {{ $labels.prefix }}"
           description: >-
             {{ $labels.application }} keeps its last valid settings, and ignores every change below
-            {{ $labels.prefix }} until they are fixed. kvorum status lists the changes to revert.
+            {{ $labels.prefix }} until that is fixed. kvorum status names the cause.
           runbook_url: docs/runbooks/rejected-settings.md
 
       - alert: KvorumStoreQuotaLow

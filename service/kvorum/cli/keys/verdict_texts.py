@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from kvorum.cli.keys.verdict_wait import WAIT_S, Write, release_name
+from kvorum.cli.keys.verdict_wait import Write, release_name
 from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.client.tool_client import ToolClient
@@ -50,7 +50,7 @@ def _missing_verdict(verdict: Verdict, name: str) -> str:
         return f"{name} cannot check this change, and does not use it yet. See its log."
     if verdict.is_pending:
         return f"no verdict from {name} within {PENDING_S_MAX} s. It is still validating."
-    return f"no verdict from {name} within {WAIT_S:g} s. It may have stopped."
+    return f"no verdict from {name}. It may have stopped."
 
 
 def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:

@@ -22,7 +22,9 @@ worker also checks when it starts, every ``CHECK_S``, and when it stops with an 
 That repairs a record that was deleted, or replaced by a restore.
 
 A worker without a verdict on the newest keys can report that it is pending or cannot check. Any
-worker's verdict on those keys replaces such a state, and "cannot check" replaces "pending".
+worker's verdict on those keys replaces such a state, and "cannot check" replaces "pending". Each
+worker that is pending checks often, and renews the verdict. So that state lapses soon after the
+last such worker has stopped or was killed, and no worker has to withdraw it.
 """
 
 import math
@@ -53,6 +55,8 @@ VALUE_BYTES = 256 << 10
 """Well below the default limit for values. It is divided by 4 whenever the cluster rejects it."""
 _VALUE_BYTES_MIN = 256  # Ends that shrinking, because a verdict must still fit.
 _VERDICT_RENEWAL_S = 120  # With the wait for the next check, still within VERDICT_TTL_S.
+_PENDING_CHECK_S = 4.0
+_PENDING_RENEWAL_S = 2  # With the wait for the next check, well within PENDING_LAPSE_S.
 _COPY_RENEWAL_S = 86_400  # A small part of COPY_TTL_S, and each renewal is a request.
 _SLOT_S = 0.2  # Longer than a usual write, so that the next slot finds it done.
 _SLOT_S_MAX = 5.0  # Bounds how long a slow cluster makes the workers defer.
@@ -231,7 +235,8 @@ def next_step(state: RecorderState, outcome: Outcome, inputs: Inputs) -> Decisio
             decision = _after_failure(state, outcome, inputs)
         case _:
             assert_never(outcome)
-    return decision
+    state, step = decision
+    return _check_while_pending(state, inputs), step
 
 
 def is_outdated(revision: int, copies: list[SavedKeys]) -> bool:
@@ -274,6 +279,12 @@ def _check(state: RecorderState, inputs: Inputs) -> Decision:
 
 def _check_soon(state: RecorderState, inputs: Inputs) -> RecorderState:
     return replace(state, check_s=min(state.check_s, _time_within(RETRY_S, inputs)))
+
+
+def _check_while_pending(state: RecorderState, inputs: Inputs) -> RecorderState:
+    if _is_pending(inputs.report) and state.check_s > inputs.now_s + _PENDING_CHECK_S:
+        return replace(state, check_s=_time_within(_PENDING_CHECK_S, inputs))
+    return state
 
 
 def _time_within(limit_s: float, inputs: Inputs) -> float:
@@ -357,6 +368,10 @@ def _progress(verdict: StoredVerdict) -> _Progress:
     )
 
 
+def _is_pending(report: ValidationReport) -> bool:
+    return _progress(report.verdict).state is _State.PENDING
+
+
 def _contradicts(stored: StoredVerdict | None, report: ValidationReport) -> bool:
     """Return whether a verdict on the same keys differs, as when a class changed in a release."""
     own = report.verdict
@@ -373,7 +388,8 @@ def _renewals(found: Found, stored: Stored, report: ValidationReport) -> list[Re
         renewals.append(Renewal(leases, _COPY_RENEWAL_S))
     is_own = report.gives_verdict and _has_verdict(stored.verdict, report)
     if is_own and found.verdict is not None and found.verdict.lease:
-        renewals.append(Renewal([found.verdict.lease], _VERDICT_RENEWAL_S))
+        after_s = _PENDING_RENEWAL_S if _is_pending(report) else _VERDICT_RENEWAL_S
+        renewals.append(Renewal([found.verdict.lease], after_s))
     return [renewal for renewal in renewals if renewal.leases]
 
 

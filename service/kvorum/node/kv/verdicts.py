@@ -19,7 +19,7 @@ from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range, single
 from kvorum.node.kv.recent_changesets import RecentChangesets, find_changesets
 from kvorum.schemas.verdicts import (
     COPY,
-    PENDING_S_MAX,
+    PENDING_LAPSE_S,
     RECORDS,
     RecordName,
     Remark,
@@ -131,7 +131,7 @@ async def _stored_verdicts(
         if not (overlaps and (may_read(settings) or may_read(keys))):
             continue
         if (stored := _decoded(record)) is not None:
-            is_abandoned = _age_ms(machine, record) > PENDING_S_MAX * 1000
+            is_abandoned = _age_ms(machine, record) > PENDING_LAPSE_S * 1000
             yield key, name, replace(stored, pending_revision=0) if is_abandoned else stored
 
 
@@ -149,7 +149,7 @@ def _decoded(record: Record) -> StoredVerdict | None:
 
 
 def count_rejections(machine: StateMachine) -> list[tuple[tuple[str, str], int]]:
-    """Count the rejecting verdicts of each prefix and application, the highest count first."""
+    """Count the verdicts that reject or cannot check, by prefix and application, highest first."""
     counts: dict[tuple[str, str], int] = {}
     steps = islice(_steps(machine, prefix_range(RECORDS.encode())), _SAMPLED_STEPS_MAX)
     named = (
@@ -161,7 +161,8 @@ def count_rejections(machine: StateMachine) -> list[tuple[tuple[str, str], int]]
     for name, record in islice(named, _SAMPLED_VERDICTS_MAX):
         if (stored := _decoded(record)) is not None:
             labels = name.prefix, name.application
-            counts[labels] = counts.get(labels, 0) + bool(stored.problems)
+            ignores_changes = bool(stored.problems) or stored.unchecked_revision > stored.revision
+            counts[labels] = counts.get(labels, 0) + ignores_changes
     return sorted(counts.items(), key=lambda item: -item[1])[:REJECTIONS_MAX]
 
 

@@ -113,7 +113,8 @@ class StoreMetrics(SampledTopic[StoreSample]):
         self.add(
             "gauge",
             "kvorum_settings_rejections",
-            "Releases and types of an application that reject the settings below a prefix.",
+            "Releases and types of an application that reject the settings below a prefix, "
+            "or cannot check them.",
             lambda: [] if self._sample is None else self._sample.rejections,
             Label("prefix", "a prefix that an application mirrors"),
             Label("application", "its name; at most 256 pairs"),

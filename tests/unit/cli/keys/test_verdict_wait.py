@@ -76,7 +76,7 @@ def test_json_output_has_no_progress(node: Node) -> None:
 @pytest.mark.parametrize(
     ("verdict", "limit_s", "said"),
     [
-        (EARLIER, 2, "within 2 s. It may have stopped"),
+        (EARLIER, 2, "It may have stopped"),
         (UNCHECKED, 2, "web mirror cannot check this change"),
         (PENDING, 90, "within 90 s. It is still validating"),
         (None, 2, "cannot read the applications' verdicts"),

@@ -9,7 +9,7 @@ import pytest
 from kvorum.mvcc.commands import Delete, Put
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.kv import recent_changesets, verdicts
-from kvorum.schemas.verdicts import PENDING_S_MAX, Remark, StoredVerdict, Verdict
+from kvorum.schemas.verdicts import PENDING_LAPSE_S, Remark, StoredVerdict, Verdict
 from tests.unit.node.kv.applying import ROOMY, apply
 from tests.unit.node.service_bench import ServiceBench
 
@@ -115,13 +115,14 @@ async def test_a_broken_check_is_reported_beside_the_last_verdict(bench: Service
     [verdict] = await listed(bench)
     assert (verdict.cannot_check, verdict.is_pending) == (True, False)
     assert (verdict.is_accepted, verdict.is_current, verdict.user) == (True, False, r"web\x1b")
+    assert verdicts.count_rejections(bench.machine) == [(("app/", "web"), 1)]
 
 
 async def test_a_killed_mirror_is_not_pending_for_ever(bench: ServiceBench) -> None:
     accept_earlier(bench, pending_revision=bench.machine.store.revision)
     [verdict] = await listed(bench)
     assert (verdict.cannot_check, verdict.is_pending) == (False, True)
-    later = msgspec.structs.replace(ROOMY, time_ms=ROOMY.time_ms + PENDING_S_MAX * 1000 + 1)
+    later = msgspec.structs.replace(ROOMY, time_ms=ROOMY.time_ms + PENDING_LAPSE_S * 1000 + 1)
     apply(bench, Put(uuid4().hex, b"other", b"1"), stamp=later)
     [verdict] = await listed(bench)
     assert not verdict.is_pending
