@@ -6,8 +6,18 @@ from typing import Unpack
 from msgspec.structs import replace
 
 from kvorum.client.environment import ClientOptions
+from kvorum.client.errors import ClientError, NotSignedIn, WrongCluster
+from kvorum.client.recipes import is_outage
 from kvorum.client.sync.client import Client
 from kvorum.client.sync.executor import Executor
+
+
+def is_mistake(error: ClientError) -> bool:
+    """Return whether a command that has just started should fail, instead of waiting.
+
+    Once it has worked, it outlasts invalid credentials like an outage, until they are replaced.
+    """
+    return isinstance(error, NotSignedIn | WrongCluster) or not is_outage(error)
 
 
 class ToolClient(Client):

@@ -2,7 +2,7 @@
 
 It differs from a mirror with a type in four ways:
 
-- It reports a slow validation as pending, and a broken check as "cannot check", which it retries.
+- It reports a validation as pending once it is slow, and a broken check as "cannot check".
 - It starts with the cluster's copy, so that it has valid content on which to test the check.
 - It waits for valid keys instead of failing to start.
 - Its copy has the keys that were chosen for the file, and so never a part of an import.
@@ -22,10 +22,9 @@ from kvorum.client.mirrors.mirror_record import MirrorRecord, Version
 from kvorum.client.mirrors.mirror_report import ValidationReport, report_of
 from kvorum.client.mirrors.mirror_state import Callback, MirrorState
 from kvorum.client.model import Change, KeyValue
-from kvorum.client.recipes import is_outage
 from kvorum.client.sync.mirror import Mirror, MirrorWorker
 from kvorum.client.sync.recorder import Recorder
-from kvorum.client.tool_client import ToolClient
+from kvorum.client.tool_client import ToolClient, is_mistake
 from kvorum.client.typed_settings.fields import Checked, KeysByPrefix
 from kvorum.file_mirror.reloading import retry_delay_s
 from kvorum.schemas.verdicts import StoredVerdict, is_record
@@ -173,7 +172,8 @@ class _Worker(MirrorWorker):
                 state.start_from(self._recorder.read_copies(timeout_s))
             return super().read(timeout_s)
         except ClientError as error:
-            if state.progress is None and not is_outage(error):
+            if state.progress is None and is_mistake(error):
+                self.interrupt()
                 self._listener.failed(error)
             raise
 
@@ -200,6 +200,10 @@ class _Worker(MirrorWorker):
             if self._recorder is not None and self._behind_since_s is None:
                 self._behind_since_s = monotonic()
                 _after(PENDING_AFTER_S, self._record)
+
+    @override
+    def _report_pending(self, changes: list[Change]) -> None:
+        """Do nothing, because a timer measures each validation."""
 
     @override
     def _submit_report(self) -> None:

@@ -12,17 +12,16 @@ from itertools import filterfalse
 from queue import Empty, SimpleQueue
 from time import monotonic
 
-from kvorum.client.errors import ClientError, NotSignedIn, WrongCluster
+from kvorum.bulk.settings_types.documents import is_registration
+from kvorum.client.errors import ClientError
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.model import Change, KeyValue
-from kvorum.client.recipes import is_outage
-from kvorum.client.tool_client import ToolClient
+from kvorum.client.tool_client import ToolClient, is_mistake
 from kvorum.client.typed_settings.fields import Checked
 from kvorum.file_mirror.definition import Definition
 from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid
 from kvorum.file_mirror.reloading import POLL_S, Installer, reload, retry_delay_s
 from kvorum.file_mirror.schedule import Schedule
-from kvorum.file_mirror.validation import is_registration
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
@@ -50,8 +49,7 @@ def run_once(client: ToolClient, definition: Definition) -> None:
     try:
         content = _read_content(client, definition)
     except ClientError as error:
-        is_mistake = isinstance(error, NotSignedIn | WrongCluster) or not is_outage(error)
-        if is_mistake or not target.path.exists():
+        if is_mistake(error) or not target.path.exists():
             raise
         _log.warning("keeping %s as it is: %s", target.name, printable(str(error)))
     else:

@@ -14,12 +14,11 @@ import logging
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-from kvorum.bulk.settings_types.documents import InvalidSettings
+from kvorum.bulk.settings_types.documents import InvalidSettings, is_registration
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.typed_settings.fields import Checked, summary
 from kvorum.file_mirror.rendering import Renderer
-from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
 from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong, cpu_limit
@@ -52,10 +51,6 @@ class _Attempt(NamedTuple):
     problems: tuple[Remark, ...] = ()
     is_certain: bool = True
     output: str = ""  # It can quote values, so it is only for the local log.
-
-
-def is_registration(item: KeyValue) -> bool:
-    return bool(item.lease) and not item.lease.startswith(IMPLICIT_PREFIX)
 
 
 class Validator:

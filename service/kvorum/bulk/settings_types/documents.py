@@ -9,11 +9,17 @@ import msgspec
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.key_tree import KeyPath, Stored, nest
+from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
 
 DEPTH_MAX = 100
 """The most levels of folders and values together."""
+
+
+def is_registration(item: KeyValue) -> bool:
+    """Return whether a key is left out if it is invalid. A key with its own TTL is a setting."""
+    return bool(item.lease) and not has_own_ttl(item.key.encode(), item.lease)
 
 
 class InvalidSettings(Exception):

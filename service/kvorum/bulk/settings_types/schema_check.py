@@ -3,11 +3,10 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from kvorum.bulk.settings_types.documents import Document, InvalidSettings
+from kvorum.bulk.settings_types.documents import Document, InvalidSettings, is_registration
 from kvorum.bulk.settings_types.json_schema import Schema
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import summary
-from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong, cpu_limit
 
@@ -24,7 +23,8 @@ def check_schema(schema: Schema, prefix: str, items: Iterable[KeyValue]) -> Sche
     by_key = {item.key: item for item in items}
     warnings = list(schema.warnings)
     while problems := _problems(schema, prefix, by_key):
-        left_out = [each for each in problems if _is_registration(by_key.get(each.key))]
+        registered = {key for key, item in by_key.items() if is_registration(item)}
+        left_out = [each for each in problems if each.key in registered]
         if not left_out:
             break
         for problem in left_out:
@@ -42,7 +42,3 @@ def _problems(schema: Schema, prefix: str, items: Mapping[str, KeyValue]) -> lis
     except TookTooLong:
         return [Remark(prefix, f"the schema takes more than {VALIDATION_CPU_S:g} s of CPU time")]
     return []
-
-
-def _is_registration(item: KeyValue | None) -> bool:
-    return item is not None and bool(item.lease) and not has_own_ttl(item.key.encode(), item.lease)

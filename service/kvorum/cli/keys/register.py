@@ -6,7 +6,9 @@ requests, so that an outage delays neither a signal nor the reaping of orphans.
 
 import math
 import signal
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from threading import Event
 from time import monotonic
 from uuid import uuid4
@@ -22,7 +24,7 @@ from kvorum.cli.signals import FROM_TERMINAL
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.recipes import Registration
-from kvorum.client.tool_client import ToolClient
+from kvorum.client.tool_client import ToolClient, is_mistake
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.timed_commands import LIMIT_S, Finished, run_timed
 
@@ -38,7 +40,8 @@ def run_register(client: ToolClient, arguments: RegisterArguments, console: Cons
     if not arguments.command_line:
         raise InvalidOption("give the COMMAND to run after --")
     value = Raw(from_word(arguments.value, arguments).raw)
-    presence = Presence(client.register(arguments.key, value, arguments.ttl), console)
+    registration = client.register(arguments.key, value, arguments.ttl)
+    presence = Presence(registration, partial(_test_login, client), console)
     with (
         running(arguments.command_line, {_MARKER: uuid4().hex}, _MARKER, console) as child,
         ThreadPoolExecutor(1) as thread,
@@ -53,18 +56,31 @@ def run_register(client: ToolClient, arguments: RegisterArguments, console: Cons
     return code
 
 
+def _test_login(client: ToolClient) -> None:
+    """Raise if the credentials are invalid, which a registration would only log and retry."""
+    try:
+        client.users.me(timeout_s=CHECK_INTERVAL_S)
+    except ClientError as error:
+        if is_mistake(error):
+            raise
+
+
 class Presence:
     """Writes and removes the key according to the checks, and logs each change of its state."""
 
-    def __init__(self, registration: Registration, console: Console) -> None:
+    def __init__(
+        self, registration: Registration, test_login: Callable[[], None], console: Console
+    ) -> None:
         self.removed_s = -math.inf
         """When the key was last removed."""
         self._registration = registration
+        self._test_login = test_login
         self._console = console
         self._key = printable(registration.key)
         self._failures = 0
         self._is_started = False
         self._has_started = False
+        self._has_registered = False
         self._state = ""
 
     def checked(self, check: Finished) -> None:
@@ -79,7 +95,7 @@ class Presence:
             self._log(state, check.output)
 
     def _register(self) -> None:
-        """Start the registration. Only the first start raises, as for a missing permission."""
+        """Start the registration. Only a mistake at the beginning raises, such as a wrong token."""
         try:
             self._registration.start()
         except ClientError as error:
@@ -89,9 +105,12 @@ class Presence:
             return
         self._is_started = self._has_started = True
         if self._registration.is_registered:
+            self._has_registered = True
             self._log(f"registered {self._key}")
-        else:
-            self._log(f"{self._key} is not registered; retrying")
+            return
+        if not self._has_registered:
+            self._test_login()
+        self._log(f"{self._key} is not registered; retrying")
 
     def remove(self) -> None:
         if self._is_started:

@@ -182,7 +182,11 @@ def test_a_user_that_may_only_read_gives_verdicts(
         root("auth", "apply", "apps.json")
         root("put", "app/name", "shop")
         with web.started("mirror", "other/", "other.json") as denied:
-            assert ended(denied)[0] == 1
+            code, _out, log = ended(denied)
+            assert (code, "Retrying" in log) == (1, False)
+        for command in ("mirror app/ app.json", "register app/a 1 -- sleep 300"):
+            with CommandLine(node.url).started(*command.split()) as anonymous:
+                assert ended(anonymous)[0] == 1
         with web.started("mirror", "app/", "app.conf", "--template", "t.j2"):
             eventually("a verdict", lambda: "accepts" in root("put", "app/a", "1").err)
             assert "web mirror rejects this change" in root("del", "app/name", code=1).err

@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.cli.keys.register import Presence
 from kvorum.cli.stdio import Console
-from kvorum.client.errors import PermissionDenied
+from kvorum.client.errors import NotSignedIn, PermissionDenied
 from kvorum.util.timed_commands import Finished
 
 PASSED, FAILED = Finished(0, ""), Finished(1, "exited with code 1", "\x1b[2Jdown")
@@ -16,11 +16,16 @@ class FakeRegistration:
     key = "web/a"
     is_registered = False
     is_permitted = True
+    can_log_in = True
+
+    def test_login(self) -> None:
+        if not self.can_log_in:
+            raise NotSignedIn("wrong token")
 
     def start(self) -> None:
         if not self.is_permitted:
             raise PermissionDenied("no grant")
-        self.is_registered = True
+        self.is_registered = self.can_log_in
 
     def stop(self) -> None:
         self.is_registered = False
@@ -38,7 +43,8 @@ def log() -> io.StringIO:
 
 @pytest.fixture
 def presence(registration: FakeRegistration, log: io.StringIO) -> Presence:
-    return Presence(registration, Console(io.StringIO(), io.StringIO(), log))
+    console = Console(io.StringIO(), io.StringIO(), log)
+    return Presence(registration, registration.test_login, console)
 
 
 def test_two_failures_in_a_row_remove_the_key(presence, registration, log) -> None:
@@ -53,6 +59,16 @@ def test_two_failures_in_a_row_remove_the_key(presence, registration, log) -> No
         r"  \x1b[2Jdown",
         "kvorum: registered web/a",
     ]
+
+
+def test_invalid_credentials_fail_until_they_have_worked(presence, registration, log) -> None:
+    registration.can_log_in = False
+    with pytest.raises(NotSignedIn):
+        presence.checked(PASSED)
+    for can_log_in in (True, False):
+        registration.can_log_in = can_log_in
+        presence.checked(PASSED)
+    assert log.getvalue().endswith("web/a is not registered; retrying\n")
 
 
 def test_only_the_first_registration_fails_for_a_permission(presence, registration, log) -> None:
