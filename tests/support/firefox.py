@@ -3,6 +3,7 @@
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any, override
 
 from selenium.webdriver import Firefox, FirefoxOptions
 from selenium.webdriver.firefox.service import Service
@@ -28,6 +29,11 @@ class LoggingFirefox(Firefox):
         super().__init__(options=options, service=Service(str(DRIVER)))
         self._errors: list[str] = []
         self.script.add_javascript_error_handler(lambda entry: self._errors.append(entry.text))
+
+    @override
+    def execute_script(self, script: str, *args: object) -> Any:
+        """Run a script that can assign to the page's globals. Firefox gives it its own scope."""
+        return super().execute_script(f"with (window) {{\n{script}\n}}", *args)
 
     def take_errors(self) -> list[str]:
         taken, self._errors = self._errors, []

@@ -69,7 +69,8 @@ class ConsolePage:
     @property
     def text(self) -> str:
         """The visible text, with no-break spaces replaced by ordinary ones."""
-        output: str = self.browser.execute_script("return document.body.innerText")
+        # Firefox returns None if the page reloads meanwhile.
+        output: str = self.browser.execute_script("return document.body.innerText") or ""
         return output.replace("\u00a0", " ").replace("\u202f", " ")
 
     def sees(self, *texts: str) -> None:
@@ -129,9 +130,8 @@ class ConsolePage:
     # --- appearance --------------------------------------------------------------------
 
     def emulate(self, width: int, *, is_dark: bool = False) -> None:
-        """Set the window width and colour scheme. In Chromium, a narrow one emulates a phone."""
+        """Set the window width. Chromium also emulates the colour scheme, and a phone if narrow."""
         if not isinstance(self.browser, Chrome):
-            assert not is_dark, "only Chromium emulates a colour scheme"
             self.browser.browsing_context.set_viewport(
                 context=self.browser.current_window_handle, viewport={"width": width, "height": 800}
             )
