@@ -17,7 +17,7 @@ from kvorum.client.errors import ClientError, Refused
 from kvorum.client.model import Reverted
 from kvorum.client.request import Call, Query
 from kvorum.client.sync.changesets import Changeset
-from kvorum.client.tool_client import ToolClient
+from kvorum.client.tool_client import ToolClient, is_unknown_route
 from kvorum.client.wire import revert_calls
 from kvorum.client.wire.calls import read_call, reader, write_call
 from kvorum.client.wire.revert_calls import RevertPage, RevertTally
@@ -73,7 +73,7 @@ def find_take_back(client: ToolClient, number: int) -> int:
     try:
         return client.executor.run(call).decision.taken_back_by
     except Refused as error:
-        if not _is_older_node(error):
+        if not is_unknown_route(error):
             raise
     return _find_on_older_node(client, number)
 
@@ -105,7 +105,7 @@ def _step(
     try:
         page = own.run(_step_call(change, cursor))
     except Refused as error:
-        if not _is_older_node(error):
+        if not is_unknown_route(error):
             raise
         return _step_on_older_node(own, change, cursor)
     return page.decision, page
@@ -115,10 +115,6 @@ def _step_call(change: RejectedChange, cursor: str) -> Call[_Page]:
     query: Query = (("deployRevision", str(change.base_revision)),)
     query += (("cursor", cursor),) if cursor else ()
     return write_call("take_back", "POST", _path(change.number), reader(_Page), query=query)
-
-
-def _is_older_node(error: Refused) -> bool:
-    return error.problem is not None and error.problem.kind == "unknown-route"
 
 
 def _find_on_older_node(client: ToolClient, number: int) -> int:

@@ -13,6 +13,7 @@ from kvorum.client.errors import (
     PreconditionFailed,
     WrongCluster,
 )
+from kvorum.client.tool_client import is_unknown_route
 from kvorum.client.wire.retry import Cause, causes_of
 from kvorum.util.reporting import (
     ClusterUnavailable,
@@ -193,8 +194,7 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
 
 def hint_of(error: ClientError) -> str:
     """Return advice for a client error in terms of the command line, or "" if there is none."""
-    is_unknown_route = error.problem is not None and error.problem.kind == "unknown-route"
-    if is_unknown_route or "unknown query parameter" in str(error):
+    if is_unknown_route(error) or "unknown query parameter" in str(error):
         return "The node may run an older release. Upgrade all nodes, and try again."
     return next((hint for kind, hint in _HINTS if isinstance(error, kind)), "")
 

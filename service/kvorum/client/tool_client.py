@@ -40,3 +40,8 @@ class ToolClient(Client):
     @property
     def executor(self) -> Executor:
         return self._executor
+
+
+def is_unknown_route(error: ClientError) -> bool:
+    """Return whether a node lacks the route of a call, as one of the previous release may."""
+    return error.problem is not None and error.problem.kind == "unknown-route"

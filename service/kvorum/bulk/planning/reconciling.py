@@ -306,11 +306,11 @@ class Reconciler:
         """Check the changes as one transaction, or else with those that free space first."""
         is_atomic = len(changes) <= CHANGES_MAX and sum(map(_size_bytes, changes)) <= BYTES_MAX
         steps = [changes] if is_atomic else change_batches(sorted(changes, key=growth_bytes))
-        return shortage(self._client, steps, may_fill=False)
+        return shortage(self._client, steps)
 
     def _in_fitting_order(self, changes: list[KeyChange]) -> list[KeyChange]:
         """Return ``changes``, whose largest value is first, in an order that the quota allows."""
-        if not shortage(self._client, change_batches(changes), may_fill=False):
+        if not shortage(self._client, change_batches(changes)):
             return changes
         self._warn("the store has room only for the result, so the deletes come first")
         return sorted(changes, key=growth_bytes)

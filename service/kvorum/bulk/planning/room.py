@@ -2,7 +2,8 @@
 
 A node rejects a transaction that would exceed a quota. A change must therefore fit after each of
 its transactions, and not only at its end. Only the nodes know all quotas and shares of the reserve,
-so they decide; this module sends them the keys and the sizes of the values.
+so they decide; this module sends them the keys and the sizes of the values. A node of 0.16.0
+cannot decide, so :mod:`.room_estimate` takes its place.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -11,9 +12,10 @@ from itertools import batched
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.key_changes import KeyChange, Value
+from kvorum.bulk.planning.room_estimate import estimate, estimate_prefixes
 from kvorum.client.errors import Full, Refused, UnexpectedAnswer
 from kvorum.client.model import JSON_TYPE, KeyValue
-from kvorum.client.tool_client import ToolClient
+from kvorum.client.tool_client import ToolClient, is_unknown_route
 from kvorum.client.wire import quota_calls
 from kvorum.schemas.quotas import CHECKED_WRITES_MAX, PlannedWrite
 from kvorum.schemas.space import charge
@@ -22,25 +24,37 @@ lazy from kvorum.bulk.planning.preview import Preview
 _PAGE_CHARACTERS = 256 << 10
 """A request ends after this much text of keys, which keeps it below the usual limit of a proxy."""
 _WRITE_CHARACTERS = 32
-_NOT_TOLD = (Refused, UnexpectedAnswer)
+_CANNOT_CHECK = (Refused, UnexpectedAnswer)
 """A proxy may pass only the routes for keys, and a user may write keys that it cannot read."""
 
 
-def shortage(
-    client: ToolClient, transactions: Iterable[Sequence[KeyChange]], *, may_fill: bool
-) -> str:
+def shortage(client: ToolClient, transactions: Iterable[Sequence[KeyChange]]) -> str:
     """Describe the limit that would reject one of these transactions, or return "" for none.
 
-    Without ``may_fill``, they must not rely on the reserve of a store that is not full yet, which
-    would stop its largest folder until a tenth of the quota is free. The result is also "" if the
-    node does not tell. It enforces the quotas anyway.
+    They must not rely on the reserve of a store that is not full yet, because that would stop its
+    largest folder until a tenth of the quota is free.
+    """
+    transactions = list(transactions)
+    problem = _ask_node(client, transactions, may_fill=False)
+    if problem is None:
+        return estimate(client, [list(_growths(changes)) for changes in transactions])
+    return problem
+
+
+def _ask_node(
+    client: ToolClient, transactions: Iterable[Sequence[KeyChange]], *, may_fill: bool
+) -> str | None:
+    """Return the limit that the node reports, or None if it lacks the route.
+
+    The result is "" if there is room, or if the check is rejected. The node then still enforces the
+    quotas on each write.
     """
     cursor = ""
     for page in _pages(transactions):
         try:
             checked = client.executor.run(quota_calls.check_room(page, cursor, may_fill=may_fill))
-        except _NOT_TOLD:
-            return ""
+        except _CANNOT_CHECK as error:
+            return None if is_unknown_route(error) else ""
         if checked.problem:
             return checked.problem
         cursor = checked.cursor
@@ -67,33 +81,44 @@ def _planned(change: KeyChange) -> PlannedWrite:
     return PlannedWrite(change.key, _value_bytes(change.new), _content_type(change.new))
 
 
-def import_shortage(client: ToolClient, changes: Iterable[KeyChange], batch: int) -> str:
-    """Like :func:`shortage`, for a plain import that writes ``batch`` keys at a time."""
-    return shortage(client, batched(changes, batch, strict=False), may_fill=True)
+def import_shortage(client: ToolClient, changes: Iterable[KeyChange], batch: int) -> str | None:
+    """Ask about a plain import, which writes ``batch`` keys at a time and may use the reserve.
+
+    Return the limit that would reject it, "" for none, or None if the node lacks the route.
+    """
+    return _ask_node(client, batched(changes, batch, strict=False), may_fill=True)
 
 
 def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]], batch: int) -> None:
     """Raise ``Full`` if there is no room for those entries of a plain import that have a quota."""
     try:
-        prefixes = tuple(quota.prefix for quota in client.quotas.list())
-    except _NOT_TOLD:
+        quotas = client.quotas.list()
+    except _CANNOT_CHECK:
         return
+    prefixes = tuple(quota.prefix for quota in quotas)
 
     def limited() -> Iterator[Entry]:
         return (entry for entry in entries() if entry.is_delete or entry.key.startswith(prefixes))
 
-    if not prefixes or not import_shortage(client, map(_change, limited()), batch):
+    if not prefixes or import_shortage(client, map(_change, limited()), batch) == "":
         return
     preview = Preview()  # A key that is repeated in another request has counted twice.
     for entry in limited():
         preview.add(entry)
     preview.compare(client, lambda _done: None, lambda changes: changes)
-    if problem := import_shortage(client, preview.in_file_order(), batch):
+    problem = import_shortage(client, preview.in_file_order(), batch)
+    if problem is None:
+        problem = estimate_prefixes(quotas, [_growths(preview)])
+    if problem:
         raise Full(f"{problem}. Nothing was changed")
 
 
 def _change(entry: Entry) -> KeyChange:
     return KeyChange(entry.key, None, None if entry.is_delete else entry)
+
+
+def _growths(changes: Iterable[KeyChange]) -> Iterator[tuple[str, int]]:
+    return ((change.key, growth_bytes(change)) for change in changes)
 
 
 def growth_bytes(change: KeyChange) -> int:
