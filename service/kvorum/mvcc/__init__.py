@@ -16,4 +16,8 @@ modules named ``*_table``, the :class:`~.table.Table` that hashes, stores, loads
 :mod:`.requests`   the outcomes that make a retry safe
 :mod:`.cluster`    what the cluster records about itself and its members
 =================  ==================================================================
+
+The modules beside them serve all topics. :mod:`.apply` executes the commands on keys and leases.
+:mod:`.snapshot` and :mod:`.restore` save and load all tables, and :mod:`.changes` is the feed of
+continuous backups. :mod:`.format_level` says which rules and formats apply to an entry.
 """

@@ -47,9 +47,7 @@ from kvorum.mvcc.history.ended_leases import EndedLeases
 from kvorum.mvcc.history.folder_histories import FolderHistories
 from kvorum.mvcc.history.folder_history_table import FOLDER_HISTORIES
 from kvorum.mvcc.history.histories import Histories
-from kvorum.mvcc.history.history_sources import (
-    HistorySource,
-)
+from kvorum.mvcc.history.history_sources import HistorySource
 from kvorum.mvcc.history.pin_table import PINS
 from kvorum.mvcc.history.pins import Pins
 from kvorum.mvcc.history.retained_frames import RetainedFrame, retained_frames

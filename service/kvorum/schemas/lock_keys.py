@@ -1,4 +1,4 @@
-"""The keys of locks, elections, semaphores and ``once``. Nothing else knows their layout.
+"""The keys of locks, elections, semaphores and ``once``. Only the console repeats them.
 
 ::
 

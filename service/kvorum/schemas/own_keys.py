@@ -1,6 +1,7 @@
 """The one table of the folders that kvorum writes itself.
 
-Two lists in :mod:`kvorum.mvcc` name some of them again, because those are part of a format.
+``INTERNAL_FOLDERS`` and ``WITHOUT_HISTORY`` in :mod:`kvorum.mvcc` name some of them again, because
+those lists are part of a format. A test compares the console's list with this one.
 """
 
 from typing import Final, Literal

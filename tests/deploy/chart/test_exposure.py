@@ -59,5 +59,5 @@ def test_exposure_without_tls_needs_a_waiver(values: Values, advice: str) -> Non
         route(sectionName="https"),
     ],
 )
-def test_exposure_with_tls_needs_none(values: Values) -> None:
+def test_exposure_with_tls_needs_no_waiver(values: Values) -> None:
     assert render(values)

@@ -215,7 +215,7 @@ def test_users_are_those_of_the_restored_revision_without_logins() -> None:
     assert not followed.restored(2).users.users
 
 
-def test_a_point_inside_a_batch_takes_its_new_and_raised_quotas_only() -> None:
+def test_a_restore_into_the_middle_of_a_batch_lowers_and_removes_no_quota() -> None:
     followed = Followed(TEAMS_LEVEL)
     for prefix in (b"lowered/", b"raised/", b"removed/"):
         followed.apply(SetQuota(next(followed.ids), prefix, 2000))

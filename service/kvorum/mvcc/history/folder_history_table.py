@@ -52,7 +52,8 @@ class FolderBlock(Row, frozen=True, tag=32):
 class StartedBlock(Row, frozen=True, tag=33):
     """The changesets whose first change is in the history of the last :class:`FolderBlock`.
 
-    ``changesets`` is sorted. ``writes`` has the number of outside writes of each of them.
+    ``changesets`` is sorted. ``writes`` has the number of each one's writes to other folders
+    (:mod:`.folder_history`).
     """
 
     changesets: Sequence[Count]

@@ -22,8 +22,9 @@ WITHOUT_HISTORY: Final = frozenset((b"_elections/", b"_locks/", b"_mirrors/"))
 class NewFolders:
     """The first few folders without a history that change after the revision ``after``.
 
-    ``sizes`` has the size of each one's changes, in the order of their first ones, and
-    ``revisions`` has its last revision. ``surplus_revision`` is the last one of any further folder.
+    ``sizes`` maps each folder to the size of its changes, in the order in which the folders are
+    first changed. ``revisions`` maps it to the revision of its last change. ``surplus_revision`` is
+    the last revision that changes a folder beyond these few.
     """
 
     __slots__ = ("_after", "revisions", "sizes", "surplus_revision")
@@ -58,7 +59,7 @@ class NewFolders:
 
 
 def spare_places(last_writes: dict[bytes, int], store: Store) -> list[tuple[int, bytes]]:
-    """Return the empty folders that may lose their place, each after its last revision.
+    """Return (last revision, folder) for each empty folder that may lose its place.
 
     The one to go first is last in the list. ``last_writes`` has the last revision of every empty
     folder with a history. It may have other folders too, which this removes.

@@ -7,7 +7,7 @@ class SizeRanking:
     """Folders, sorted by size and then by name.
 
     Full histories are cut after nearly every entry, which changes only a few of them. The order is
-    therefore kept, and not sorted anew each time.
+    therefore kept, and not sorted again each time.
     """
 
     __slots__ = ("_order", "_ranks")

@@ -8,5 +8,5 @@ The store makes no decisions. :mod:`kvorum.mvcc.apply` evaluates a command, with
 and :mod:`.json_compare` for its comparisons, and changes the store only once it cannot fail.
 
 A revision with many keys is written in steps. Until the last one, readers use a *shadow* of the
-store that shows the previous revision, so nobody sees a part of a revision.
+store that shows the previous revision, so no reader sees a part of a revision.
 """

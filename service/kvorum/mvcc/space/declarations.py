@@ -27,7 +27,10 @@ from kvorum.schemas.space import Limit
 
 
 class PrefixLimits(Row, frozen=True):
-    """A declaration. A size of 0 means that the prefix has no quota, or no retained history."""
+    """A declaration. A size of 0 means that the prefix has no quota, or no retained history.
+
+    Nothing reads ``history_age_s_max``, but it is stored and hashed, so it is part of the format.
+    """
 
     prefix: bytes
     quota_bytes: int = 0

@@ -78,7 +78,7 @@ class Quota:
         return self._usage.size_bytes + leases_bytes + self._budgets_bytes
 
     def recount(self, state: State) -> None:
-        """Read the sizes again, after a change to the level or to a table other than these two."""
+        """Read the sizes again, after a change to the level or to any table but keys and leases."""
         self._lease_bytes = lease_cost_bytes(state.level)
         self._level = state.level
         self.has_reserve = state.level >= TEAMS_LEVEL

@@ -27,7 +27,7 @@ from kvorum.mvcc.types import Consumer, Exceeded
 from kvorum.schemas.space import QUOTA_BYTES_MAX, Limit
 
 _CONSUMERS_KEPT: Final = 128
-"""A cursor tells this many of the largest growths apart. It merges the others by their quotas."""
+"""A cursor lists this many of the largest growths singly, and sums the others by their quotas."""
 
 type _Sums = dict[tuple[Consumer | None, tuple[Allowance, ...]], Growth]
 """The total growth of the keys that the rule treats alike, under the name of one of them."""
