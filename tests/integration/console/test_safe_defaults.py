@@ -143,7 +143,7 @@ def test_a_search_stays_in_its_folder_and_can_be_repeated(
     page: ConsolePage, store: httpx.Client
 ) -> None:
     def search(text: str) -> None:
-        page.find("[data-search]").send_keys(f"{text}\n")
+        page.find("[data-search]").send_keys(text, Keys.ENTER)
 
     put(store, "cfg/db", "1")
     put(store, "sought/old-cfg/x", "1")
