@@ -20,12 +20,12 @@ async def leader_of(cluster: NodeCluster) -> RunningNode:
     return node
 
 
-async def service_of_shop(node: RunningNode) -> KvService:
+async def service_of_shop(node: RunningNode, user: str = "shop") -> KvService:
     users = SecuredNode(node.member.auth)
     await users.add_user("root", role="root")
-    await users.add_user("shop", [Permission(Access.BOTH, SHOP)])
+    await users.add_user(user, [Permission(Access.BOTH, SHOP)])
     await node.service.users.change(SetMode(Mode.ON))
-    authorization = f"Bearer {users.tokens['shop']}".encode()
+    authorization = f"Bearer {users.tokens[user]}".encode()
     return await node.member.auth.service_for(Caller(authorization=authorization))
 
 
@@ -111,3 +111,14 @@ async def test_leases_and_watches_are_counted_by_user() -> None:
         assert series(node, "user_watches") == {"shop": 1}
         watch.close()
         assert series(node, "user_watches") == {}
+
+
+@in_virtual_time
+async def test_no_user_shares_the_series_of_anonymous_clients() -> None:
+    async with cluster_of(1) as cluster:
+        node = await leader_of(cluster)
+        await node.service.grant_lease("a", "unowned", 60_000)
+        namesake = await service_of_shop(node, "(anonymous)")
+        await namesake.grant_lease("b", "owned", 60_000)
+
+        assert series(node, "user_leases") == {"(anonymous)": 1, "user:(anonymous)": 1}

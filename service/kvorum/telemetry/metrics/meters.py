@@ -50,6 +50,14 @@ ANONYMOUS_USER = "(anonymous)"
 NO_FOLDER = "(no folder)"
 """The value of the label ``prefix`` for the keys that are in no folder."""
 
+
+def user_label(user: str) -> str:
+    """Return the value of the label ``user`` for a name, which is "" for anonymous clients."""
+    if user == ANONYMOUS_USER:
+        return f"user:{user}"  # No user's name has a colon.
+    return user or ANONYMOUS_USER
+
+
 type Series = Iterable[tuple[Sequence[str], float | Distribution]]
 """Pairs of label values and the current value of that series."""
 

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from kvorum.schemas.health_issues import Credential, ExpiringCredential
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
-from kvorum.telemetry.metrics.meters import ANONYMOUS_USER, PORT, Counts, Label, Series, Topic
+from kvorum.telemetry.metrics.meters import PORT, Counts, Label, Series, Topic, user_label
 
 # --- HTTP ------------------------------------------------------------------------------------
 
@@ -379,4 +379,4 @@ class UserMetrics(Topic):
 
     def _samples(self) -> list[tuple[str, UserSample]]:
         samples = [] if self._source is None else self._source()
-        return [(sample.user or ANONYMOUS_USER, sample) for sample in samples]
+        return [(user_label(sample.user), sample) for sample in samples]

@@ -7,7 +7,14 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.telemetry.metrics.meters import ANONYMOUS_USER, NO_FOLDER, Label, SampledTopic, Series
+from kvorum.telemetry.metrics.meters import (
+    ANONYMOUS_USER,
+    NO_FOLDER,
+    Label,
+    SampledTopic,
+    Series,
+    user_label,
+)
 
 FOLDERS_MAX: Final = 20
 _USERS_MAX: Final = 32
@@ -105,4 +112,4 @@ def _by_prefix(
 
 def _by_user(counts: Mapping[str, int]) -> Series:
     most = nlargest(_USERS_MAX, counts.items(), key=itemgetter(1, 0))
-    return [((user or ANONYMOUS_USER,), count) for user, count in most]
+    return [((user_label(user),), count) for user, count in most]
