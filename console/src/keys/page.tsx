@@ -183,6 +183,7 @@ function Browser({ prefix }: { prefix: string }) {
         <Crumbs prefix={prefix} />
         {isDenied && <Problem text={`You do not have permission to read ${visible(key)}.`} />}
         {folder ? <Toolbar prefix={prefix} /> : <Places address={inKeys} />}
+        {!folder && <SpaceNotes prefix="" />}
         {folder && search && <Search key={`${searches.value} ${prefix} ${search}`} prefix={prefix} text={search} />}
         {folder && !search && (
           <>

@@ -54,6 +54,11 @@ def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Clien
     page.sees("You have access to these keys and folders", "jobs/")
     assert "secret" not in page.text
     assert "Locks" not in page.text
+    root.put("/key/jobs/large", json={"value": "x" * 1024}).raise_for_status()
+    root.put("/quotas?prefix=jobs/", json={"bytesMax": 1024}).raise_for_status()
+    page.sees("The prefix 'jobs/' is at its quota")
+    root.delete("/quotas?prefix=jobs/").raise_for_status()
+    root.delete("/key/jobs/large").raise_for_status()
     page.click("jobs/")
     page.sees("1 key\n")
     page.click("New")
