@@ -6,6 +6,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 
 from kvorum.schemas.health_issues import HealthIssue, IssueKind
+from kvorum.schemas.lock_keys import lock_prefixes
 from kvorum.schemas.member_status import doc
 from kvorum.schemas.space import KEY_BYTES, QUOTA_BYTES_MAX
 from kvorum.util.sizes import size_text
@@ -61,11 +62,14 @@ def quota_warning(prefix: str, bytes_max: int, size_bytes: int, lock_bytes: int)
     is_reached = has_no_room or used_bytes * 100 >= bytes_max * AT_QUOTA_PERCENT
     if not is_reached and used_bytes * 100 < bytes_max * NEAR_QUOTA_PERCENT:
         return ""
+    surplus = "keys"
+    if lock_bytes > size_bytes:
+        surplus = f"the keys that `once` has left below {lock_prefixes(prefix)[0]!r}"
     return (
         f"the prefix {prefix!r} is {'at' if is_reached else 'near'} its quota of "
         f"{size_text(bytes_max)}: its keys use {size_text(size_bytes)}"
         + (f", and its locks and elections {size_text(lock_bytes)}" if lock_bytes else "")
-        + ". Writes that would exceed it are rejected; delete keys, or raise it with "
+        + f". Writes that would exceed it are rejected; delete {surplus}, or raise it with "
         "`kvorum quota set`"
     )
 

@@ -134,6 +134,8 @@ def test_both_uses_of_a_quota_are_shown_and_its_locks_are_limited(
     metrics = httpx.get(f"{node.url}/metrics").text
     assert f'kvorum_prefix_lock_bytes{{prefix="team/"}} {quota.lock_bytes}' in metrics
     assert 'kvorum_prefix_bytes{prefix="_locks' not in metrics
+    client.delete("team/a")
+    assert "delete the keys that `once` has left below '_locks/team%2F'" in kvorum("status").out
     client.delete_range(prefix="_locks/team%2F")
 
 
