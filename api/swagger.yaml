@@ -12311,7 +12311,10 @@ components:
           description: Number of folders with their own history.
         folderHistoriesMax:
           $ref: '#/components/schemas/StoreItemFolderHistoriesMax'
-          description: Their limit. Further folders have only the shared history.
+          description: Their limit. Without a spare one, further folders have only the shared one.
+        spareFolderHistories:
+          $ref: '#/components/schemas/StoreItemSpareFolderHistories'
+          description: How many of them belong to empty folders, and give way to new folders.
         folderHistoryBytes:
           $ref: '#/components/schemas/StoreItemFolderHistoryBytes'
           description: Size of their changes that the shared history no longer has.
@@ -12361,7 +12364,7 @@ components:
       default: 0
       format: int64
     StoreItemFolderHistoriesMax:
-      description: Their limit. Further folders have only the shared history.
+      description: Their limit. Without a spare one, further folders have only the shared one.
       examples:
       - 256
       type: integer
@@ -12390,6 +12393,13 @@ components:
       default: null
     StoreItemReservedBytes:
       description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
+      examples:
+      - 0
+      type: integer
+      default: 0
+      format: int64
+    StoreItemSpareFolderHistories:
+      description: How many of them belong to empty folders, and give way to new folders.
       examples:
       - 0
       type: integer

@@ -286,7 +286,8 @@ _SHARING = (
     ),
     Panel(
         "Folders with a history",
-        "Folders that keep their own history. At 256, further folders have only the shared one.",
+        "Folders that keep their own history. At 256, further folders have only the shared one, "
+        "unless over 64 of them are empty.",
         [Query("max(kvorum_folder_histories{@node})", "folders")],
         width=6,
     ),

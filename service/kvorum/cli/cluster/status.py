@@ -240,7 +240,7 @@ class Overview(Struct, frozen=True):
 
 def _folder_history_notes(view: ClusterStatus) -> Iterator[str]:
     count, count_max = view.store.get("folderHistories", 0), view.store.get("folderHistoriesMax", 0)
-    if count_max and count >= count_max:
+    if count_max and count >= count_max and not view.store.get("spareFolderHistories"):
         yield (
             f"{count} folders have their own history, which is the limit. Further folders have "
             "only the shared history, so other writers can end their undo. Group keys under fewer "

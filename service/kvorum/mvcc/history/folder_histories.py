@@ -129,6 +129,12 @@ class FolderHistories:
     def in_order(self) -> list[FolderHistory]:
         return [self.by_folder[folder] for folder in sorted(self.by_folder)]
 
+    def count_spare_places(self, store: Store) -> int:
+        """Return how many places of empty folders new folders could take."""
+        if not self.reuses_places:
+            return 0
+        return len(spare_places(dict(self._last_writes), store))
+
     def start_of(self, folder: bytes) -> Start | None:
         """Return the start after which all changes of a folder are known, if it can have one."""
         history = self.by_folder.get(folder)

@@ -74,6 +74,7 @@ class StoreInfo(Struct, frozen=True):
     oldest_revision: int = 0  # the earliest start of the shared history and those of folders
     folder_histories: int = 0  # the folders that have a history of their own
     folder_histories_max: int = 0
+    spare_folder_histories: int = 0  # those of empty folders that give way to new ones
     folder_history_bytes: int = 0
 
 
@@ -126,6 +127,7 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
         oldest_revision=machine.oldest_revision,
         folder_histories=len(machine.folder_histories.by_folder),
         folder_histories_max=machine.store.thresholds.folder_histories_max,
+        spare_folder_histories=machine.folder_histories.count_spare_places(machine.store),
         folder_history_bytes=machine.folder_histories.size_bytes,
         leases=machine.lease_count,
         watchers=watchers,

@@ -103,7 +103,10 @@ class StoreItem(Model, frozen=True, kw_only=True):
     history_bytes: Annotated[int, doc("Size of the shared history.", 8192)]
     folder_histories: Annotated[int, doc("Number of folders with their own history.", 4)] = 0
     folder_histories_max: Annotated[
-        int, doc("Their limit. Further folders have only the shared history.", 256)
+        int, doc("Their limit. Without a spare one, further folders have only the shared one.", 256)
+    ] = 0
+    spare_folder_histories: Annotated[
+        int, doc("How many of them belong to empty folders, and give way to new folders.", 0)
     ] = 0
     folder_history_bytes: Annotated[
         int, doc("Size of their changes that the shared history no longer has.", 4096)

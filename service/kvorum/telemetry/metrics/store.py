@@ -64,7 +64,7 @@ _STORE_GAUGES: dict[str, str] = {
     "history_bytes": "Size of the shared history: its keys, values and messages, and an overhead "
     "for each change.",
     "folder_histories": "Number of folders that have their own history. At 256, further folders "
-    "have only the shared one.",
+    "have only the shared one, unless over 64 of them are empty.",
     "folder_history_bytes": "Size of the folders' changes that the shared history no longer has.",
     "format_level": "Format level of the stored data.",
 }

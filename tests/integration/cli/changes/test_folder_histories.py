@@ -63,6 +63,15 @@ def test_status_says_when_further_folders_have_no_history(small_node: NodeProces
             client.put(f"{number}/a", 1)
     assert note in kvorum("status").out
     assert "kvorum_folder_histories 256" in small_node.request("GET", "/metrics").text
+
+    for number in range(64):
+        small_node.request("DELETE", f"/key/{number}/a")
+    assert note in kvorum("status").out
+    small_node.request("DELETE", "/key/64/a")
+    assert note not in kvorum("status").out, "a new folder would take the place of 0/"
+    kvorum("put", "new/a", "1")
+    assert note in kvorum("status").out
+
     kvorum("compact", "--keep", "1")
     assert note not in kvorum("status").out
 
