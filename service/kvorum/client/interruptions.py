@@ -19,7 +19,6 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from inspect import getargvalues
 from itertools import pairwise
-from traceback import walk_tb
 from types import CodeType, FrameType, TracebackType
 from typing import Any
 
@@ -114,7 +113,11 @@ def _is_from_gevent_timer(error: BaseException) -> bool:
 
 
 def _frames(error: BaseException) -> list[FrameType]:
-    return [frame for frame, _ in walk_tb(error.__traceback__)]
+    frames, entry = [], error.__traceback__
+    while entry is not None:  # Importing ``traceback`` for this would slow down `kvorum lock`.
+        frames.append(entry.tb_frame)
+        entry = entry.tb_next
+    return frames
 
 
 def _has_handler_arguments(caller: FrameType, callee: FrameType) -> bool:

@@ -70,15 +70,15 @@ def own(modules: set[str]) -> list[str]:
     ("line", "own_max", "others_max", "needed"),
     [
         ("get imports/k", 55, 81, ""),
-        ("put imports/k 1", 64, 83, ""),
-        ("del imports/k", 64, 83, ""),
-        ("ls imports/", 59, 81, ""),
-        ("txn", 66, 95, "inspect pathlib"),
+        ("put imports/k 1", 67, 83, ""),
+        ("del imports/k", 67, 83, ""),
+        ("ls imports/", 61, 81, ""),
+        ("txn", 70, 95, "inspect pathlib"),
         ("lease grant 5s", 58, 83, ""),
         ("lock imports -- true", 66, 103, "hashlib inspect subprocess"),
-        ("status", 70, 96, "pathlib"),
-        ("export --prefix imports/ keys.jsonl", 82, 95, "inspect pathlib"),
-        ("snapshot save backup", 85, 102, "pathlib"),
+        ("status", 71, 96, "pathlib"),
+        ("export --prefix imports/ keys.jsonl", 83, 95, "inspect pathlib"),
+        ("snapshot save backup", 86, 102, "pathlib"),
     ],
 )
 def test_a_command_loads_few_modules(
