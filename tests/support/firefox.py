@@ -22,11 +22,17 @@ PREFERENCES = {
 }
 
 
+class _Geckodriver(Service):
+    @override
+    def send_remote_shutdown_command(self) -> None:
+        """Skip a request that geckodriver rejects. Selenium then terminates the process."""
+
+
 class LoggingFirefox(Firefox):
     """Collects uncaught exceptions, for which Firefox has no log that WebDriver can read."""
 
     def __init__(self, options: FirefoxOptions) -> None:
-        super().__init__(options=options, service=Service(str(DRIVER)))
+        super().__init__(options=options, service=_Geckodriver(str(DRIVER)))
         self._errors: list[str] = []
         self.script.add_javascript_error_handler(lambda entry: self._errors.append(entry.text))
 
