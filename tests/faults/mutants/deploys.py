@@ -36,6 +36,7 @@ DEPLOYS = (
         "deploy-misses-take-back",
         "a deploy writes a plan that a take-back has outdated",
         Edit(Deploy, "_start", "if has_gap and", "if False and"),
+        Edit(Deploy, "_check_no_take_back", "raise conflicts.", "conflicts."),
     ),
     _mutant(
         "rejected-file-stays-the-base",

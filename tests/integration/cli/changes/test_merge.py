@@ -416,6 +416,13 @@ def test_a_deploy_does_not_start_between_the_pages_of_a_take_back(
     assert team.stored == file
 
 
+def test_a_take_back_just_before_a_deploy_writes_its_base_is_a_conflict(team: Team) -> None:
+    team.merge({"a": 1, "b": 1})
+    with before_write(1, lambda: team.edit("a", 0, take_back_message(1))):
+        assert "was taken back" in team.merge({"a": 1, "b": 2}, code=Exit.CONFLICT).err
+    assert team.stored == {"a": 0, "b": 1}
+
+
 def test_a_take_back_that_has_stopped_does_not_block_deploys(
     team: Team, monkeypatch: pytest.MonkeyPatch
 ) -> None:
