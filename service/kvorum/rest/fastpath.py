@@ -435,8 +435,7 @@ def _staleness(staleness: Staleness) -> bytes:
 class FastRequest(ABC):
     """A fast path request in progress, which receives its result from the node like a future.
 
-    The writes of a changeset use the service's future-based methods, which can wait for the format
-    level.
+    The writes of a changeset use the service's future-based methods.
     """
 
     __slots__ = (

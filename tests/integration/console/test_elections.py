@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.test_faults import lead
+from tests.integration.console.leadership import lead
 from tests.support.browser import clear_requests
 from tests.support.processes.nodes import PodCluster
 

@@ -11,7 +11,7 @@ import pytest
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import put, raw, replace
-from tests.support.net.plain_http import NO_TLS
+from tests.integration.console.leadership import lead
 from tests.support.processes.nodes import PodCluster
 
 _NOTE_NONE = """
@@ -35,15 +35,6 @@ def _healed(page: ConsolePage, nodes: PodCluster) -> Iterator[None]:
         if not nodes[number].is_started:
             nodes.start(number)
     nodes.await_ready(FOUNDERS)
-
-
-def lead(nodes: PodCluster, number: int) -> None:
-    """Transfer leadership to node ``number``."""
-    target = {"target": nodes.peer(number)}
-    response = httpx.post(
-        f"{nodes.url(number)}/cluster/transfer", json=target, timeout=30, verify=NO_TLS
-    )
-    assert response.is_success or "already" in response.text, response.text
 
 
 def test_the_leader_dies_during_an_edit(

@@ -327,8 +327,8 @@ async def test_status_describes_this_node_and_lists_the_others(app: ASGIApp) -> 
     own, other, _ = reply["members"]
     assert (own["name"], own["state"], own["ageMs"]) == ("Node-1", "leader", 0)
     assert own["recent"] == [
-        {"state": "leader", "term": 1, "ageMs": 4000},
-        {"state": "follower", "term": 0, "ageMs": 5000},
+        {"state": "leader", "term": 1, "ageMs": 4000, "isTransfer": False},
+        {"state": "follower", "term": 0, "ageMs": 5000, "isTransfer": False},
     ]
     assert (own["release"], own["memoryBytes"], own["syncMs"]) == ("0.3.0", 1 << 20, None)
     assert (other["name"], other["state"], other["answers"]) == ("Node-2", "unknown", True)

@@ -355,12 +355,12 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
 def test_the_numbers_are_in_the_quotas_unit(
     size_bytes: int, quota_bytes: int, expected: str
 ) -> None:
-    detail = Exceeded(Limit.STORE, size_bytes, quota_bytes, 5 << 20, 0).describe()
+    detail = Exceeded(Limit.STORE, size_bytes, quota_bytes, 5 << 20).describe()
     assert detail.startswith(f"a write that needs 5.0 MiB does not fit: {expected} are used")
 
 
 def test_a_quota_error_mentions_a_manually_raised_alarm() -> None:
-    assert "NOSPACE alarm" in Exceeded(Limit.ALARM, 1, 95 << 20, 1, 0).describe()
+    assert "NOSPACE alarm" in Exceeded(Limit.ALARM, 1, 95 << 20, 1).describe()
 
 
 async def test_a_quota_error_has_the_leaders_numbers_without_a_local_quota(
