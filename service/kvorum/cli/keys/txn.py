@@ -176,8 +176,9 @@ def _show(
     pairs = list(zip(operations, results, strict=False))
     if any(_is_cut(operation, result) for operation, result in pairs):
         missing = (
-            "the transaction was applied, but a get has not listed all of its keys: the gets of a "
-            f"branch share {LISTED_KEYS_MAX:,} keys, and about 8 MiB of values"
+            "the transaction was applied, but a get has not listed all of its keys: a branch "
+            f"lists at most {LISTED_KEYS_MAX:,} keys and about 8 MiB, and the gets without a limit "
+            "get equal shares of those keys"
         )
     replayed = note_replay(arguments, console, is_replay=done.replayed)
     if arguments.output == "json":

@@ -139,6 +139,7 @@ def test_listings_share_what_their_branch_may_list(
     assert len(whole.lines) == 6
     cut = kvorum("txn", "-o", "raw", stdin=text(9994), code=8)
     assert len(cut.lines) == 4
+    assert "equal shares" in cut.err
     assert f"`{branch}` branch has run" in cut.err
     assert kvorum("get", f"{own}limit").lines == ["9994"]
 
