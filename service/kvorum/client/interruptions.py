@@ -9,13 +9,15 @@ An exception's class does not show where it came from, so this module reads its 
 
 - A signal handler is a function that is installed as one, or that was called as Python calls a
   handler: with a signal number, followed by the calling frame.
-- gevent raises the timeouts of its sockets and of the application's timers in the same place. Those
-  with exactly the text of a socket's are network failures.
+- gevent raises a timer's exception where the greenlet has switched to another. It raises two
+  network failures there too: a socket's timeout, which has a fixed text, and ``EBADF`` for a socket
+  that another greenlet has closed.
 """
 
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from errno import EBADF
 from functools import partial
 from inspect import getargvalues
 from itertools import pairwise
@@ -107,9 +109,11 @@ def is_thrown_by_gevent(error: BaseException) -> bool:
 
 
 def _is_from_gevent_timer(error: BaseException) -> bool:
-    """Recognize ``gevent.Timeout(seconds, TimeoutError)``."""
-    is_timeout = isinstance(error, TimeoutError) and error.errno is None
-    return is_timeout and str(error) not in _SOCKET_TIMEOUTS and is_thrown_by_gevent(error)
+    """Recognize ``gevent.Timeout(seconds, error)`` with an ``OSError``, such as a timeout."""
+    if not (isinstance(error, OSError) and is_thrown_by_gevent(error)):
+        return False
+    was_waiting = _frames(error)[-1].f_code.co_name.endswith("switch")
+    return was_waiting and error.errno != EBADF and str(error) not in _SOCKET_TIMEOUTS
 
 
 def _frames(error: BaseException) -> list[FrameType]:

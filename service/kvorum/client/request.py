@@ -19,6 +19,7 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.fork_locks import decoder_lock
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.model import JSON_TYPE, Duration, KeyValue, Leased
 from kvorum.client.values import to_builtins
 
@@ -270,6 +271,7 @@ def json_text(value: object, advice: str = "only JSON values are allowed here") 
     try:
         return encode(value) if type(value) is str else _dumps(value).encode()  # The same text.
     except (TypeError, ValueError, RecursionError) as error:
+        raise_interruption(error)
         raise InvalidRequest(f"the value cannot be encoded as JSON: {error}; {advice}") from error
 
 

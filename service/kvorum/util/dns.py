@@ -197,8 +197,14 @@ class BaseResolver[E: _Event](ABC):
         """
         try:
             _thread.start_new_thread(work, (socket.getaddrinfo,))
-        except RuntimeError:  # The interpreter is exiting, or the process is at its thread limit.
-            work(socket.getaddrinfo)
+        except RuntimeError as error:
+            self._run_without_thread(work, error)
+
+    def _run_without_thread(
+        self, work: Callable[[Callable[..., Any]], None], _error: RuntimeError
+    ) -> None:
+        """Block the caller, because the interpreter is exiting or has reached its thread limit."""
+        work(socket.getaddrinfo)
 
     def failure(self, name: Name) -> LookupFailed | None:
         """Return why the last lookup of a name has no result, or None if it has one."""

@@ -1,5 +1,6 @@
 """Telling an application's ``OSError`` from a network failure."""
 
+import errno
 import inspect
 import signal
 import socket
@@ -12,9 +13,11 @@ import gevent
 import gevent.socket
 import pytest
 
-from kvorum.client import Client
+from kvorum.client import Client, request
 from kvorum.client.interruptions import is_from_signal_handler, raise_interruption
 from kvorum.client.sync import pool
+from kvorum.client.sync.gevent_dns import ClientResolver
+from kvorum.util import dns
 from tests.support.client.scripted import make_client, problem_response
 
 
@@ -40,8 +43,11 @@ def deletes_its_arguments(number: int, frame: object, _extra: object = None) -> 
 
 
 class Alarm:
+    def __init__(self, kind: type[Exception] = TimeoutError) -> None:
+        self._kind = kind
+
     def __call__(self, *_: object) -> None:
-        fail()
+        raise self._kind("timed out")
 
 
 @pytest.mark.parametrize(
@@ -85,12 +91,64 @@ def test_the_timeout_of_a_gevent_socket_is_a_network_failure(
     raise_interruption(raised.value)
 
 
-@pytest.mark.parametrize("text", ["", "the request timed out"])
-def test_a_gevent_timer_reaches_the_caller(silent_gevent_socket: socket.socket, text: str) -> None:
-    with pytest.raises(TimeoutError) as raised, gevent.Timeout(0.001, TimeoutError(text)):
+def test_a_gevent_socket_that_is_closed_during_a_read_is_a_network_failure(
+    silent_gevent_socket: socket.socket,
+) -> None:
+    gevent.spawn(silent_gevent_socket.close)
+    with pytest.raises(OSError, match="closed in another greenlet") as raised:
         silent_gevent_socket.recv(1)
-    with pytest.raises(TimeoutError):
+    gevent.idle()  # The hub closes the descriptor later.
+    raise_interruption(raised.value)
+
+
+def test_an_error_of_a_gevent_socket_is_a_network_failure(
+    silent_gevent_socket: socket.socket,
+) -> None:
+    silent_gevent_socket.shutdown(socket.SHUT_WR)
+    with pytest.raises(BrokenPipeError) as raised:
+        silent_gevent_socket.send(b"x")
+    raise_interruption(raised.value)
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        TimeoutError(),
+        TimeoutError("the request timed out"),
+        TimeoutError(errno.ETIMEDOUT, "too late"),
+        ConnectionError("too late"),
+    ],
+)
+def test_a_gevent_timer_reaches_the_caller(
+    silent_gevent_socket: socket.socket, error: OSError
+) -> None:
+    with pytest.raises(type(error)) as raised, gevent.Timeout(0.001, error):
+        silent_gevent_socket.recv(1)
+    with pytest.raises(type(error)):
         raise_interruption(raised.value)
+
+
+def send_signal(*_: object) -> None:
+    signal.raise_signal(signal.SIGUSR1)
+
+
+def test_a_signal_at_the_start_of_a_dns_lookup_is_not_taken_for_the_thread_limit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    signal.signal(signal.SIGUSR1, Alarm(RuntimeError))
+    monkeypatch.setattr(dns, "_thread", SimpleNamespace(start_new_thread=send_signal))
+    resolver = ClientResolver(dns.AddressBook(Mock()), [("localhost", 8081)])
+    with pytest.raises(RuntimeError, match=r"^timed out$"):
+        resolver.refresh()
+
+
+def test_a_signal_during_the_encoding_of_a_value_is_not_taken_for_an_invalid_value(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    signal.signal(signal.SIGUSR1, Alarm(ValueError))
+    monkeypatch.setattr(request, "_dumps", send_signal)
+    with pytest.raises(ValueError, match=r"^timed out$"):
+        request.json_text(1)
 
 
 def test_a_signal_during_a_token_renewal_reaches_the_caller() -> None:

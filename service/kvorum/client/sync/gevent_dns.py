@@ -8,6 +8,7 @@ from functools import partial
 from importlib import import_module
 from typing import Any
 
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.sync.runtime import is_cooperative, is_uwsgi_master
 from kvorum.util.dns import Resolver
 
@@ -40,10 +41,16 @@ class ClientResolver(Resolver):
             start_native_thread = original("_thread", "start_new_thread")
             try:
                 start_native_thread(work, (original("socket", "getaddrinfo"),))
-            except RuntimeError:  # No thread can start while the interpreter exits.
-                work(socket.getaddrinfo)
+            except RuntimeError as error:
+                self._run_without_thread(work, error)
         else:
             super()._start_thread(work)
+
+    def _run_without_thread(
+        self, work: Callable[[Callable[..., Any]], None], _error: RuntimeError
+    ) -> None:
+        raise_interruption(_error)
+        super()._run_without_thread(work, _error)
 
 
 def _is_patched() -> bool:
