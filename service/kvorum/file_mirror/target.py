@@ -39,6 +39,7 @@ class Target:
         self._marker = self.path.with_name(f".{self.path.name}.kvorum-reload")
         self._stem = f".{self.path.stem.lstrip('.')[:_STEM_CHARACTERS_MAX]}.kvorum-"
         self._signature: tuple[int, ...] | None = None
+        self._last_seen: os.stat_result | None = None  # A deleted file gets its mode and owner.
 
     def prepare(self) -> None:
         """Raise ``InvalidOption`` unless the file can be replaced. Remove what a kill has left."""
@@ -88,8 +89,8 @@ class Target:
             try:
                 file.write(content)
                 file.flush()
-                with suppress(FileNotFoundError):
-                    self._copy_owner_and_mode(real.stat(), path, is_logged=is_durable)
+                if old := self._status() or self._last_seen:
+                    self._copy_owner_and_mode(old, path, is_logged=is_durable)
                 if is_durable:
                     os.fsync(file.fileno())
                 file.close()
@@ -116,10 +117,18 @@ class Target:
             self.path.stat()  # It raises for a loop of links.
         return self.path.resolve()
 
-    def _current_signature(self) -> tuple[int, ...]:
+    def _status(self) -> os.stat_result | None:
+        """Return the file's status, and remember it. Return None if there is no file."""
         try:
             status = self.path.stat()
         except FileNotFoundError:
+            return None
+        if stat.S_ISREG(status.st_mode):
+            self._last_seen = status
+        return status
+
+    def _current_signature(self) -> tuple[int, ...]:
+        if (status := self._status()) is None:
             return ()
         return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 

@@ -38,6 +38,19 @@ def test_a_new_file_is_private_and_an_old_one_keeps_its_attributes(tmp_path: Pat
     assert sorted(tmp_path.iterdir()) == [link, real]
 
 
+def test_a_deleted_file_comes_back_with_its_attributes(tmp_path: Path) -> None:
+    file = Target(path := tmp_path / "app.json")
+    file.replace(b"1", needs_reload=False)
+    path.chmod(0o640)
+    owner = (1234, 5678) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
+    os.chown(path, *owner)
+    assert file.has(b"1")
+    path.unlink()
+    assert not file.has(b"1")
+    file.replace(b"1", needs_reload=False)
+    assert (mode_of(path), path.stat().st_uid, path.stat().st_gid) == (0o640, *owner)
+
+
 def test_only_old_candidates_are_removed(tmp_path: Path) -> None:
     names = (".app.kvorum-0123abcd.json", ".app.kvorum-4567abcd.json", ".app.json.kvorum-reload")
     old, recent, marker = (tmp_path / name for name in names)
