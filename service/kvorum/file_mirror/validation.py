@@ -8,10 +8,14 @@ A key with a granted lease is a *registration*, and every other key is a setting
 a verdict on a registration, and one faulty instance must not stop the others from being listed. So
 an invalid one is left out, with a warning. Only new registrations are suspected: if one that was
 valid fails with new settings, those are at fault.
+
+A check that does not finish rejects no setting. If a new registration is the cause, that one is
+left out, and *suspended*: it is not checked for a while, because each attempt delays all changes.
 """
 
 import logging
 from collections.abc import Callable, Iterable
+from time import monotonic
 from typing import NamedTuple
 
 from kvorum.bulk.settings_types.documents import InvalidSettings, is_registration
@@ -27,6 +31,8 @@ from kvorum.util.timed_commands import Finished
 
 _LONE_REGISTRATIONS_MAX = 4
 """How many registrations are tried alone, in case the file is invalid without any."""
+_SUSPENSION_FACTOR = 20
+"""A suspension lasts this many times as long as the check that did not finish."""
 
 _log = logging.getLogger("kvorum.mirror")
 
@@ -41,6 +47,16 @@ class _CannotCheck(Exception):
 
 class _ControlFailed(_CannotCheck):
     """The last valid keys fail too."""
+
+
+class _Unfinished(_CannotCheck):
+    """The check has exceeded its time limit, or could not start."""
+
+
+class _Suspension(NamedTuple):
+    item: KeyValue
+    reason: str
+    end_s: float
 
 
 class _Attempt(NamedTuple):
@@ -62,17 +78,23 @@ class Validator:
         self._check = check
         self.has_check = check is not None
         self._valid: _Attempt | None = None
+        self._suspensions: dict[str, _Suspension] = {}
         self._logged_output = ""
 
     def validate(self, items: Iterable[KeyValue]) -> Checked:
         """Return the file's content as the value. An error without problems is "cannot check"."""
         shows_own = self._prefix.startswith(OWN_PREFIXES)
         keys = {item.key: item for item in items if shows_own or not is_own(item.key)}
-        left_out: list[Remark] = []
+        self._suspensions = {
+            key: each for key, each in self._suspensions.items() if monotonic() < each.end_s
+        }
         try:
-            attempt = self._attempt(keys)
-            if attempt.problems:
-                attempt, left_out = self._explain(attempt)
+            try:
+                attempt, left_out = self._judge(keys)
+            except _Unfinished:
+                if not self._search_for_hangs(keys):
+                    raise
+                attempt, left_out = self._judge(keys)
         except _CannotCheck as reason:
             detail = f"cannot check the settings below {self._prefix}: {reason}"
             return Checked(MISSING, TypeMismatch(printable(detail), key=self._prefix), [], [])
@@ -83,6 +105,16 @@ class Validator:
         detail = f"the settings below {self._prefix} are invalid: {summary(problems)}"
         error = TypeMismatch(printable(detail), key=problems[0].key)
         return Checked(MISSING, error, problems, left_out)
+
+    def _judge(self, items: _Items) -> tuple[_Attempt, list[Remark]]:
+        """Return a certain result, and a warning for each registration that it leaves out."""
+        suspended = self._suspended(items)
+        warnings = [self._warning(key, self._suspensions[key].reason) for key in suspended]
+        attempt = self._attempt(_without(items, suspended))
+        if not attempt.problems:
+            return attempt, warnings
+        attempt, invalid = self._explain(attempt)
+        return attempt, warnings + invalid
 
     def _attempt(self, items: _Items, *, is_control: bool = False) -> _Attempt:
         try:
@@ -98,7 +130,7 @@ class Validator:
         code, problem, output = self._check(content)
         if code is None:
             self._log_output(output)
-            raise _CannotCheck(f"the check {problem}")
+            raise _Unfinished(f"the check {problem}")
         if code:
             return self._failed(items, f"the check {problem}", output)
         return _Attempt(items, content)
@@ -128,9 +160,8 @@ class Validator:
 
     def _explain(self, failure: _Attempt) -> tuple[_Attempt, list[Remark]]:
         """Return the result without invalid registrations, and a warning for each of those."""
-        valid = {} if self._valid is None else self._valid.items
         registered = [key for key, item in failure.items.items() if is_registration(item)]
-        new = [key for key in registered if not _is_same(failure.items[key], valid.get(key))]
+        new = self._new_registrations(failure.items)
         try:
             return self._leave_out(failure, new)
         except _ControlFailed:
@@ -139,12 +170,17 @@ class Validator:
         # The check may work, if a registration has become invalid, as when its host name is gone.
         return self._leave_out(failure, registered)
 
+    def _new_registrations(self, items: _Items) -> list[str]:
+        valid = {} if self._valid is None else self._valid.items
+        registered = filter(is_registration, items.values())
+        return [item.key for item in registered if not _is_same(item, valid.get(item.key))]
+
     def _leave_out(self, failure: _Attempt, suspected: list[str]) -> tuple[_Attempt, list[Remark]]:
         suspects = {key: failure.items[key] for key in suspected}
         warnings = []
         attempt = failure
         while named := {each.key: each for each in attempt.problems if each.key in suspects}:
-            warnings += [self._warning(key, problem) for key, problem in named.items()]
+            warnings += [self._warning(key, problem.text) for key, problem in named.items()]
             suspects = _without(suspects, named)
             attempt = self._attempt(_without(attempt.items, named))
         if not attempt.problems:
@@ -173,14 +209,45 @@ class Validator:
         if not attempt.problems:
             return attempt
         if len(added) == 1:
-            warnings.append(self._warning(added[0].key, attempt.problems[0]))
+            warnings.append(self._warning(added[0].key, attempt.problems[0].text))
             return valid
         middle = len(added) // 2
         return self._add(self._add(valid, added[:middle], warnings), added[middle:], warnings)
 
-    def _warning(self, key: str, problem: Remark) -> Remark:
+    def _search_for_hangs(self, items: _Items) -> bool:
+        """Suspend the new registrations on which the check hangs. Return whether it could tell.
+
+        They are tried one by one, because a bisection would wait for the time limit at each level.
+        """
+        items = _without(items, self._suspended(items))
+        new = self._new_registrations(items)
+        if not new:
+            return False
+        others = _without(items, new)
+        control = self._attempt(others, is_control=True)
+        if control.problems and control.is_certain:  # The check has not run.
+            if self._valid is None:
+                return False
+            self._attempt(self._valid.items, is_control=True)
+        for key in new:
+            started_s = monotonic()
+            try:
+                self._attempt(others | {key: items[key]})
+            except _Unfinished as reason:
+                end_s = monotonic() + _SUSPENSION_FACTOR * (monotonic() - started_s)
+                self._suspensions[key] = _Suspension(items[key], str(reason), end_s)
+        return True
+
+    def _suspended(self, items: _Items) -> list[str]:
+        return [
+            key
+            for key, suspension in self._suspensions.items()
+            if _is_same(suspension.item, items.get(key)) and is_registration(items[key])
+        ]
+
+    def _warning(self, key: str, reason: str) -> Remark:
         name = printable(key.removeprefix(self._prefix))
-        return Remark(key, f"the registration {name} is left out: {problem.text}")
+        return Remark(key, f"the registration {name} is left out: {reason}")
 
 
 def _is_same(item: KeyValue, other: KeyValue | None) -> bool:

@@ -4,7 +4,7 @@ import json
 import random
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, override
 
 import pytest
 
@@ -154,3 +154,53 @@ def test_a_runaway_pattern_is_interrupted(tmp_path: Path, monkeypatch: pytest.Mo
     assert outcome(bench.validate("a")) == "accepted"
     [problem] = bench.validate("a" * 80 + "!").problems
     assert problem.text == "validation takes more than 0.1 s"
+
+
+class Hanging(Bench):
+    """Its check uses up its 30 s, on a virtual clock, if the content has ``word``."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        super().__init__()
+        self.word = b"hangs"
+        self.now_s = 0.0
+        monkeypatch.setattr(validation, "monotonic", lambda: self.now_s)
+        self.validate("first", a="good")
+
+    @override
+    def _check(self, content: bytes) -> Finished:
+        if self.word not in content:
+            return super()._check(content)
+        self.now_s += 30
+        return Finished(None, "did not finish")
+
+
+def test_registrations_that_hang_the_check_freeze_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Hanging(monkeypatch)
+    checked = bench.validate("second", b="hangs", c="good", d="bad", e="hangs")
+    assert (servers_of(checked), left_out(checked)) == ({"c": "good"}, {"b", "d", "e"})
+
+
+def test_a_registration_that_hangs_is_retried_only_rarely(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Hanging(monkeypatch)
+    bench.validate("first", a="good", b="hangs")
+    assert outcome(bench.validate("bad", a="good", b="hangs")) == "rejected"
+    assert left_out(bench.validate("second", b="hangs")) == {"b"}
+    assert bench.now_s == 60
+    bench.word = b"nothing"
+    bench.now_s += 600
+    assert servers_of(bench.validate("second", b="hangs")) == {"b": "hangs"}
+
+
+@pytest.mark.parametrize("word", [b"{", b"second"])
+def test_a_check_that_hangs_anyway_blames_no_registration(
+    monkeypatch: pytest.MonkeyPatch, word: bytes
+) -> None:
+    bench = Hanging(monkeypatch)
+    bench.word = word
+    assert outcome(bench.validate("second", a="good", b="good", c="good")) == "unchecked"
+    assert bench.now_s <= 60
+
+
+def test_a_chance_timeout_leaves_no_registration_out(bench: Bench) -> None:
+    bench.script = [None]
+    assert servers_of(bench.validate("first", a="good")) == {"a": "good"}
