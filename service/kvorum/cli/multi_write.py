@@ -183,7 +183,7 @@ class MultiWrite:
         if journal.unconfirmed:
             lines.append(self._unconfirmed_text())
         elif journal.is_complete:
-            lines.append("No write remains.")
+            lines.append("All of its writes were applied.")
         elif not journal.writes and text == reason:
             lines.append("Nothing was changed.")
         finish = None if journal.is_complete else self.finish_command()

@@ -184,6 +184,27 @@ def test_an_interrupted_take_back_says_so_and_the_next_deploy_writes_all_keys(
     assert shop.current() == replace(BEFORE, rate=6, host="db-2")
 
 
+def test_an_interrupt_after_a_take_back_still_reports_it(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verdict_wait.VerdictWait, "verdicts", Mock(side_effect=KeyboardInterrupt))
+    ran = shop.deploy({"rate": "x"}, code=130)
+    assert shop.stored() == LIVE
+    assert "It was taken back" in ran.err
+    assert not reverts_in(ran.out + ran.err)
+
+
+def test_an_interrupt_before_the_verdict_says_that_the_change_is_stored(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verdict_wait.VerdictWait, "poll", Mock(side_effect=KeyboardInterrupt))
+    monkeypatch.setattr(Console, "warn", warn := Mock())
+    with pytest.raises(KeyboardInterrupt):
+        shop.deploy({"rate": "x"})
+    assert shop.stored() == LIVE | {"rate": "x"}
+    assert "All of its writes were applied" in str(warn.call_args_list)
+
+
 @pytest.mark.parametrize("options", [(), ("--merge",)])
 def test_the_retry_of_a_deploy_that_stays_rejected_fails_too(
     shop: Shop, options: tuple[str, ...]

@@ -83,7 +83,7 @@ class Journal:
 
     @property
     def is_complete(self) -> bool:
-        """Whether no write remains."""
+        """Whether all writes were applied."""
         return self._is_complete
 
     @property
@@ -99,7 +99,7 @@ class Journal:
         return changeset
 
     def mark_complete(self) -> None:
-        """Note that no write remains, and check whether the history still has all of them."""
+        """Note that all writes were applied, and check whether the history still has them."""
         self._is_complete = True
         if self._client is not None and (call := self.history_check()):
             with suppress(ClientError):  # The undo is then shown, and reports its own errors.

@@ -85,9 +85,13 @@ class TakeBackCommand:
         if result.stays:
             hint = f"It was not taken back, because {_why_it_stays(result)}."
             raise SettingsRejected(Exit.REJECTED, text, hint=hint)
+        report = _taken_back(result, text)
         # A worker that saw the next write together with the revert could not name that as a cause.
-        self._wait.verdicts(replace(self._write, revision=result.revision))
-        raise _taken_back(result, text)
+        try:
+            self._wait.verdicts(replace(self._write, revision=result.revision))
+        except KeyboardInterrupt as interrupt:  # It must not hide that the change is gone.
+            report.code = getattr(interrupt, "code", Exit.INTERRUPTED)
+        raise report
 
     def _take_back(self, rejections: list[Verdict], earlier: int) -> TakeBackResult:
         change = RejectedChange(self._write.changeset, self._write.revision, rejections, earlier)
