@@ -16,7 +16,11 @@ from contextlib import ExitStack, redirect_stdout
 from io import StringIO
 from pathlib import Path
 
+import httpx
+
 from tests.support.examples import commands, fits, run_in_shell
+from tests.support.net.plain_http import NO_TLS
+from tests.support.wait import eventually
 
 _BLOCK = re.compile(r"([^\n]*)\n\n```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _FILE_NAME = re.compile(r"Save this as `(.+)`:$|^# (\S+\.py)$", re.MULTILINE)
@@ -53,12 +57,19 @@ def _run_command(command: str, expected: str, jobs: ExitStack) -> Iterator[str]:
         job = subprocess.Popen(shlex.split(command)[:-1], stdout=subprocess.DEVNULL)
         jobs.enter_context(job)
         jobs.callback(job.kill)
+        eventually(f"`{command}` has given its verdict", _has_verdict, within_s=60)
     elif not command.startswith(_LEFT_OUT):
         printed, code = run_in_shell(command.replace("curl ", "curl -sS "), dict(os.environ))
         shown = _EXIT_CODE.search(expected)
         is_same = not command.startswith(_HAS_STABLE_OUTPUT) or shown or fits(expected, printed)
         if code != int(shown[1] if shown else 0) or not is_same:
             yield f"{command} exited with {code}, and printed: {printed}"
+
+
+def _has_verdict() -> bool:
+    """Return whether a mirror is running. That is all that a page starts in the background."""
+    response = httpx.get(f"{os.environ['KVORUM_ENDPOINT']}/verdicts", verify=NO_TLS)
+    return bool(response.raise_for_status().json()["verdicts"])
 
 
 def _save(name: str, content: str) -> None:

@@ -7,16 +7,16 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kvorum.errors import Conflict, Rejected
+from kvorum.mvcc.commands import SetQuota
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.types import Label
 from tests.integration.node.clients import write
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 
-async def write_in_a_changeset(node: RunningNode) -> None:
-    outcome = await node.service.put("r", b"k", b"2", label=Label(0, "deploy"))
-    assert outcome.changeset == outcome.revision
+async def set_a_quota(node: RunningNode) -> None:
+    outcome = await node.service.quotas.change(SetQuota("r", b"shop/", 1 << 20))
+    assert outcome.success
 
 
 @asynccontextmanager
@@ -38,7 +38,7 @@ async def before_the_raise(third_level: int) -> AsyncIterator[tuple[NodeCluster,
 @in_virtual_time
 async def test_a_request_waits_while_the_last_member_connects() -> None:
     async with before_the_raise(0) as (cluster, follower):
-        sending = asyncio.ensure_future(write_in_a_changeset(follower))
+        sending = asyncio.ensure_future(set_a_quota(follower))
         await asyncio.sleep(0.5)
         await cluster.start(cluster.ids[2])
         await sending
@@ -54,7 +54,7 @@ async def test_a_request_fails_if_a_member_prevents_the_raise(
 ) -> None:
     async with before_the_raise(third_level) as (_, follower), asyncio.timeout(timeout_s):
         with pytest.raises(Conflict, match=reason):
-            await write_in_a_changeset(follower)
+            await set_a_quota(follower)
 
 
 @in_virtual_time
@@ -63,4 +63,4 @@ async def test_a_request_can_be_retried_if_the_raise_takes_too_long() -> None:
         cluster.network.cut([await cluster.leader()], [cluster.ids[2]])
         await cluster.start(cluster.ids[2])
         with pytest.raises(Rejected, match="still upgrading"):
-            await write_in_a_changeset(follower)
+            await set_a_quota(follower)
