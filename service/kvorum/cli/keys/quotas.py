@@ -23,10 +23,20 @@ def run_set(client: Client, arguments: SetArguments, _console: Console) -> Resul
     verb = "would limit" if arguments.dry_run else "limited"
     text = f"{verb} {name} to {size_text(arguments.bytes)}"
     if quota is not None and not quota.is_counting:
-        text += f"; it has {size_text(quota.size_bytes)}"
-        if quota.size_bytes > arguments.bytes:
-            text += ", so it cannot grow until keys are deleted"
+        text += f"; {_uses(quota, arguments.bytes)}"
     return Result({"quota": quota, "dryRun": arguments.dry_run}, text, raw=name)
+
+
+def _uses(quota: PrefixQuota, bytes_max: int) -> str:
+    """Describe the sizes of a prefix's keys and locks, and what a quota below them means."""
+    text = f"it has {size_text(quota.size_bytes)}"
+    if quota.size_bytes > bytes_max:
+        text += ", so it cannot grow until keys are deleted"
+    if quota.lock_bytes:
+        text += f"; its locks and elections have {size_text(quota.lock_bytes)}"
+        if quota.lock_bytes > bytes_max:
+            text += ", so new ones are rejected"
+    return text
 
 
 @with_client

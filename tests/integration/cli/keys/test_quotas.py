@@ -50,6 +50,19 @@ def test_a_quota_is_set_listed_enforced_and_removed(
         client.quotas.remove("team/")
 
 
+def test_setting_a_quota_says_when_the_locks_exceed_it(kvorum: CommandLine, client: Client) -> None:
+    with client.lock("team/held", value="x" * 2000):
+        roomy = kvorum("quota", "set", "team/", "--bytes", "1MiB").out
+        assert (
+            roomy == "limited team/ to 1.0 MiB; it has 0 B; its locks and elections have 2.2 KiB\n"
+        )
+        for options in (["--dry-run"], []):
+            tight = kvorum("quota", "set", "team/", "--bytes", "1KiB", *options).out
+            assert tight.endswith("have 2.2 KiB, so new ones are rejected\n")
+        with pytest.raises(Full):
+            client.lock("team/another").acquire()
+
+
 def test_a_prefix_that_is_probably_a_mistake_gets_no_quota(
     kvorum: CommandLine, client: Client
 ) -> None:
