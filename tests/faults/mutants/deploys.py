@@ -32,11 +32,17 @@ DEPLOYS = (
         "a take-back resets the keys of a deploy that had nothing to write",
         Edit(Deploy, "_start_unchanged", "if not is_accepted_at(", "if False and is_accepted_at("),
     ),
-    _mutant(
+    Mutant(
         "deploy-misses-take-back",
         "a deploy writes a plan that a take-back has outdated",
-        Edit(Deploy, "_start", "if has_gap and", "if False and"),
-        Edit(Deploy, "_check_no_take_back", "raise conflicts.", "conflicts."),
+        ("take-backs",),
+        (Edit(Deploy, "_start", "if has_gap and", "if False and"),),
+    ),
+    Mutant(
+        "deploy-during-take-back",
+        "a deploy relies on keys that a running take-back has yet to reset",
+        ("take-backs",),
+        (Edit(Deploy, "_check_no_take_back", "raise conflicts.", "conflicts."),),
     ),
     _mutant(
         "rejected-file-stays-the-base",

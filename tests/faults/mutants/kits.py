@@ -18,6 +18,7 @@ from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
 from tests.faults.mutants.sharing import share
 from tests.faults.mutants.soak_kit import abandon, find_leak
 from tests.faults.mutants.space_kit import compare_teams
+from tests.faults.mutants.take_back_kit import race_take_back
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
@@ -139,6 +140,7 @@ KITS: Mapping[str, Kit] = {
     "rules": keep_to,
     "rollbacks": check_rollbacks,
     "deploys": race_deploys,
+    "take-backs": race_take_back,
     "sharing": share,
     **WORKLOAD_KITS,
     **TIMING_KITS,
