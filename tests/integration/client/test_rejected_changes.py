@@ -331,6 +331,15 @@ def test_a_repeat_is_unknown_if_a_take_back_cannot_be_ruled_out(
     assert "unknown whether" in shop.put(*repeatable, code=6)
 
 
+def test_no_revert_is_advised_for_a_change_that_is_compacted(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(take_back, "take_back", Mock(side_effect=Compacted("it is too old")))
+    ran = shop.deploy({"rate": "x"}, code=7)
+    assert "could not be taken back: it is too old" in ran.err
+    assert not reverts_in(ran.out + ran.err)
+
+
 def test_a_change_after_another_writers_typo_stays(shop: Shop, url: str) -> None:
     shop.client.put(f"{shop.folder}rate", "x", message="tune")
     said = shop.put("maintenance", "false", code=7)

@@ -12,7 +12,7 @@ from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Exit
-from kvorum.client.errors import ClientError, OutcomeUnknown, PermissionDenied
+from kvorum.client.errors import ClientError, Compacted, OutcomeUnknown, PermissionDenied
 from kvorum.schemas.verdicts import Verdict
 lazy from kvorum.bulk.deploys.merging import TakeBack
 lazy from kvorum.bulk.take_back import RejectedChange, TakeBackResult, find_take_back, take_back
@@ -107,14 +107,16 @@ class TakeBackCommand:
 
     def _failure(self, error: KeyboardInterrupt | ClientError, text: str) -> SettingsRejected:
         revert = pinned(self._invocation, self._client).revert(self._write.changeset)
-        undo = f"To undo it: {revert}"
+        advice = f"To undo it: {revert}"
+        if isinstance(error, Compacted):  # A revert needs the same history.
+            advice = "Write valid values to its keys."
         if isinstance(error, KeyboardInterrupt):
-            hint = f"Its take-back was interrupted, so all or a part of it may remain.\n  {undo}"
+            hint = f"Its take-back was interrupted, so all or a part of it may remain.\n  {advice}"
             code = getattr(error, "code", Exit.INTERRUPTED)
             return SettingsRejected(code, text, hint=hint, kind="interrupted")
         is_unknown = isinstance(error, OutcomeUnknown)
         outcome = "It may not have been" if is_unknown else "It could not be"
-        hint = f"{outcome} taken back: {error}\n  {undo}"
+        hint = f"{outcome} taken back: {error}\n  {advice}"
         return SettingsRejected(Exit.UNKNOWN if is_unknown else Exit.REJECTED, text, hint=hint)
 
     def _describe(self, rejections: list[Verdict], verdicts: list[Verdict]) -> str:

@@ -15,6 +15,7 @@ from kvorum.cli.keys.verdict_texts import (
 from kvorum.cli.keys.verdict_wait import VerdictWait, Write
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.stdio import Console, Exit, Unprintable
+from kvorum.client.errors import Compacted
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.text import printable
 lazy from kvorum.cli.multi_write import MultiWrite
@@ -62,6 +63,7 @@ def check_verdicts(
     except SettingsRejected as failure:
         if run is not None:
             run.is_taken_back = isinstance(failure, TakenBack)
+            run.journal.is_compacted |= isinstance(failure.__cause__, Compacted)
         with suppress(Unprintable):  # Its report would say that the change is stored.
             print_result()
             _flush(console)
