@@ -96,7 +96,8 @@ def test_an_import_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
 
     assert "the prefix 'team/' has no room" in kvorum(*arguments, "--dry-run", code=1).err
     assert "the prefix 'team/' has no room" in kvorum(*arguments, code=1).err
-    assert client.put("team/k0", 2).revision == revision + 1
+    stored = [(item.key, item.mod_revision) for item in client.range(prefix="team/")]
+    assert stored == [("team/k0", revision)]
 
 
 def test_an_import_that_needs_no_more_space_works_at_the_quota(
