@@ -143,6 +143,10 @@ class StateReads:
     def retention(self) -> Retention:
         return self.table(RETENTION)
 
+    def count_spare_histories(self) -> int:
+        """Return how many histories of empty folders new folders could take the place of."""
+        return self.folder_histories.count_spare_places(self._store)
+
     @property
     def folder_histories(self) -> FolderHistories:
         return self.table(FOLDER_HISTORIES)

@@ -127,7 +127,7 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
         oldest_revision=machine.oldest_revision,
         folder_histories=len(machine.folder_histories.by_folder),
         folder_histories_max=machine.store.thresholds.folder_histories_max,
-        spare_folder_histories=machine.folder_histories.count_spare_places(machine.store),
+        spare_folder_histories=machine.count_spare_histories(),
         folder_history_bytes=machine.folder_histories.size_bytes,
         leases=machine.lease_count,
         watchers=watchers,

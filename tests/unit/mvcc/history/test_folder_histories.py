@@ -319,3 +319,20 @@ def test_only_messages_from_level_12_count_toward_each_budget(
         assert (machine.history_bytes, machine.retention.size_bytes) == (expected, expected)
     flood(log)
     assert loaded(blocks_of(log.machine)).folder_histories.size_bytes == expected
+
+
+def test_spare_histories_are_counted_in_the_middle_of_a_large_write() -> None:
+    thresholds = replace(THRESHOLDS, empty_folders_kept=0, step_keys=2, delete_keys_max=2)
+    log = team_log(thresholds, FAIR_SHARING_LEVEL)
+    log.apply(Put("", b"gone/a", b"1"), Delete("", b"gone/a"))
+    flood(log)
+    log.apply(*(Put("", b"busy/%d" % number, b"1") for number in range(20)))
+    machine, counts = log.machine, set()
+    delete = encode_command(EtcdTxn("large", (), (DeleteOp(b"busy/0", b"busy/a"),)))
+
+    outcomes = machine.start(machine.applied_index + 1, encode_batch([delete], log.stamp))
+    while outcomes is None:
+        counts.add(machine.count_spare_histories())
+        outcomes = machine.resume()
+
+    assert counts == {1}
