@@ -6,6 +6,7 @@ that destroy much of the state come last.
 
 from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping
+from itertools import batched
 from typing import Any, NamedTuple
 
 from google.protobuf.json_format import MessageToDict
@@ -14,6 +15,8 @@ from bench.stalls.state import LARGE_LEASE, PASSWORD, ROOT_TOKEN_ID, Sizes, key,
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.gateway import ROUTES
+from kvorum.node.options import TXN_OPS_MAX
+from kvorum.schemas.quotas import CHECKED_WRITES_MAX
 
 FEW = 3
 """The burst of an operation that takes seconds, or that hashes a password."""
@@ -117,6 +120,13 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listRetention", "/retention")
     yield _fixed("setQuota", Rest("PUT", "/quotas?prefix=batch/", {"bytesMax": 1 << 40}))
     yield _get("listQuotas", "/quotas")
+    planned = [
+        {"key": f"batch/{number}", "valueBytes": 100} for number in range(CHECKED_WRITES_MAX)
+    ]
+    body = {
+        "transactions": [list(writes) for writes in batched(planned, TXN_OPS_MAX, strict=False)]
+    }
+    yield _fixed("checkRoom", Rest("POST", "/quotas/check", body), FEW)
     yield _fixed("removeQuota", Rest("DELETE", "/quotas?prefix=batch/"), errors=("404",))
     yield _get("listVerdicts", "/verdicts?prefix=keys/")
     yield _get("keyUsage", "/usage?prefix=keys/", 1)
@@ -396,6 +406,9 @@ def _reverts(remark: str) -> Iterator[Operation]:
     """Yield the first page of the last write's revert, which reads and checks all of its keys."""
     target = f"/changesets/{LAST_REVISION}/revert"
     yield _get(f"previewRevert ({remark})", target, FEW)
+    take_back = f"/changesets/{LAST_REVISION}/take-back"  # It is declined, and writes no key.
+    yield _get(f"previewTakeBack ({remark})", take_back, FEW)
+    yield _fixed(f"takeBackChangeset ({remark})", Rest("POST", take_back), 0)
     yield _fixed(f"revertChangeset ({remark})", Rest("POST", target), 0)
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from coverage import Coverage
 
-SEEDS = (125, 195, 210, 370)
+SEEDS = (5, 125, 195, 210, 370)
 """Each runs all workloads, with frequent faults and other thresholds than the rest."""
 SECONDS = 20
 GATED = ("raft", "mvcc")

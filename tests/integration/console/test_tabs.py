@@ -32,7 +32,7 @@ def watchers(nodes: PodCluster) -> int:
     return number
 
 
-def test_changes_made_while_the_tab_was_hidden_are_marked_as_earlier(
+def test_changes_made_while_the_tab_was_hidden_show_their_time(
     page: ConsolePage, nodes: PodCluster, store: httpx.Client, first: str
 ) -> None:
     page.open("live", prefix="tab/")
@@ -45,9 +45,11 @@ def test_changes_made_while_the_tab_was_hidden_are_marked_as_earlier(
     page.sees("tab/missed")
     put(store, "tab/seen", "1")
     page.sees("tab/seen")
-    seen, missed = (each.text for each in page.all(".changes time"))
-    assert missed == "earlier"
-    assert ":" in seen
+
+    def have_times() -> bool:
+        return [":" in each.text for each in page.all(".changes time")] == [True, True]
+
+    page.wait("the times of both changes", have_times)
 
 
 def test_a_tab_that_opens_in_the_background_does_not_take_over_the_watch(
