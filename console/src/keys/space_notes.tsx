@@ -1,4 +1,4 @@
-/** Tells the user that the store is full, or that a folder is at or near a quota. */
+/** Reports that the store is full, or that a folder is at or near a quota. */
 
 import { visible } from "../format.ts";
 import { cluster } from "../status.ts";

@@ -10,7 +10,7 @@ import { TakeBackNote } from "./verdict_notes.tsx";
 
 const CHECK_MS = 3000;
 
-/** A notice ends by itself once its keys have newer values, because nothing is then left to apply. */
+/** A notice is removed once its keys have newer values, because nothing is then left to apply. */
 function Notice({ result, onRevert }: { result: TakeBack; onRevert: (changeset: number) => void }) {
   useEffect(() => {
     if (result.outcome !== "takenBack" || !result.revert) return undefined;

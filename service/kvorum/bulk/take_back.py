@@ -84,13 +84,13 @@ def take_back(client: ToolClient, change: RejectedChange) -> TakeBackResult:
     tally = RevertTally(change.number)
     decision, cursor = TakeBackDecision(), ""
     while True:
-        has_begun = bool(own.number)
+        has_started = bool(own.number)
         try:
             newest, page = _step(own, change, cursor)
         except ClientError as error:
             tally.check_unwritten(error, own.number)
             raise
-        decision = decision if has_begun else newest
+        decision = decision if has_started else newest
         if page is None:
             return TakeBackResult(decision, tally.result(0), 0)
         tally.add(page)
@@ -131,8 +131,8 @@ def _step_on_older_node(
     own: Changeset, change: RejectedChange, cursor: str
 ) -> tuple[TakeBackDecision, RevertPage | None]:
     caused = [verdict for verdict in change.rejections if verdict.is_caused_by(change.number)]
-    has_begun = own.number or change.taken_back_by
-    if not has_begun and (change.is_overtaken or not caused):
+    has_started = own.number or change.taken_back_by
+    if not has_started and (change.is_overtaken or not caused):
         return TakeBackDecision("laterDeploy" if caused else "otherCause", caused), None
     # A revert's cursor starts with the revision after which it keeps every written key.
     cursor = f"{change.last_revision}.{cursor.partition('.')[2]}"

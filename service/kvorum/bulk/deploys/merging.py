@@ -237,7 +237,7 @@ class Deploy:
     # --- Both --------------------------------------------------------------------------------
 
     def _check_no_take_back(self, plan: Plan) -> None:
-        """Raise if a take-back has outdated a plan, or has begun and may still do so."""
+        """Raise if a take-back has outdated a plan, or has started and may still do so."""
         if changeset := running_take_back(self._client, self._scope, plan.revision):
             raise conflicts.taking_back(self._scope, changeset)
 

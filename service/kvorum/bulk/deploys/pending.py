@@ -43,11 +43,11 @@ def has_take_back_after(client: ToolClient, scope: Scope, revision: int) -> bool
 
 
 def running_take_back(client: ToolClient, scope: Scope, revision: int) -> int:
-    """Return a changeset whose take-back has begun, but had not finished at ``revision``, or 0.
+    """Return a changeset whose take-back has started, but had not finished at ``revision``, or 0.
 
     A take-back is unfinished while a write of its changeset is the newest of a key.
     """
-    begun: set[int] = set()
+    started: set[int] = set()
     newer: set[str] = set()  # the keys of the changes so far
     for count, past in enumerate(_newest_first(client, scope)):
         is_recent = count < _SEARCHED_MAX and past.age_ms < STALLED_AFTER_S * 1000
@@ -55,10 +55,10 @@ def running_take_back(client: ToolClient, scope: Scope, revision: int) -> int:
             if past.revision > revision:
                 return changeset
             if is_recent:
-                begun.add(changeset)
-        elif past.changeset in begun and past.change.key not in newer and _is_revertible(past):
+                started.add(changeset)
+        elif past.changeset in started and past.change.key not in newer and _is_revertible(past):
             return past.changeset
-        if not is_recent and past.revision < min(begun, default=revision + 1):
+        if not is_recent and past.revision < min(started, default=revision + 1):
             break
         newer.add(past.change.key)
     return 0

@@ -9,7 +9,7 @@ as the base changed               kept
 changed     changed otherwise     conflict
 =========== ===================== ========
 
-A missing key is a value like any other, unless it has expired. An expiry is nobody's change, so
+A missing key is a value like any other, unless it has expired. An expiry is no client's change, so
 such a key counts as being as the base. Files are compared by digests, so a base has neither names
 nor values.
 """

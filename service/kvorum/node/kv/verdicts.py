@@ -74,7 +74,7 @@ async def find_first_rejections(
     async for key, name, stored in _stored_verdicts(machine, EVERYTHING, lambda _: True):
         if stored.problems and is_selected(name.prefix):
             found.append((name, _first_rejection(machine, key, stored, revision)))
-            await asyncio.sleep(0)
+            await asyncio.sleep(0)  # Many records must not stall the event loop.
     return await _reports(machine, found, may_read)
 
 
@@ -116,7 +116,7 @@ async def _reports(
             verdict = replace(verdict, changesets=listed, has_all_changesets=is_complete)
         verdicts.append(verdict)
         if stored.problems or stored.warnings:  # Each of them takes a permission check.
-            await asyncio.sleep(0)
+            await asyncio.sleep(0)  # Many records must not stall the event loop.
     return verdicts
 
 
@@ -216,7 +216,7 @@ async def scan(machine: StateMachine, keys: KeyRange) -> AsyncIterator[tuple[byt
     """Yield the records of a range, and let other tasks run between its steps."""
     for number, step in enumerate(_steps(machine, keys)):
         if number:
-            await asyncio.sleep(0)
+            await asyncio.sleep(0)  # Many records must not stall the event loop.
         for item in step:
             yield item
 
