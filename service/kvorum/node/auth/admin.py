@@ -521,6 +521,8 @@ class AuthAdmin:
 
 
 def _grants_monitor(change: Change) -> bool:
+    if isinstance(change, SetUp):
+        return any(map(_grants_monitor, change.users))
     if isinstance(change, AddUser):
         return MONITOR in change.roles
     return isinstance(change, GrantRole) and change.role == MONITOR

@@ -8,7 +8,16 @@ import pytest
 from kvorum.app.security import provide_users
 from kvorum.errors import Conflict
 from kvorum.etcd.gateway import EtcdHttp
-from kvorum.mvcc.commands import Access, GrantRole, Mode, Permission, SetMode, SetRetention
+from kvorum.mvcc.commands import (
+    Access,
+    AddUser,
+    GrantRole,
+    Mode,
+    Permission,
+    SetMode,
+    SetRetention,
+    SetUp,
+)
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import prefix_range
 from kvorum.mvcc.users.auth import MONITOR
@@ -116,6 +125,9 @@ async def test_the_role_is_not_granted_while_a_leader_holds_its_level_back() -> 
         node = cluster[await cluster.leader()]
         with pytest.raises(Conflict, match="kvorum:monitor requires format level 12"):
             await node.service.users.change(GrantRole("prometheus", MONITOR))
+        users = (AddUser("root", "hash", ("root",)), AddUser("prometheus", "hash", (MONITOR,)))
+        with pytest.raises(Conflict, match="kvorum:monitor requires format level 12"):
+            await node.service.users.change(SetUp(users, (), ()))
 
 
 @in_virtual_time
