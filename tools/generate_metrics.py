@@ -35,7 +35,7 @@ there too.
 The number of series does not grow with keys, clients or former members. In a five-node cluster, a
 node has under {SERIES_MAX}, plus about 20 for each further route and method in use. `ETCD_ADDRESS`
 adds 200 to 250 series with [etcd's names](migration.md#dashboards-and-alerts), plus up to 40 for
-each etcd method in use. Each declared prefix adds up to eight, and folders and owners up to 104.
+each etcd method in use. Each declared prefix adds up to nine, and folders and owners up to 104.
 
 A series with the label `prefix` is shown only to a user who may read that prefix, or who has the
 role `kvorum:monitor`. Labels escape backslashes, unprintable characters and bytes

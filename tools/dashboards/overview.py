@@ -130,8 +130,8 @@ _HEALTH = (
 _CAPACITY = (
     _figure(
         "Quota used",
-        "Store size as a fraction of QUOTA_BYTES. At 100%, writes are rejected until 10% is free "
-        "again. Deletes always work.",
+        "Store size as a fraction of QUOTA_BYTES. At 100%, the largest folder cannot grow until "
+        "10% is free. Deletes always work.",
         [
             Query(
                 or_while_scraped(

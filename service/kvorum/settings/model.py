@@ -288,8 +288,8 @@ class Settings(BaseSettings):
     history_recent_bytes_max: int = Field(256 * MIB, ge=MIB, le=1 << 40)
     """Size of the history at which revisions younger than HISTORY_AGE_S_MIN are compacted too."""
     quota_bytes: int = Field(2048 * MIB, ge=0, le=1 << 44)
-    """Store size in bytes at which writes are rejected until keys are deleted. 0: no limit. Use the
-    same value on all nodes."""
+    """Size in bytes at which the store is full, and its largest folder cannot grow. 0: no
+    limit. Use the same value on all nodes."""
     memory_guard: bool = True
     """Report the cgroup's memory limit, and reject requests near it."""
     lease_checkpoint_ms: int = Field(1000, ge=50, le=600_000)

@@ -286,8 +286,8 @@ class LimitMetrics(SampledTopic[LimitSample]):
         self.add(
             "counter",
             "kvorum_limit_rejections_total",
-            "Requests and connections rejected to keep a reserve for other clients, or for lack "
-            "of memory.",
+            "Requests and connections rejected to keep slots for other clients, or for lack of "
+            "memory.",
             self._rejections,
             Label("limit", f"{_LIMITS}, `memory`"),
         )

@@ -54,8 +54,8 @@ _STORE_GAUGES: dict[str, str] = {
     "keys": "Number of keys in the store.",
     "store_bytes": "Store size as counted for the quota: keys, values, 256 bytes per key, "
     "320 per lease, and the budgets of retained histories.",
-    "store_quota_bytes": "Value of kvorum_store_bytes at which writes are rejected. 0: no limit.",
-    "store_is_full": "1 while writes are rejected because of the quota, else 0.",
+    "store_quota_bytes": "Value of kvorum_store_bytes at which the store is full. 0: no limit.",
+    "store_is_full": "1 while the store is full, so that its largest folder cannot grow, else 0.",
     "revision": "Current revision of the store.",
     "outcomes": "Number of write outcomes kept to deduplicate retries.",
     "leases": "Number of active leases, including those of keys with a TTL.",
